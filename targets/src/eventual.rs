@@ -24,10 +24,8 @@
 //! | `journal`, `store` | data on disk, data in memory | |
 //! | `invariants` | properties that must hold across all nodes at any time | |
 //!
-//! **Sync before send.** All messages and answers go through `Eventual::send` and
-//! `Eventual::reply`, which first sync if anything was appended. A coordinator has an update and
-//! its client's session on disk before it sends the update to a replica. So a retry repeats the
-//! same update, even after a restart.
+//! **Sync before send.** A coordinator has an update and its client's session on disk before it
+//! sends the update to a replica. So a retry repeats the same update, even after a restart.
 //!
 //! **Guarantees.** With R + W > N and `sloppy=off`, a read sees every write that was acknowledged
 //! before the read began, because any R homes and any W homes share one. This is a regular register
@@ -115,8 +113,6 @@ pub struct Eventual {
     collecting: BTreeMap<Key, collect::PurgeCheck>,
     /// Messages to itself, handled at the end of the step.
     own: VecDeque<Message>,
-    /// Whether records were appended since the last sync.
-    unsynced: bool,
     /// The number of records in the journal since it was last rewritten.
     records: u64,
     /// The interesting states reached in this step, for observers.
@@ -151,7 +147,6 @@ impl Node for Eventual {
             self.receive(self.config.id, message, cx);
         }
         self.compact_if_due(cx);
-        self.sync(cx);
     }
 
     fn status(&self) -> Status {
@@ -209,20 +204,12 @@ impl Eventual {
         }
     }
 
-    /// Sends a message, after a sync of everything that it may depend on. A message to itself
-    /// waits until the end of the step.
+    /// Sends a message. One to the node itself waits until the end of the step.
     fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, Eventual>) {
         if to == self.config.id {
             return self.own.push_back(message);
         }
-        self.sync(cx);
         cx.send(to, message);
-    }
-
-    /// Answers a client, after a sync of everything that the answer may depend on.
-    fn reply(&mut self, id: RequestId, response: Response, cx: &mut Context<'_, Eventual>) {
-        self.sync(cx);
-        cx.reply(id, response);
     }
 
     /// Returns the homes of a key.

@@ -1,10 +1,12 @@
 //! The interface between a database node and its host: a state machine without I/O.
 //!
-//! A host passes a node one [`Input`] at a time and then carries out the [`Effect`]s that the
-//! node left in its [`Context`], **in order**. To keep a message or reply from leaving before a
-//! write is on disk, a node places it after [`Context::sync`]. A host may delay effects, but it
-//! never moves an effect ahead of an earlier one that it depends on: as soon as any effect after a
-//! `sync` has left the node, everything appended before that `sync` survives a crash.
+//! A host passes a [`Node`] one [`Input`] at a time. The node changes its state and leaves
+//! [`Effect`]s in its [`Context`], which the host then carries out **in order**.
+//!
+//! **Sync before send.** A node that promises something and then forgets it in a crash breaks every
+//! protocol. So it writes the promise with [`Context::persist`], and the context puts a sync before
+//! the next message or reply. A host may delay effects, but once an effect after a sync has left
+//! the node, everything appended before that sync survives a crash.
 //!
 //! For the sake of determinism, a node uses only ordered maps, never blocks, and takes time and
 //! randomness from its `Context`. It answers each request at most once.
@@ -112,12 +114,22 @@ pub struct Context<'a, N: Node> {
     now: Time,
     rng: &'a mut ChaCha8Rng,
     effects: &'a mut Vec<Effect<N>>,
+    /// Whether records were persisted since the last sync.
+    needs_sync: bool,
 }
 
 impl<'a, N: Node> Context<'a, N> {
-    /// Creates the context of one step, for use by hosts. Effects are added after existing ones.
-    pub fn new(now: Time, rng: &'a mut ChaCha8Rng, effects: &'a mut Vec<Effect<N>>) -> Self {
-        Context { now, rng, effects }
+    /// Runs one step, for use by hosts, and adds its effects to `effects`. The step ends with a
+    /// sync if it needs one, so that later steps can rely on its records.
+    pub fn run(
+        now: Time,
+        rng: &'a mut ChaCha8Rng,
+        effects: &'a mut Vec<Effect<N>>,
+        step: impl FnOnce(&mut Self),
+    ) {
+        let mut cx = Context { now, rng, effects, needs_sync: false };
+        step(&mut cx);
+        cx.sync_if_needed();
     }
 
     /// Returns the reading of the node's clock.
@@ -130,14 +142,24 @@ impl<'a, N: Node> Context<'a, N> {
         self.rng
     }
 
-    /// Sends a message to a peer; see [`Effect::Send`].
+    /// Sends a message to a peer, once all persisted records are on disk.
     pub fn send(&mut self, to: NodeId, message: N::Message) {
+        self.sync_if_needed();
         self.effects.push(Effect::Send { to, message });
     }
 
-    /// Answers a client's request; see [`Effect::Reply`].
+    /// Answers a client's request, once all persisted records are on disk.
     pub fn reply(&mut self, id: RequestId, response: N::Response) {
+        self.sync_if_needed();
         self.effects.push(Effect::Reply { id, response });
+    }
+
+    /// Sends messages or replies that do not depend on the records persisted so far, and so need
+    /// not wait for them.
+    pub fn before_sync(&mut self, send: impl FnOnce(&mut Self)) {
+        let needs_sync = std::mem::take(&mut self.needs_sync);
+        send(self);
+        self.needs_sync |= needs_sync;
     }
 
     /// Starts a timer; see [`Effect::SetTimer`].
@@ -150,7 +172,13 @@ impl<'a, N: Node> Context<'a, N> {
         self.effects.push(Effect::CancelTimer(timer));
     }
 
-    /// Appends a record to the journal; see [`Effect::Append`].
+    /// Appends a record that is on disk before any later message or reply leaves the node.
+    pub fn persist(&mut self, record: N::Record) {
+        self.append(record);
+        self.needs_sync = true;
+    }
+
+    /// Appends a record that nothing waits for. A power failure may lose it until the next sync.
     pub fn append(&mut self, record: N::Record) {
         self.effects.push(Effect::Append(record));
     }
@@ -158,11 +186,19 @@ impl<'a, N: Node> Context<'a, N> {
     /// Waits until the journal is on disk; see [`Effect::Sync`].
     pub fn sync(&mut self) {
         self.effects.push(Effect::Sync);
+        self.needs_sync = false;
+    }
+
+    fn sync_if_needed(&mut self) {
+        if self.needs_sync {
+            self.sync();
+        }
     }
 
     /// Replaces the journal; see [`Effect::Rewrite`].
     pub fn rewrite(&mut self, records: Vec<N::Record>) {
         self.effects.push(Effect::Rewrite(records));
+        self.needs_sync = false;
     }
 }
 

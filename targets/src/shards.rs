@@ -97,8 +97,6 @@ pub struct Shards {
     own: VecDeque<Message>,
     /// The number of decisions since the last snapshot.
     unsaved: u64,
-    /// Whether records were appended since the last sync.
-    unsynced: bool,
 }
 
 impl Node for Shards {
@@ -134,7 +132,6 @@ impl Node for Shards {
             coordinator: Coordinator::default(),
             own: VecDeque::new(),
             unsaved: 0,
-            unsynced: false,
         };
         for record in journal {
             node.replay(record);
@@ -147,7 +144,7 @@ impl Node for Shards {
     fn step(&mut self, input: Input<Shards>, cx: &mut Context<'_, Shards>) {
         match input {
             Input::Start => {
-                self.persist(Record::Boot(self.boots), cx);
+                cx.persist(Record::Boot(self.boots));
                 cx.set_timer(Timer::Sweep, self.sweep);
             }
             Input::Request { id, request } => self.serve(id, request, cx),
@@ -164,7 +161,6 @@ impl Node for Shards {
         if self.unsaved >= self.snapshot_every {
             self.save(cx);
         }
-        self.sync(cx);
     }
 
     fn status(&self) -> Status {
@@ -253,28 +249,15 @@ impl Shards {
             Record::Committed { txn: *txn, participants: participants.clone(), answer: None }
         }));
         cx.rewrite(records);
-        (self.unsaved, self.unsynced) = (0, false);
+        self.unsaved = 0;
     }
 
-    fn persist(&mut self, record: Record, cx: &mut Context<'_, Shards>) {
-        cx.append(record);
-        self.unsynced = true;
-    }
-
-    /// Sends a message, after a sync of everything that it may depend on.
+    /// Sends a message. One to the node itself waits until the end of the step.
     fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, Shards>) {
         if to == self.config.id {
             return self.own.push_back(message);
         }
-        self.sync(cx);
         cx.send(to, message);
-    }
-
-    /// Syncs the journal, if necessary, before any later effect.
-    fn sync(&mut self, cx: &mut Context<'_, Shards>) {
-        if std::mem::take(&mut self.unsynced) {
-            cx.sync();
-        }
     }
 }
 

@@ -226,8 +226,8 @@ pub struct Stream {
     controls_since: Option<u64>,
     /// The number of requests to the controller.
     commands: u64,
-    /// Whether records were appended since the last sync.
-    unsynced: bool,
+    /// Whether a sync was put off (bugs `lazy-flush` and `last-one-standing`).
+    late_sync: bool,
 }
 
 impl Node for Stream {
@@ -276,7 +276,7 @@ impl Node for Stream {
             last_heard: BTreeMap::new(),
             controls_since: None,
             commands: 0,
-            unsynced: false,
+            late_sync: false,
         })
     }
 
@@ -295,7 +295,6 @@ impl Node for Stream {
             }
         }
         self.write_markers(cx);
-        self.sync(cx);
     }
 
     fn status(&self) -> Status {
@@ -338,20 +337,24 @@ impl Stream {
         cx: &mut Context<'_, Stream>,
     ) {
         let (now, mut effects, before) = (cx.now(), Vec::new(), self.controller.applied());
-        let inner = &mut Context::new(now, cx.rng(), &mut effects);
-        self.controller.step(input, inner);
-        if self.controller.applied() != before && self.controller.machine().has_clients() {
-            self.controller.announce(inner);
-        }
+        Context::run(now, cx.rng(), &mut effects, |inner| {
+            self.controller.step(input, inner);
+            if self.controller.applied() != before && self.controller.machine().has_clients() {
+                self.controller.announce(inner);
+            }
+        });
         for effect in effects {
             match effect {
-                Effect::Send { to, message } => cx.send(to, Message::Controller { message }),
+                // The controller has its own syncs, and does not wait for those of the logs.
+                Effect::Send { to, message } => {
+                    cx.before_sync(|cx| cx.send(to, Message::Controller { message }));
+                }
                 Effect::SetTimer { timer, after } => cx.set_timer(Timer::Controller(timer), after),
                 Effect::CancelTimer(timer) => cx.cancel_timer(Timer::Controller(timer)),
                 Effect::Append(record) => cx.append(Record::Controller(record)),
                 Effect::Sync => {
                     cx.sync();
-                    self.unsynced = false;
+                    self.late_sync = false;
                 }
                 Effect::Rewrite(records) => {
                     let logs = (0..).zip(&self.parts).filter(|(_, part)| part.log.end() > 0);
@@ -404,29 +407,32 @@ impl Stream {
         let before = part.state.replace(state);
         let epoch = part.state.as_ref().map(|state| state.epoch);
         let is_new = before.map(|state| state.epoch) != epoch;
-        if !leads {
-            let open =
-                part.leadership.take().map(|leadership| leadership.waiting).unwrap_or_default();
-            for (_, recipient) in open {
-                let reason = "another node now leads the partition".to_owned();
-                self.answer(recipient, Response::Error { definite: false, reason }, cx);
-            }
-            return self.follow(number, is_new, cx);
-        }
+        let deposed = part.leadership.take_if(|_| !leads);
         match &mut part.leadership {
             Some(leadership) if !is_new => leadership.pending = None,
-            _ => {
+            _ if leads => {
                 part.log.rebuild_index(keep_producers);
                 part.leadership = Some(LeaderState::new(beats, part.log.end()));
             }
+            _ => {}
         }
-        self.advance_high_watermark(number, cx);
+        if !self.skips_sync() && std::mem::take(&mut self.late_sync) {
+            cx.sync();
+        }
+        if leads {
+            return self.advance_high_watermark(number, cx);
+        }
+        for (_, recipient) in deposed.into_iter().flat_map(|leadership| leadership.waiting) {
+            let reason = "another node now leads the partition";
+            self.answer(recipient, leader::error(false, reason), cx);
+        }
+        self.follow(number, is_new, cx);
     }
 
     fn on_beat(&mut self, cx: &mut Context<'_, Stream>) {
         cx.set_timer(Timer::Beat, BEAT);
         self.beats += 1;
-        if self.beats.is_multiple_of(FLUSH_EVERY) && std::mem::take(&mut self.unsynced) {
+        if self.beats.is_multiple_of(FLUSH_EVERY) && std::mem::take(&mut self.late_sync) {
             cx.sync();
         }
         if !self.is_current() {
@@ -521,7 +527,7 @@ impl Stream {
         if leader == self.id {
             self.handle_as_leader(recipient, request, cx);
         } else {
-            self.send(leader, Message::Forward { recipient, request }, cx);
+            cx.send(leader, Message::Forward { recipient, request });
         }
     }
 
@@ -532,11 +538,10 @@ impl Stream {
             Recipient::Client(RequestOrigin { node, .. }) | Recipient::Txn { node, .. }
                 if node != self.id =>
             {
-                self.send(node, Message::Answer { to, response }, cx);
+                cx.send(node, Message::Answer { to, response });
             }
             Recipient::Client(origin) => {
                 if let Some(id) = self.open_requests.end(origin) {
-                    self.sync(cx);
                     cx.reply(id, response);
                 }
             }
@@ -544,17 +549,10 @@ impl Stream {
         }
     }
 
-    /// Sends a message, after a sync of everything that it may depend on.
-    fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, Stream>) {
-        self.sync(cx);
-        cx.send(to, message);
-    }
-
-    /// Syncs the journal, if necessary, before any later effect.
-    fn sync(&mut self, cx: &mut Context<'_, Stream>) {
-        if !self.skips_sync() && std::mem::take(&mut self.unsynced) {
-            cx.sync();
-        }
+    /// Persists a change of a log, unless a bug puts off the sync.
+    fn persist(&mut self, record: Record, cx: &mut Context<'_, Stream>) {
+        self.late_sync = self.skips_sync();
+        if self.late_sync { cx.append(record) } else { cx.persist(record) }
     }
 
     fn skips_sync(&self) -> bool {

@@ -103,7 +103,7 @@ impl Eventual {
                 self.begin_write(operation, cell, cx);
             }
             Ok((operation, _)) => self.begin_read(operation, cx),
-            Err(reason) => self.reply(id, definite(reason), cx),
+            Err(reason) => cx.reply(id, definite(reason)),
         }
     }
 
@@ -293,7 +293,7 @@ impl Eventual {
         if matches!(&response, Response::Value { siblings, .. } if !siblings.is_empty()) {
             self.record_state("siblings were returned");
         }
-        self.reply(operation.id, response, cx);
+        cx.reply(operation.id, response);
         if let Phase::Reading(reading) = &mut operation.phase {
             reading.answered = true;
         }
@@ -341,7 +341,7 @@ impl Eventual {
     ) {
         let cell = match cell {
             Ok(cell) => cell,
-            Err(response) => return self.reply(operation.id, response, cx),
+            Err(response) => return cx.reply(operation.id, response),
         };
         let id = self.next_id();
         let homes = self.homes(&operation.key);
@@ -415,7 +415,7 @@ impl Eventual {
                     update::record_seen(&mut token, &operation.key, &writing.cell);
                     token.text()
                 });
-                return self.reply(operation.id, Response::Done { token }, cx);
+                return cx.reply(operation.id, Response::Done { token });
             }
         }
         self.operations.insert(id.number, operation);
@@ -468,7 +468,7 @@ impl Eventual {
                 } else {
                     "the replicas that answered lack data that this session has seen".to_owned()
                 };
-                self.reply(operation.id, definite(reason), cx);
+                cx.reply(operation.id, definite(reason));
             }
             Phase::Writing(writing) => {
                 let (done, need) = (writing.done.len(), operation.write_quorum);
@@ -479,7 +479,7 @@ impl Eventual {
                     }
                 }
                 let reason = format!("only {done} of {need} replicas acknowledged the update");
-                self.reply(operation.id, Response::Error { definite: false, reason }, cx);
+                cx.reply(operation.id, Response::Error { definite: false, reason });
             }
         }
     }

@@ -72,7 +72,6 @@ pub(super) fn boot(config: Config, journal: Vec<Record>) -> Result<Eventual, Str
         sent_hints: BTreeMap::new(),
         collecting: BTreeMap::new(),
         own: VecDeque::new(),
-        unsynced: false,
         records: journal.len() as u64,
         reached_states: Vec::new(),
         acknowledged: Vec::new(),
@@ -135,18 +134,10 @@ impl Eventual {
         self.persist(Record::Issued { session, key: key.clone(), cell: cell.clone() }, cx);
     }
 
+    /// Persists a record, and counts it towards the next compaction.
     pub(super) fn persist(&mut self, record: Record, cx: &mut Context<'_, Eventual>) {
-        cx.append(record);
-        self.unsynced = true;
+        cx.persist(record);
         self.records += 1;
-    }
-
-    /// Syncs the journal, if necessary, before any later effect.
-    pub(super) fn sync(&mut self, cx: &mut Context<'_, Eventual>) {
-        if self.unsynced {
-            self.unsynced = false;
-            cx.sync();
-        }
     }
 
     /// Rewrites the journal as the current state if enough records were added.
@@ -168,7 +159,6 @@ impl Eventual {
         // Counts only new records; otherwise, a large state would be rewritten at every step.
         self.records = 0;
         cx.rewrite(records);
-        self.unsynced = false;
         self.record_state("a journal was rewritten");
     }
 }

@@ -135,8 +135,9 @@ impl<N: Node, S: Storage> NodeLoop<N, S> {
 
     fn step(&mut self, input: Input<N>) {
         let done = self.effects.len();
-        let mut cx = Context::new(self.clock.now(), &mut self.rng, &mut self.effects);
-        self.node.step(input, &mut cx);
+        Context::run(self.clock.now(), &mut self.rng, &mut self.effects, |cx| {
+            self.node.step(input, cx)
+        });
         let now = Instant::now();
         for effect in self.effects.split_off(done) {
             match effect {

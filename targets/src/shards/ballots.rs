@@ -51,7 +51,7 @@ impl Shards {
         consensus.session = session;
         consensus.leadership = Some(LeaderState { proposed: true, ..LeaderState::default() });
         let record = Record::Consensus(txn, consensus.clone());
-        self.persist(record, cx);
+        cx.persist(record);
     }
 
     /// Phase 2a: asks the acceptors to accept these votes.
@@ -87,7 +87,7 @@ impl Shards {
             return;
         }
         let record = Record::Consensus(txn, consensus.clone());
-        self.persist(record, cx);
+        cx.persist(record);
         self.send(leader, Message::Accepted { txn, ballot, votes }, cx);
     }
 
@@ -143,7 +143,7 @@ impl Shards {
         let accepted = consensus.acceptor.accepted_from(NodeId(0));
         let accepted = accepted.map(|(who, known)| (who, known.ballot, known.value)).collect();
         let record = Record::Consensus(txn, consensus.clone());
-        self.persist(record, cx);
+        cx.persist(record);
         self.send(ballot.node, Message::Promise { txn, ballot, accepted }, cx);
     }
 

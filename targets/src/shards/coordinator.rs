@@ -207,18 +207,19 @@ impl Shards {
         }
         let participants = self.acceptors(txn, participants);
         let committed = Record::Committed { txn, participants: participants.clone(), answer };
+        let reply = |cx: &mut Context<'_, Shards>| {
+            if let Some(((request, _), response)) = client.zip(response) {
+                cx.reply(request, response);
+            }
+        };
         if self.protocol == Protocol::TwoPhase {
             // This record is the commit.
-            self.persist(committed, cx);
-            self.sync(cx);
+            cx.persist(committed);
+            reply(cx);
         } else {
-            // The commit is on the acceptors' disks. This node may be one of them, so it syncs
-            // first.
-            self.sync(cx);
-            self.persist(committed, cx);
-        }
-        if let Some(((request, _), response)) = client.zip(response) {
-            cx.reply(request, response);
+            // The commit is on the acceptors' disks, so the client need not wait for this record.
+            reply(cx);
+            cx.persist(committed);
         }
         self.send_outcome(&participants, txn, true, cx);
         self.coordinator.committed.insert(txn, participants);
@@ -245,11 +246,12 @@ impl Shards {
         }
         if let (Some(session), Response::Aborted { .. }) = (attempt.session, &response) {
             // An earlier copy of the request may still arrive, and must not be executed then.
-            self.persist(Record::Aborted(session, response.clone()), cx);
-            self.sync(cx);
+            cx.persist(Record::Aborted(session, response.clone()));
             self.state.sessions.record(session, response.clone(), self.sessions);
+            cx.reply(attempt.request, response);
+        } else {
+            cx.before_sync(|cx| cx.reply(attempt.request, response));
         }
-        cx.reply(attempt.request, response);
         self.send_outcome(&self.acceptors(txn, &attempt.participants), txn, false, cx);
     }
 

@@ -43,7 +43,7 @@ impl Shards {
                 Ok((results, writes)) => {
                     let participants = participants.clone();
                     let prepared = Prepared { writes, locks, participants, silence: 0 };
-                    self.persist(Record::Prepared(txn, prepared.clone()), cx);
+                    cx.persist(Record::Prepared(txn, prepared.clone()));
                     self.prepared.insert(txn, prepared);
                     Vote::Yes { results }
                 }
@@ -53,7 +53,7 @@ impl Shards {
         let yes = matches!(vote, Vote::Yes { .. });
         if self.protocol == Protocol::Paxos && !yes {
             // The coordinator may base its decision on this "no", so it must be permanent.
-            self.persist(Record::Decided(txn, false), cx);
+            cx.persist(Record::Decided(txn, false));
             self.finish(txn, false);
         }
         self.send(txn.coordinator, Message::Vote { txn, vote }, cx);
@@ -120,7 +120,7 @@ impl Shards {
             return self.conclude(txn, commit, cx);
         }
         if open || self.prepared.contains_key(&txn) {
-            self.persist(Record::Decided(txn, commit), cx);
+            cx.persist(Record::Decided(txn, commit));
             self.unsaved += 1;
             if self.unsaved >= self.snapshot_every && self.config.has(Bug::BackFromTheDead) {
                 // The bug: the snapshot replaces the record, although it is older.

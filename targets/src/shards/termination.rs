@@ -62,7 +62,7 @@ impl Shards {
                 TxnState::Ended(known) => known,
                 TxnState::Open => {
                     if !self.config.has(Bug::ForgottenAbort) {
-                        self.persist(Record::Decided(txn, false), cx);
+                        cx.persist(Record::Decided(txn, false));
                         self.finish(txn, false);
                     }
                     Some(false)

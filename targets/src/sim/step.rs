@@ -31,7 +31,7 @@ impl<N: Node, O: Observer<N>> World<N, O> {
         let time = host.clock.read(self.now);
         let records_roles = self.trace.keeps_payloads() || self.message_log.is_enabled();
         let before = records_roles.then(|| state.status());
-        state.step(input, &mut Context::new(time, &mut host.rng, &mut effects));
+        Context::run(time, &mut host.rng, &mut effects, |cx| state.step(input, cx));
         if let Some(before) = before {
             let status = state.status();
             if (&before.role, before.term) != (&status.role, status.term) {

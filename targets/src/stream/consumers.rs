@@ -100,7 +100,7 @@ impl Stream {
         let from = ConsumerPosition { generation: group.generation, partition, next };
         match self.part(partition).state.as_ref().map(|state| state.leader) {
             Some(leader) if leader != self.id => {
-                self.send(leader, Message::Read { origin, from }, cx);
+                cx.send(leader, Message::Read { origin, from });
             }
             _ => self.read(origin, from, cx),
         }

@@ -27,7 +27,7 @@ impl Stream {
         if state.leader != self.id && self.rules.replicas(number).any(|node| node == self.id) {
             let (epoch, end, leader) = (state.epoch, part.log.end(), state.leader);
             let (fetch, last) = (part.fetch, part.log.epoch_before(end));
-            self.send(leader, Message::Fetch { partition: number, epoch, fetch, end, last }, cx);
+            cx.send(leader, Message::Fetch { partition: number, epoch, fetch, end, last });
         }
     }
 
@@ -49,14 +49,16 @@ impl Stream {
         high: u64,
         cx: &mut Context<'_, Stream>,
     ) {
-        let part = &mut self.parts[usize::from(number)];
-        debug_assert_eq!(from, part.log.end(), "the log does not change during a fetch");
+        debug_assert_eq!(
+            from,
+            self.part(number).log.end(),
+            "the log does not change during a fetch"
+        );
         if !records.is_empty() {
             let records = records.clone();
-            cx.append(Record::Append { partition: number, high, records });
-            self.unsynced = true;
+            self.persist(Record::Append { partition: number, high, records }, cx);
         }
-        part.log.extend(records, high);
+        self.parts[usize::from(number)].log.extend(records, high);
         self.fetch(number, cx);
     }
 
@@ -75,8 +77,7 @@ impl Stream {
         let log = &mut self.parts[usize::from(number)].log;
         if end < log.end() {
             log.truncate(end);
-            cx.append(Record::Truncate(number, end));
-            self.unsynced = true;
+            self.persist(Record::Truncate(number, end), cx);
         }
     }
 }

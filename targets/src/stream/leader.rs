@@ -170,11 +170,10 @@ impl Stream {
         record: LogRecord,
         cx: &mut Context<'_, Stream>,
     ) -> u64 {
-        let part = &mut self.parts[usize::from(number)];
         let record = Arc::new(record);
-        let (high, records) = (part.log.high, vec![Arc::clone(&record)]);
-        cx.append(Record::Append { partition: number, high, records });
-        self.unsynced = true;
+        let (high, records) = (self.part(number).log.high, vec![Arc::clone(&record)]);
+        self.persist(Record::Append { partition: number, high, records }, cx);
+        let part = &mut self.parts[usize::from(number)];
         let offset = part.log.push(record);
         let followers = part.leadership.iter_mut().flat_map(|leadership| &mut leadership.followers);
         let waiting: Vec<(NodeId, u64, u64)> = followers
@@ -202,7 +201,7 @@ impl Stream {
         let records = part.log.range(from, from + BATCH_MAX).to_vec();
         let high = part.log.high;
         let message = Message::Records { partition: number, epoch, fetch, from, records, high };
-        self.send(to, message, cx);
+        cx.send(to, message);
     }
 
     /// Handles a fetch, with the follower's number of messages and the epoch of the last one.
@@ -226,7 +225,7 @@ impl Stream {
             let end = part.log.end_of(last).min(end);
             let last = part.log.epoch_before(end);
             let message = Message::Diverged { partition: number, epoch, fetch, end, last };
-            return self.send(from, message, cx);
+            return cx.send(from, message);
         }
         let follower = leadership.followers.entry(from).or_default();
         follower.end = follower.end.max(end);
