@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn all_targets_boot_with_their_defaults_and_hunt_options() {
+    fn hunts_vary_all_options_within_their_limits() {
         for target in TARGETS {
             let TargetInfo { name, workloads, hunt_options, rare_options, .. } = target.info;
             assert_eq!(find(name).unwrap().info, target.info);
@@ -327,7 +327,13 @@ mod tests {
                 }
             }
             let nonsense = [("no-such-option".to_owned(), "1".to_owned())].into();
-            assert!(target.validate(config(nonsense)).is_err(), "{name} accepts an unknown option");
+            let error = target.validate(config(nonsense)).unwrap_err();
+            let (_, known) = error.split_once("Available: ").unwrap();
+            // All other values of `acks` may lose messages.
+            for option in known.split(", ").filter(|option| *option != "acks") {
+                let mut drawn = hunt_options.iter().chain(rare_options);
+                assert!(drawn.any(|(drawn, _)| *drawn == option), "{name}: hunts omit {option}");
+            }
         }
         let error = find("raft").unwrap_err().to_string();
         assert!(error.contains("raft-kv"), "{error}");

@@ -23,7 +23,7 @@
 //!
 //! | `acks` | answered when | a message can be lost if |
 //! |---|---|---|
-//! | `all` | all in-sync replicas have it, at least `min-isr` | never |
+//! | `all` | all in-sync replicas have it; refused if they are fewer than `min-isr` | never |
 //! | `1` | the leader has it | the leader crashes before another replica has it |
 //! | `0` | immediately | there is no leader, or it crashes |
 //!

@@ -83,6 +83,8 @@ pub enum Response {
 }
 
 /// Deserializes a field that is there. Its value may be `null`, which is not the same as absent.
-fn present<'de, D: Deserializer<'de>>(value: D) -> Result<Option<serde_json::Value>, D::Error> {
+pub(crate) fn present<'de, D: Deserializer<'de>>(
+    value: D,
+) -> Result<Option<serde_json::Value>, D::Error> {
     serde_json::Value::deserialize(value).map(Some)
 }

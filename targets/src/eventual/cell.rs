@@ -82,13 +82,14 @@ impl Cell {
         }
     }
 
-    /// Checks whether the cell has tombstones older than `before`.
+    /// Checks whether the cell has tombstones older than `before` that can be purged.
     pub fn has_tombstones(&self, before: u64) -> bool {
         match self {
             Cell::Lww(lww) => lww.is_tombstone() && lww.stamp.time < before,
-            Cell::Siblings(siblings) => siblings.is_tombstone() && siblings.latest() < before,
             Cell::OrSet(set) => set.has_removed(before),
-            Cell::GSet(_) | Cell::Counter(_) => false,
+            // Coordinators send their earlier writes again. Only the version vector shows that
+            // those were deleted, so it has to stay.
+            Cell::Siblings(_) | Cell::GSet(_) | Cell::Counter(_) => false,
         }
     }
 

@@ -84,7 +84,7 @@ impl Vector {
     /// Returns the next write of a node, and marks it as seen.
     pub fn next(&mut self, node: NodeId) -> Dot {
         let count = self.0.entry(node).or_default();
-        *count += 1;
+        *count = count.saturating_add(1);
         Dot { node, count: *count }
     }
 }

@@ -109,6 +109,7 @@ impl Eventual {
                 self.issued.add(session, &key, &cell, self.options.sessions);
             }
             Record::Sessions(sessions) => self.issued.sessions = sessions,
+            Record::Clock(time) => self.clock.observe(time),
             Record::Purged { key, before } => self.store.purge(&key, before),
         }
     }
@@ -145,7 +146,7 @@ impl Eventual {
         if self.records < self.options.compact_every {
             return;
         }
-        let mut records = vec![Record::Boot(self.boots)];
+        let mut records = vec![Record::Boot(self.boots), Record::Clock(self.clock.latest())];
         let put = |(key, cell): (&Key, &Cell)| Record::Put { key: key.clone(), cell: cell.clone() };
         records.extend(self.store.iter().map(put));
         for (home, hints) in &self.hints {

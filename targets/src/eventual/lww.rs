@@ -6,6 +6,7 @@
 
 use super::clock::Stamp;
 use super::token::Token;
+use crate::api::kv::present;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -15,6 +16,7 @@ pub struct Lww {
     /// The time of the write.
     pub stamp: Stamp,
     /// The value; absent for a tombstone.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
     /// The versions that the writer's session had seen; a reader of the value inherits them.
     #[serde(default, skip_serializing_if = "Token::is_empty")]

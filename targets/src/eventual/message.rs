@@ -185,6 +185,8 @@ pub enum Record {
     },
     /// The last update of each client, in a journal that was rewritten.
     Sessions(Sessions<Cell>),
+    /// The time of the hybrid clock, in a journal that was rewritten.
+    Clock(u64),
     /// Tombstones were purged.
     Purged {
         /// The key.

@@ -9,6 +9,7 @@
 
 use super::clock::{Dot, Stamp, Vector};
 use super::token::Token;
+use crate::api::kv::present;
 use crate::node::NodeId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -22,6 +23,7 @@ pub struct Sibling {
     /// The time of the write, for clients that want a single value.
     pub stamp: Stamp,
     /// The value; absent for a tombstone.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
     /// The versions that the writer had seen; see [`super::lww::Lww::deps`].
     #[serde(default, skip_serializing_if = "Token::is_empty")]
@@ -89,9 +91,5 @@ impl Siblings {
 
     pub(super) fn latest(&self) -> u64 {
         self.values.iter().map(|sibling| sibling.stamp.time).max().unwrap_or(0)
-    }
-
-    pub(super) fn is_tombstone(&self) -> bool {
-        self.values.iter().all(|sibling| sibling.value.is_none())
     }
 }

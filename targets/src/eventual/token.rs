@@ -8,7 +8,9 @@
 //! the writer had seen. That gives *monotonic writes* and *writes follow reads* across all keys
 //! (as with the explicit dependencies of COPS, Lloyd et al. 2011).
 //!
-//! Tokens apply only to registers. Operations on sets and counters ignore them.
+//! Tokens apply only to registers. Operations on sets and counters ignore them. A token must not
+//! be older than the grace period: once a deleted key is purged, no replica has the version that
+//! the token asks for, and reads with it fail until the key is written again.
 
 use super::clock::{Stamp, Vector};
 use serde::{Deserialize, Serialize};

@@ -115,7 +115,8 @@ impl Stream {
     ) {
         let response = match self.parts.get(usize::from(from.partition)) {
             Some(part) if part.leadership.is_some() => {
-                let next = part.log.stable().min(from.next + BATCH_MAX).max(from.next);
+                let next =
+                    part.log.stable().min(from.next.saturating_add(BATCH_MAX)).max(from.next);
                 let messages = part.log.visible(from.next, next);
                 let messages = messages
                     .map(|(offset, record)| (record.key.clone(), offset, record.value.clone()));

@@ -177,7 +177,7 @@ impl Log {
             (role, _) => role.is_none(),
         };
         let records =
-            (from..).zip(self.range(from, to)).map(|(offset, record)| (offset, &**record));
+            (from..to).zip(self.range(from, to)).map(|(offset, record)| (offset, &**record));
         records.filter(move |(_, record)| is_visible(record))
     }
 }

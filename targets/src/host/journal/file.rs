@@ -143,16 +143,10 @@ pub(crate) fn open<R: DeserializeOwned>(
     } else if scan.intact < bytes.len() {
         let (intact, torn) = (scan.intact, bytes.len() - scan.intact);
         tracing::warn!("journal: cut off a torn tail of {torn} bytes, kept {intact} bytes");
-        storage
-            .file
-            .set_len(intact as u64)
-            .and_then(|()| storage.file.sync_all())
-            .map_err(io_error)?;
+        storage.file.set_len(intact as u64).map_err(io_error)?;
     }
-    if disk == Disk::Simulated {
-        // The node will rely on the records that it has read, so they count as synced.
-        record_sync(&storage.sync_marker, &storage.file).map_err(io_error)?;
-    }
+    // The node will rely on the records that it has read, but it may have died before their sync.
+    storage.barrier(disk)().map_err(io_error)?;
     Ok((Journal::new(storage, path, disk), records))
 }
 

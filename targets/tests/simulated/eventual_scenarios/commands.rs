@@ -9,7 +9,7 @@ use quorate_targets::api::kv::Session;
 use quorate_targets::api::store::{Op, Request, Response, SetKind};
 use quorate_targets::bugs;
 use quorate_targets::clock_fault::ClockFault;
-use quorate_targets::eventual::{Eventual, Timer};
+use quorate_targets::eventual::{Eventual, Message, Timer};
 use quorate_targets::node::{Input, NodeId};
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{Fault, Gate, Nanos, Observer, Output, Setup, Token, View, World};
@@ -38,7 +38,7 @@ struct ScenarioCluster {
     tokens: BTreeMap<u64, String>,
 }
 
-/// Records the delivered messages.
+/// Records the delivered messages, and checks that a real network could carry them.
 struct MessageRecorder(Rc<RefCell<String>>);
 
 impl Observer<Eventual> for MessageRecorder {
@@ -46,9 +46,10 @@ impl Observer<Eventual> for MessageRecorder {
         if let Input::Message { from, message } = input
             && let Some(words) = words::message(message)
         {
-            let mut output_text = self.0.borrow_mut();
-            *output_text +=
-                &[&from.to_string(), "->", &node.to_string(), " ", &words, "\n"].concat();
+            let json = serde_json::to_string(message).expect("messages can be written as JSON");
+            let read: Message = serde_json::from_str(&json).expect("and read again");
+            assert_eq!(format!("{read:?}"), format!("{message:?}"));
+            let _ = writeln!(self.0.borrow_mut(), "{from}->{node} {words}");
         }
     }
 }
