@@ -135,7 +135,10 @@ fn check_locks_exclusive(node: &Shards, effects: &[Effect<Shards>]) -> Result<()
 }
 
 /// Checks that a restarted node has all the locks that are on its disk.
-fn check_locks_restored(node: &Shards, journal: &[Record]) -> Result<(), String> {
+fn check_locks_restored<'a>(
+    node: &Shards,
+    journal: impl Iterator<Item = &'a Record>,
+) -> Result<(), String> {
     for record in journal {
         let Record::Prepared(txn, prepared) = record else { continue };
         if node.prepared().get(txn).is_some_and(|open| open.locks != prepared.locks) {

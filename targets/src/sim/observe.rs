@@ -40,9 +40,9 @@ impl<'a, N: Node> View<'a, N> {
     }
 
     /// Returns the durable records of a node's journal, up to the first damaged one.
-    pub fn journal(&self, id: NodeId) -> &'a [N::Record] {
+    pub fn journal(&self, id: NodeId) -> impl DoubleEndedIterator<Item = &'a N::Record> + Clone {
         let host = usize::from(id.0).checked_sub(1).and_then(|index| self.hosts.get(index));
-        host.map_or(&[], |host| host.disk.durable())
+        host.map_or(&[][..], |host| host.disk.durable()).iter()
     }
 }
 

@@ -30,7 +30,7 @@ impl Observer<Toy> for DurabilityClaims {
         if view.node(*from).is_none() {
             self.counters.hit("a claim of a dead node arrived");
         }
-        if !view.journal(*from).contains(value) {
+        if !view.journal(*from).any(|record| record == value) {
             self.violation = Some(format!("{from} claimed to have {value} on disk"));
         }
     }

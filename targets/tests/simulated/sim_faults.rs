@@ -284,7 +284,7 @@ fn a_full_disk_stops_the_node() {
     world.inject(&Fault::Start { node: N1 });
     world.submit(N1, Request::Write(4));
     assert_eq!(run(&mut world, MS).len(), 1);
-    assert_eq!(world.view().journal(N1), [1, 2, 4]);
+    assert!(world.view().journal(N1).eq(&[1, 2, 4]));
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn a_write_is_answered_once_a_majority_has_it() {
     let out = drain(&mut world);
     assert_eq!(out, [Output::Response { token, node: N1, response: Response::Done }]);
     assert_eq!(world.now(), Nanos::from_millis(2));
-    assert_eq!(world.view().journal(N3), [7]);
+    assert!(world.view().journal(N3).eq(&[7]));
 }
 
 #[test]

@@ -42,7 +42,8 @@ impl Commitment {
     pub(super) fn release(&mut self, view: &View<'_, RaftKv>) -> Result<(), String> {
         for (leader, mut held) in std::mem::take(&mut self.held) {
             let journal = view.journal(leader);
-            let durable = held.partition_point(|(index, entry)| has(journal, *index, entry.term));
+            let durable =
+                held.partition_point(|(index, entry)| has(journal.clone(), *index, entry.term));
             for (index, entry) in held.drain(..durable) {
                 self.add(leader, index, entry)?;
             }
@@ -80,8 +81,8 @@ impl Commitment {
 
 /// Checks whether a leader's journal contains this entry. Searches from the end, because the
 /// entry is among the last records.
-fn has(journal: &[Record], index: Index, term: Term) -> bool {
-    for record in journal.iter().rev() {
+fn has<'a>(journal: impl DoubleEndedIterator<Item = &'a Record>, index: Index, term: Term) -> bool {
+    for record in journal.rev() {
         match record {
             Record::Entry { index: here, entry } if *here <= index => {
                 return *here == index && entry.term == term;
