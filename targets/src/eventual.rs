@@ -78,7 +78,7 @@ pub use options::{Options, Resolve};
 pub use ring::Ring;
 
 use crate::api::store::{Request, Response};
-use crate::node::{Config, Context, Input, Node, NodeId, RequestId, Status};
+use crate::node::{Config, Context, Input, Node, NodeId, Status};
 use cell::Cell;
 use clock::{HybridClock, Stamp};
 use std::collections::{BTreeMap, VecDeque};
