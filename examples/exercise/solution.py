@@ -181,6 +181,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 file = open(os.path.join(options.data, "log.jsonl"), "a+")
+os.fsync(os.open(options.data, os.O_RDONLY))  # a power cut must not lose the new file itself
 file.seek(0)
 *lines, incomplete = file.read().split("\n")
 records.update(map(json.loads, lines))

@@ -132,6 +132,10 @@ impl Observer<RaftKv> for Invariants {
         match event {
             NodeEvent::Died => {}
             NodeEvent::Booted => {
+                if view.members() == 1 {
+                    // A single node leads before its term is on disk, and may use the term again.
+                    self.log_matching = log_matching::Entries::default();
+                }
                 let log = node.log().iter().map(|(index, entry)| (index, Arc::clone(entry)));
                 self.mirrors.insert(id, log.collect());
             }

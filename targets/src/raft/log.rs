@@ -5,9 +5,8 @@
 //! terms are found by binary search. Entries are reference-counted: sending one to four followers
 //! and the journal does not copy it.
 
-use super::command::{Command, Response};
+use super::command::Command;
 pub use super::position::{Index, Term};
-use crate::api::txn;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,18 +19,6 @@ pub struct Entry {
     /// The command; none in the entry with which a leader begins its term.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Command>,
-}
-
-impl Entry {
-    /// Builds the response for the case that the entry's command had no effect and never will. An
-    /// entry without a command has no client that could receive it.
-    pub(super) fn refused(&self, reason: &str) -> Response {
-        let reason = reason.to_owned();
-        match &self.request {
-            Some(command) => command.refused(&reason),
-            None => Response::Txn(txn::Response::Refused { reason }),
-        }
-    }
 }
 
 /// The log of one node.

@@ -196,11 +196,16 @@ impl RaftKv {
                 break;
             }
             let Pending { origin, entry: own } = first.remove();
-            let response = match response.take_if(|_| (at, term) == (index, entry.term)) {
-                Some(response) => response,
-                None => own.refused("another leader's entry was committed in its place"),
-            };
-            self.answer(origin, response, cx);
+            if let Some(response) = response.take_if(|_| (at, term) == (index, entry.term)) {
+                self.answer(origin, response, cx);
+            } else if let Some(command) = &own.request {
+                self.refuse(
+                    origin,
+                    command,
+                    "another leader's entry was committed in its place",
+                    cx,
+                );
+            }
         }
     }
 

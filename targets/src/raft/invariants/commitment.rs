@@ -15,8 +15,10 @@ use std::sync::Arc;
 #[derive(Debug, Default)]
 pub(super) struct Commitment {
     entries: Vec<Arc<Entry>>,
+    /// The term in which each entry was committed, which may be later than its own.
+    terms: Vec<Term>,
     /// Entries that leaders have applied but may not have on disk yet, in ascending order.
-    held: BTreeMap<NodeId, Vec<(Index, Arc<Entry>)>>,
+    held: BTreeMap<NodeId, Vec<(Index, Term, Arc<Entry>)>>,
 }
 
 impl Commitment {
@@ -29,13 +31,15 @@ impl Commitment {
         Index(self.entries.len() as u64)
     }
 
-    pub(super) fn get(&self, index: Index) -> Option<&Arc<Entry>> {
-        self.entries.get((index.0 as usize).checked_sub(1)?)
+    /// Returns an entry with the term in which it was committed.
+    pub(super) fn get(&self, index: Index) -> Option<(&Arc<Entry>, Term)> {
+        let at = (index.0 as usize).checked_sub(1)?;
+        Some((self.entries.get(at)?, self.terms[at]))
     }
 
     /// Records that a leader has applied an entry.
-    pub(super) fn hold(&mut self, leader: NodeId, index: Index, entry: Arc<Entry>) {
-        self.held.entry(leader).or_default().push((index, entry));
+    pub(super) fn hold(&mut self, leader: NodeId, index: Index, term: Term, entry: Arc<Entry>) {
+        self.held.entry(leader).or_default().push((index, term, entry));
     }
 
     /// Adds the entries that are on the leaders' disks by now.
@@ -43,9 +47,9 @@ impl Commitment {
         for (leader, mut held) in std::mem::take(&mut self.held) {
             let journal = view.journal(leader);
             let durable =
-                held.partition_point(|(index, entry)| has(journal.clone(), *index, entry.term));
-            for (index, entry) in held.drain(..durable) {
-                self.add(leader, index, entry)?;
+                held.partition_point(|(index, _, entry)| has(journal.clone(), *index, entry.term));
+            for (index, term, entry) in held.drain(..durable) {
+                self.add(leader, index, term, entry)?;
             }
             if !held.is_empty() && view.node(leader).is_some() {
                 self.held.insert(leader, held);
@@ -59,17 +63,19 @@ impl Commitment {
         &mut self,
         node: NodeId,
         index: Index,
+        term: Term,
         entry: Arc<Entry>,
     ) -> Result<(), String> {
         match self.get(index) {
-            Some(first) if Arc::ptr_eq(first, &entry) || *first == entry => Ok(()),
-            Some(first) => Err(format!(
+            Some((first, _)) if Arc::ptr_eq(first, &entry) || *first == entry => Ok(()),
+            Some((first, _)) => Err(format!(
                 "{node} applies an entry of term {} at index {index}, where another node applied one \
                  of term {}",
                 entry.term, first.term
             )),
             None if index == self.last().next() => {
                 self.entries.push(entry);
+                self.terms.push(term);
                 Ok(())
             }
             None => Err(format!(

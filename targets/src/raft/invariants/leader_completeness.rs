@@ -10,12 +10,11 @@ pub(super) fn check(step: &Step<'_>, committed: &Commitment) -> Result<(), Strin
     }
     let (id, term, log) = (step.id, step.node.term(), step.node.log());
     let mut index = log.base().next();
-    while let Some(entry) = committed.get(index) {
-        // Entries of later terms may be committed if this leader learned late of its election.
-        if entry.term < term && log.term_at(index) != Some(entry.term) {
+    while let Some((entry, committed_in)) = committed.get(index) {
+        // Later leaders may have committed entries if this one learned late of its election.
+        if committed_in < term && log.term_at(index) != Some(entry.term) {
             return Err(format!(
-                "{id} is the leader of term {term}, but lacks entry {index}, which was committed in term {}",
-                entry.term
+                "{id} is the leader of term {term}, but lacks entry {index}, which was committed in term {committed_in}"
             ));
         }
         index = index.next();

@@ -14,9 +14,9 @@ pub(super) fn check(
         // Missing if a snapshot skipped this index; then another node has applied the entry.
         let Some(entry) = mirror.remove(&index) else { continue };
         if step.node.is_leader() {
-            committed.hold(step.id, index, entry);
+            committed.hold(step.id, index, step.node.term(), entry);
         } else {
-            committed.add(step.id, index, entry)?;
+            committed.add(step.id, index, step.node.term(), entry)?;
         }
     }
     Ok(())

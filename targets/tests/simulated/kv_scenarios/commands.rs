@@ -13,8 +13,8 @@ use quorate_targets::bugs;
 use quorate_targets::node::{Effect, Input, Node, NodeId};
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
-    Delay, Fault, Gate, Link, Nanos, NodeEvent, Observer, Output, Ppm, Setup, Token, View,
-    Violation, World,
+    Delay, DiskBehaviour, Fault, Gate, Link, Nanos, NodeEvent, Observer, Output, Ppm, Setup, Token,
+    View, Violation, World,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -30,6 +30,10 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 pub(crate) trait ScenarioNode:
     Node<Request: TryFrom<api::Request>, Response: Into<api::Response>> + 'static
 {
+    /// Returns the invariants that a cluster without a bug must satisfy.
+    fn invariants() -> Box<dyn Observer<Self>> {
+        Box::new(())
+    }
     /// Returns the timer that a command fires.
     fn timer(command: &str) -> Option<Self::Timer>;
     /// Describes a message in a few words; empty if the output omits it.
@@ -45,7 +49,7 @@ pub(crate) struct Clusters<N: ScenarioNode> {
 
 struct ScenarioCluster<N: ScenarioNode> {
     label: String,
-    world: World<N, MessageRecorder>,
+    world: World<N, MessageRecorder<N>>,
     output_text: Rc<RefCell<String>>,
     /// The requests without a response.
     open_requests: BTreeMap<Token, String>,
@@ -53,8 +57,9 @@ struct ScenarioCluster<N: ScenarioNode> {
     tags: Vec<queue::DeliveryTag>,
 }
 
-/// Records the delivered messages, and checks that real networks and disks could carry them.
-struct MessageRecorder(Rc<RefCell<String>>);
+/// Records the delivered messages, and checks that real networks and disks could carry them. Passes
+/// all events on to the invariants.
+struct MessageRecorder<N>(Rc<RefCell<String>>, Box<dyn Observer<N>>);
 
 /// Asserts that a value does not change when it is written as JSON and read again.
 fn assert_round_trip<T: Serialize + DeserializeOwned>(value: &T) {
@@ -65,8 +70,9 @@ fn assert_round_trip<T: Serialize + DeserializeOwned>(value: &T) {
     }
 }
 
-impl<N: ScenarioNode> Observer<N> for MessageRecorder {
-    fn before(&mut self, _: &View<'_, N>, node: NodeId, input: &Input<N>) {
+impl<N: ScenarioNode> Observer<N> for MessageRecorder<N> {
+    fn before(&mut self, view: &View<'_, N>, node: NodeId, input: &Input<N>) {
+        self.1.before(view, node, input);
         if let Input::Message { from, message } = input {
             assert_round_trip(message);
             let words = N::message(message);
@@ -78,10 +84,11 @@ impl<N: ScenarioNode> Observer<N> for MessageRecorder {
 
     fn after(
         &mut self,
-        _: &View<'_, N>,
-        _: NodeId,
+        view: &View<'_, N>,
+        node: NodeId,
         event: &NodeEvent<'_, N>,
     ) -> std::result::Result<(), Violation> {
+        self.1.after(view, node, event)?;
         let NodeEvent::Stepped(effects) = event else { return Ok(()) };
         for effect in *effects {
             match effect {
@@ -147,7 +154,9 @@ impl<N: ScenarioNode> Clusters<N> {
 impl<N: ScenarioNode> ScenarioCluster<N> {
     fn new(label: &str, setup: Setup) -> Result<ScenarioCluster<N>> {
         let output_text = Rc::new(RefCell::new(String::new()));
-        let world = World::observed(Seed(0), setup, MessageRecorder(Rc::clone(&output_text)))?;
+        let invariants = if label == "correct" { N::invariants() } else { Box::new(()) };
+        let recorder = MessageRecorder(Rc::clone(&output_text), invariants);
+        let world = World::observed(Seed(0), setup, recorder)?;
         let mut cluster = ScenarioCluster {
             label: label.into(),
             world,
@@ -219,6 +228,7 @@ impl<N: ScenarioNode> ScenarioCluster<N> {
             ("once", [from, to]) => self.link(id(from)?, id(to)?, 1, Ppm::NEVER),
             ("heal", []) => self.inject(&Fault::OpenAll),
             ("power-off", nodes) => self.each(nodes, |node| Fault::PowerOff { node })?,
+            ("slow-disk", nodes) => self.each(nodes, slow_disk)?,
             ("start", nodes) => self.each(nodes, |node| Fault::Start { node })?,
             (name, nodes) => match N::timer(name) {
                 Some(timer) => self.fire(nodes, &timer)?,
@@ -403,6 +413,11 @@ impl<N: ScenarioNode> ScenarioCluster<N> {
         }
         Ok(text)
     }
+}
+
+/// Returns the fault that makes each sync take 10 ms.
+fn slow_disk(node: NodeId) -> Fault {
+    Fault::Disk { node, disk: DiskBehaviour::healthy(Delay::Fixed(Nanos::from_millis(10))) }
 }
 
 /// Parses the ID of a transaction, which consists of its boot and its number: `1.3`.

@@ -3,12 +3,18 @@
 use super::commands::ScenarioNode;
 use super::words::{command, response, state};
 use quorate_targets::node::Node;
+use quorate_targets::raft::invariants::Invariants;
 use quorate_targets::raft::{
     AppendResult, Entry, Index, Message, RaftKv, Timer, Vote, VoteRequest,
 };
+use quorate_targets::sim::Observer;
 use std::fmt::Write as _;
 
 impl ScenarioNode for RaftKv {
+    fn invariants() -> Box<dyn Observer<RaftKv>> {
+        Box::new(Invariants::default())
+    }
+
     fn timer(command: &str) -> Option<Timer> {
         Some(match command {
             "silence" => Timer::Silence,
