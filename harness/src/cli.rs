@@ -23,6 +23,7 @@ pub use crate::usage::{UsageError, file_error, usage_error, usage_error_from};
 use crate::errln;
 use crate::terminal::out;
 use crate::world::external::{scratch, supervise};
+use crate::world::processes::StartError;
 use crate::world::switch::namespace;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
@@ -104,6 +105,9 @@ pub fn main() -> ExitCode {
     };
     let code = dispatch(cli.command).unwrap_or_else(|error| {
         errln!("quorate: {error:#}");
+        if matches!(error.downcast_ref(), Some(StartError::Interrupted)) {
+            return exit_code(Valid::Unknown);
+        }
         let usage = error.downcast_ref::<UsageError>().is_some();
         ExitCode::from(if usage { EXIT_USAGE } else { EXIT_FAILURE })
     });

@@ -25,6 +25,7 @@ use crate::report;
 use crate::terminal::progress::Progress;
 use crate::text;
 use crate::world::cluster::logs::LogLimit;
+use crate::world::processes::StartError;
 use crate::world::{self, Leftovers, World, WorldEvent};
 use anyhow::{Context, Result, bail};
 use interpreter::{Counts, Interpreter};
@@ -180,7 +181,7 @@ pub fn await_service(plan: &Plan, world: &mut dyn World, recorder: &mut Recorder
                     return Ok(false);
                 }
             }
-            Some(WorldEvent::Interrupted) => bail!("interrupted before the load began"),
+            Some(WorldEvent::Interrupted) => return Err(StartError::Interrupted.into()),
             Some(WorldEvent::Stopped { what, reason }) => {
                 let value = stopped::value(&what, &reason);
                 recorder.record(recorder::nemesis(world.now(), stopped::EVENT, value))?;

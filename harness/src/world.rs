@@ -211,7 +211,10 @@ pub fn open(plan: &Plan, folder: &Path) -> Result<Box<dyn World>> {
     if let Some(conditions) = plan.conditions {
         let options = sim::Options::of_plan(plan, conditions);
         let mut world = Simulated::new(&options)?;
-        world.watch_interrupt(is_interrupted);
+        // An earlier interrupt has ended a hunt, whose failures must still be saved.
+        if !interrupt::is_requested() {
+            world.watch_interrupt(is_interrupted);
+        }
         return Ok(Box::new(world));
     }
     // From here on, the nodes are processes that die with the harness.

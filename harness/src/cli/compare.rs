@@ -17,12 +17,12 @@ use crate::plan::catalog;
 use crate::plan::duration;
 use crate::plan::script::Script;
 use crate::run;
-use crate::terminal::out;
-use crate::terminal::output;
+use crate::terminal::{interrupt, out, output};
 use crate::world::Leftovers;
+use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
 use crate::world::switch::namespace;
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
@@ -257,6 +257,7 @@ fn plan(args: &Args, run_options: &RunOptions, configuration: &Configuration) ->
 }
 
 fn carry_out(args: &Args, plan: &Plan) -> Result<run::FinishedRun> {
+    ensure!(!interrupt::is_requested(), StartError::Interrupted);
     let options = run::Options { results: args.options.results.clone(), quiet: args.options.quiet };
     let mut done = run::run(plan, &options)?;
     // The next run starts before this one is dropped.

@@ -1,13 +1,14 @@
 //! `quorate regress`: repeats runs that once showed a violation, which all must be valid now.
 
-use super::run::{Tally, is_interrupted, update};
-use super::{Format, usage_error};
+use super::run::{Tally, update};
+use super::{Format, exit_code, usage_error};
 use crate::plan::Plan;
 use crate::plan::command::quote;
 use crate::run::{self, results};
-use crate::terminal::ci;
+use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
+use quorate_checkers::verdict::Valid;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -46,13 +47,19 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         let options = run::Options { results: args.results.clone(), quiet: args.quiet };
         let mut tally = Tally::new();
         for (path, plan) in &plans {
+            if interrupt::is_requested() {
+                // The remaining plans may be invalid.
+                let code = tally.finish(args.format, results)?;
+                return Ok(if code == ExitCode::SUCCESS {
+                    exit_code(Valid::Unknown)
+                } else {
+                    code
+                });
+            }
             let mut done = run::run(plan, &options)?;
             let name = path.display().to_string();
             tally.add(&name, plan, &mut done, args.format)?;
             results.add(&name, plan, &done);
-            if is_interrupted(&done) {
-                break;
-            }
         }
         tally.finish(args.format, results)
     })

@@ -4,7 +4,7 @@ mod plan;
 mod repeat;
 
 pub(super) use plan::{concurrency, pairs, plan, random_seed, update};
-pub(super) use repeat::{Tally, is_interrupted};
+pub(super) use repeat::Tally;
 
 use super::{Format, exit_code};
 use crate::errln;

@@ -63,11 +63,16 @@ async fn any(signals: &mut [Signal]) {
     futures_util::future::select_all(next).await;
 }
 
+/// Returns whether the user has asked to end the program.
+pub fn is_requested() -> bool {
+    WANTED.load(Ordering::SeqCst)
+}
+
 /// Waits until the user asks to end the program.
 pub async fn requested() {
     // Created before the check, so that no interrupt is missed.
     let notified = NOTIFY.notified();
-    if !WANTED.load(Ordering::SeqCst) {
+    if !is_requested() {
         notified.await;
     }
 }

@@ -9,14 +9,13 @@ use crate::outln;
 use crate::plan::Plan;
 use crate::run::FinishedRun;
 use crate::run::results::file;
-use crate::terminal::ci;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
+use crate::terminal::{ci, interrupt};
 use crate::text;
 use crate::usage::usage_error;
 use crate::world::Leftovers;
 use anyhow::{Context, Result};
-use quorate_checkers::recovery::INTERRUPTED;
 use quorate_checkers::verdict::{Valid, Verdict};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -186,17 +185,12 @@ pub(super) fn main(args: &Args, limit: Limit, results: &mut ci::Results) -> Resu
             results.add(&plan.name(), &plan, &done);
         }
         args.keep(&plan, &done)?;
-        let is_over = done.verdict.valid == Valid::False || is_interrupted(&done);
+        let is_over = done.verdict.valid == Valid::False || interrupt::is_requested();
         if is_over || !limit.allows_another(&tally) {
             return tally.finish(options.format, results);
         }
         seed = seed.wrapping_add(1);
     }
-}
-
-/// Checks whether Ctrl-C ended the run, which ends the remaining runs too.
-pub(in crate::cli) fn is_interrupted(done: &FinishedRun) -> bool {
-    done.history.nemesis().any(|event| event.f.as_str() == INTERRUPTED)
 }
 
 /// Removes the files of the database. They can be large, and nobody needs those of a valid run.
