@@ -12,6 +12,7 @@ pub mod shrink;
 pub mod trial;
 
 use crate::plan::Plan;
+use crate::plan::nemesis::FaultKind;
 use anyhow::Result;
 use novelty::Corpus;
 use parameters::FixedParameters;
@@ -114,7 +115,8 @@ pub fn hunt(
 ) -> Result<Tally> {
     let begun = Instant::now();
     let mut tally = Tally::default();
-    let mut corpus = Corpus::new(Seed(options.from));
+    let faults = options.fixed.faults.as_deref().unwrap_or(FaultKind::ALL);
+    let mut corpus = Corpus::new(Seed(options.from), faults.to_vec());
     loop {
         let left = options.runs.map_or(u64::MAX, |runs| runs - tally.runs);
         let late = options.time.is_some_and(|time| begun.elapsed() >= time);
@@ -124,7 +126,8 @@ pub fn hunt(
         let numbers = (tally.runs..).take(BATCH.min(usize::try_from(left).unwrap_or(BATCH)));
         let plans = numbers
             .map(|number| {
-                let fresh = parameters::random_plan(&options.fixed, Seed(options.from + number))?;
+                let seed = Seed(options.from.wrapping_add(number));
+                let fresh = parameters::random_plan(&options.fixed, seed)?;
                 Ok(match options.strategy {
                     Strategy::Random => fresh,
                     Strategy::Novelty => corpus.vary(fresh),

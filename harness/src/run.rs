@@ -252,7 +252,10 @@ fn main_phase(
     load: &mut dyn Generator,
 ) -> Result<()> {
     interpreter.run(load, &plan.schedule, None)?;
-    let used = |kind: &&FaultKind| plan.nemesis.iter().any(|name| name == kind.name());
+    let used = |kind: &&FaultKind| {
+        plan.nemesis.iter().any(|name| name == kind.name())
+            || plan.schedule.iter().any(|scheduled| scheduled.action.kind() == **kind)
+    };
     for kind in FaultKind::ALL.iter().filter(used) {
         interpreter.apply(&Action::End(*kind), load)?;
     }

@@ -9,7 +9,7 @@
 //! greybox fuzzing.
 
 use crate::plan::Plan;
-use crate::plan::nemesis::{Aim, Pause, Power, Scheduled};
+use crate::plan::nemesis::{Aim, FaultKind, Pause, Power, Scheduled};
 use quorate_targets::seed::Seed;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -26,6 +26,8 @@ pub struct Corpus {
     rng: ChaCha8Rng,
     seen: BTreeSet<u64>,
     kept: Vec<KeptPlan>,
+    /// The kinds of faults that variations may add.
+    faults: Vec<FaultKind>,
 }
 
 #[derive(Debug)]
@@ -37,8 +39,8 @@ struct KeptPlan {
 
 impl Corpus {
     /// Creates an empty corpus.
-    pub fn new(seed: Seed) -> Corpus {
-        Corpus { rng: seed.stream("novelty"), seen: BTreeSet::new(), kept: Vec::new() }
+    pub fn new(seed: Seed, faults: Vec<FaultKind>) -> Corpus {
+        Corpus { rng: seed.stream("novelty"), seen: BTreeSet::new(), kept: Vec::new(), faults }
     }
 
     /// Returns the number of different hashes seen.
@@ -112,19 +114,17 @@ impl Corpus {
                 let cuts_power = rng.random_ratio(1, 2);
                 let aim = Aim::Leader;
                 let action = if cuts_power { Power { aim }.into() } else { Pause { aim }.into() };
-                plan.schedule.push(Scheduled { at_ms: at_ms + rng.random_range(1..50), action });
+                let next = Scheduled { at_ms: at_ms + rng.random_range(1..50), action };
+                if self.faults.contains(&next.action.kind()) {
+                    plan.schedule.push(next);
+                }
             }
             4 => plan.conditions = fresh.conditions,
+            // Options such as quorums depend on the size of the cluster.
+            _ if plan.nodes != fresh.nodes => {}
             _ => {
                 plan.target_options.clone_from(&fresh.target_options);
                 plan.workload_options.clone_from(&fresh.workload_options);
-            }
-        }
-        // Only the kinds listed in the plan are healed at the end of the run.
-        for scheduled in &plan.schedule {
-            let kind = scheduled.action.kind().name();
-            if !plan.nemesis.iter().any(|known| known == kind) {
-                plan.nemesis.push(kind.to_owned());
             }
         }
     }

@@ -161,3 +161,11 @@ fn another_workload_is_checked_against_what_the_target_file_promises() {
         assert_eq!(names, expected.map(|name| vec![name]), "{workload}");
     }
 }
+
+#[test]
+fn faults_that_only_the_schedule_names_are_healed() {
+    let mut plan = random_plan(&short("raft-kv", "register"), Seed(1)).unwrap();
+    plan.nemesis.clear();
+    plan.schedule.pop();
+    assert_eq!(carry_out(&plan, Detail::Digest).unwrap().verdict.valid, Valid::True);
+}

@@ -121,7 +121,9 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
                     event: first.index.0,
                 });
             }
-            FaultEvent::Ends(kind) if outcome == "installed" => {
+            // Healing is skipped if another action has ended the fault, such as the kill of a
+            // paused node.
+            FaultEvent::Ends(kind) if outcome != "indeterminate" => {
                 for window in windows.iter_mut().filter(|w| w.kind == kind && w.end == last) {
                     window.end = event.time.0.max(window.begin);
                 }
@@ -143,7 +145,7 @@ impl ActiveFaults {
             (FaultEvent::Begins(kind), Some(outcome)) if outcome != "skipped" => {
                 self.0.insert(kind);
             }
-            (FaultEvent::Ends(kind), Some("installed")) => {
+            (FaultEvent::Ends(kind), Some("installed" | "skipped")) => {
                 self.0.remove(&kind);
             }
             _ => {}
@@ -226,18 +228,25 @@ mod tests {
     use super::*;
     use quorate_checkers::history::jsonl;
 
-    fn took_effect(events: &[(&str, &str, &str)]) -> bool {
+    fn history(events: &[(&str, &str, &str)]) -> History {
         let lines = events.iter().map(|(f, outcome, value)| {
             format!(
                 r#"{{"time":0,"process":"nemesis","type":"info","f":"{f}","value":{value},"outcome":"{outcome}"}}"#
             )
         });
         let text = lines.collect::<Vec<_>>().join("\n");
-        any_took_effect(&jsonl::read(text.as_bytes(), "test").unwrap())
+        jsonl::read(text.as_bytes(), "test").unwrap()
+    }
+
+    #[test]
+    fn a_pause_ends_although_there_is_nothing_to_resume() {
+        let history = history(&[("pause", "installed", "null"), ("resume", "skipped", "null")]);
+        assert!(windows(&history)[0].end < end_of(&history));
     }
 
     #[test]
     fn a_partition_without_messages_has_no_effect() {
+        let took_effect = |events: &[_]| any_took_effect(&history(events));
         let kill = ("kill", "installed", r#"["n1"]"#);
         let cut = ("start-partition", "installed", r#"{"n1":["n2"]}"#);
         let count = |n| {
