@@ -19,6 +19,7 @@ use crate::plan::script::Script;
 use crate::run;
 use crate::terminal::{interrupt, out, output};
 use crate::world::Leftovers;
+use crate::world::external::secret;
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
 use crate::world::switch::namespace;
@@ -137,6 +138,7 @@ struct Configuration {
 /// targets: a part with `=` but without `:` is another option of the target before it.
 fn configurations(text: &str) -> Result<Vec<Configuration>> {
     let mut all: Vec<Configuration> = Vec::new();
+    let error = |why: String| usage_error(secret::hide(&format!("--targets {text}: {why}")));
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let option = match options_of(part) {
             Some((target, option)) => {
@@ -151,16 +153,12 @@ fn configurations(text: &str) -> Result<Vec<Configuration>> {
         };
         let Some(option) = option else { continue };
         let Some(last) = all.last_mut() else {
-            return Err(usage_error(format!("--targets {text}: {option} has no target before it")));
+            return Err(error(format!("{option} has no target before it")));
         };
         match option.split_once('=') {
             Some(("bug", name)) => last.bugs.push(name.to_owned()),
             Some(_) => last.options.push(option.to_owned()),
-            None => {
-                return Err(usage_error(format!(
-                    "--targets {text}: {option:?} is not of the form KEY=VALUE"
-                )));
-            }
+            None => return Err(error(format!("{option:?} is not of the form KEY=VALUE"))),
         }
     }
     if all.is_empty() {
@@ -203,6 +201,8 @@ fn run_all(args: &Args, configurations: &[Configuration]) -> Result<Vec<Column>>
         // Make all plans before running anything, so that errors are reported immediately.
         let plan = plan(args, &run_options, configuration)?;
         run_options.seed = Some(plan.seed.0);
+        // The operations of the first target mean nothing in another workload.
+        run_options.workload = Some(plan.workload.clone());
         if plan.nodes > 0 {
             run_options.nodes = Some(plan.nodes);
         }

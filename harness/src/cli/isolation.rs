@@ -59,14 +59,14 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let TargetChoice::External(target) = catalog::target_choice(&args.target, &mut options)? else {
         return Err(not_sql(&args.target));
     };
-    let scheme = target.file.client_url().and_then(|(scheme, _)| schemes::scheme(&scheme));
-    if !scheme.is_some_and(|scheme| [sql::POSTGRES, sql::MYSQL].contains(&scheme.name)) {
-        return Err(not_sql(&args.target));
+    let (scheme, rest) = target.file.client_url().unwrap_or_default();
+    if !schemes::scheme(&scheme).is_some_and(|it| [sql::POSTGRES, sql::MYSQL].contains(&it.name)) {
+        return Err(not_sql(&target.argument));
     }
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let table = runtime.block_on(async {
         if !target.file.starts_nodes() {
-            return measure(args, &target.argument, None).await;
+            return measure(args, &secret::hide(&(scheme + &rest)), None).await;
         }
         let server = Server::start(&target, &options).await?;
         let table = measure(args, &server.url(), Some(target.file.ready_timeout)).await;

@@ -208,7 +208,7 @@ fn test(args: &Test) -> Result<ExitCode> {
     let mut valid = Valid::True;
     for number in 0..args.test_count.max(1) {
         if number > 0 {
-            plan = plan::of(&Test { seed: Some(plan.seed.0 + 1), ..args.clone() })?;
+            plan = plan::of(&Test { seed: Some(plan.seed.0.wrapping_add(1)), ..args.clone() })?;
         }
         valid = carry_out(args, &plan)?.valid;
         if valid != Valid::True {

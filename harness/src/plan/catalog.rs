@@ -101,9 +101,10 @@ pub fn simulated(argument: &str) -> Result<Target> {
         TargetChoice::BuiltIn(target) => {
             Err(usage_error(format!("{} has no nodes to simulate", target.name)))
         }
-        TargetChoice::External(_) => Err(usage_error(format!(
+        TargetChoice::External(target) => Err(usage_error(format!(
             "{argument} cannot be simulated, only the bundled databases can ({}). To test it with real processes: quorate run {argument}",
-            registry::TARGETS.iter().map(|target| target.info.name).collect::<Vec<_>>().join(", ")
+            registry::TARGETS.iter().map(|target| target.info.name).collect::<Vec<_>>().join(", "),
+            argument = target.argument
         ))),
     }
 }

@@ -1,6 +1,6 @@
 //! Converts a plan back to the command line that makes it.
 
-use super::{Plan, defaults};
+use super::{External, Plan, defaults};
 use crate::plan::duration;
 use crate::plan::nemesis;
 use quorate_targets::registry;
@@ -18,13 +18,14 @@ impl Plan {
         let target = self.external.as_ref().map_or(&self.target, |external| &external.argument);
         let mut words = vec!["quorate".to_owned(), subcommand.to_owned(), quote(target)];
         let mut flag = |name: &str, value: String| words.extend([name.to_owned(), quote(&value)]);
-        let info = registry::find(&self.target).ok().map(|target| target.info);
+        // A target file may have the name of a bundled database.
+        let info = registry::find(target).ok().map(|target| target.info);
         let default_workload = info.map_or("register", |info| info.workloads[0]);
         if self.workload != default_workload {
             flag("--workload", self.workload.clone());
         }
         let nodes = info.map_or(0, |info| info.nodes);
-        if self.nodes > 0 && (self.nodes != nodes || self.external.is_some()) {
+        if self.nodes != nodes {
             flag("--nodes", self.nodes.to_string());
         }
         if self.concurrency != defaults::clients(self.nodes) {
@@ -45,7 +46,8 @@ impl Plan {
         if self.nemesis_interval != defaults::INTERVAL {
             flag("--nemesis-interval", duration::format(self.nemesis_interval));
         }
-        if self.limits.recovery != RECOVERY {
+        let may_have_other_default = |external: &External| external.file.contains("recovery");
+        if self.limits.recovery != RECOVERY || self.external.iter().any(may_have_other_default) {
             flag("--recovery", duration::format(self.limits.recovery));
         }
         if nemesis::is_aimed_at_leaders(&self.schedule) {

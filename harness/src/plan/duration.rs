@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+/// Ten years. Longer durations are cut to this, so that times in nanoseconds cannot overflow.
+const MAX: Duration = Duration::from_hours(10 * 365 * 24);
+
 /// Parses a duration. A plain number means seconds, as in Jepsen and Maelstrom.
 pub fn parse(text: &str) -> Result<Duration, String> {
     let error =
@@ -17,7 +20,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
         "h" => number * 3600.0,
         _ => return Err(error()),
     };
-    Duration::try_from_secs_f64(seconds).map_err(|_| error())
+    Ok(Duration::try_from_secs_f64(seconds).map_err(|_| error())?.min(MAX))
 }
 
 /// Formats a duration so that [`parse`] can read it, with a precision of 1 ms.
@@ -44,7 +47,7 @@ pub mod as_ms {
 
     /// Implements `#[serde(with)]`.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-        u64::deserialize(deserializer).map(Duration::from_millis)
+        u64::deserialize(deserializer).map(|ms| Duration::from_millis(ms).min(super::MAX))
     }
 }
 
@@ -61,6 +64,7 @@ mod tests {
             ("2m", 120_000),
             ("1h", 3_600_000),
             ("20", 20_000),
+            ("9999999999999999999", MAX.as_millis()),
         ] {
             let duration = parse(text).unwrap();
             assert_eq!(duration.as_millis(), ms, "{text}");

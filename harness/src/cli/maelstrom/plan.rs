@@ -231,7 +231,8 @@ fn program(path: &Path) -> Result<PathBuf> {
         _ => "sh",
     };
     let is_script = head.starts_with(b"#!");
-    if read.is_ok() && !is_script && !head.starts_with(b"\x7fELF") {
+    let is_binary = head.contains(&0);
+    if read.is_ok() && !is_script && !is_binary {
         return Err(usage_error(format!(
             "--bin {shown}: the system cannot execute this file. If it is a script, its first line \
              must name the interpreter: #!/usr/bin/env {interpreter}"
