@@ -10,18 +10,18 @@ pub mod progress;
 use crate::plan::Plan;
 use crate::report;
 use crate::run::results::{self, VerdictFile, file};
-use crate::run::{self, remarks};
+use crate::run::{Run, remarks};
 use anyhow::{Context, Result};
 use exercise::Exercise;
 use quorate_checkers::verdict::Verdict;
 use std::path::Path;
 
 /// Runs a plan in `folder` and removes everything that names the bug.
-pub fn run_hidden(exercise: &Exercise, plan: &Plan, folder: &Path) -> Result<Verdict> {
+pub fn run_hidden(exercise: &Exercise, run: Run, folder: &Path) -> Result<Verdict> {
     std::fs::create_dir_all(folder)
         .with_context(|| format!("cannot create {}", folder.display()))?;
-    let done = run::run_in(folder.to_owned(), plan, true)?;
-    let mut shown = Plan { bugs: Vec::new(), ..plan.clone() };
+    let done = run.carry_out(folder.to_owned(), true)?;
+    let mut shown = Plan { bugs: Vec::new(), ..done.plan };
     shown.command = format!("quorate learn {}", exercise.name);
     shown.target_options.retain(|name, _| !exercise.hidden.contains(name));
     let mut verdict = done.verdict;

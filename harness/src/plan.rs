@@ -1,5 +1,10 @@
 //! The plan of a run: everything that decides it, as data. It is made from the command line
 //! before anything starts, written to `plan.json`, and is enough to repeat the run.
+//!
+//! Even the faults are drawn in advance, from the seed. So a plan can be changed like any other
+//! data: shrinking removes faults and operations from it, and `quorate compare` gives several
+//! targets the same operations. A simulation repeats a plan exactly. Real nodes get the same
+//! faults at about the same times.
 
 pub mod catalog;
 pub(crate) mod command;
@@ -8,10 +13,11 @@ pub mod known;
 pub mod maelstrom;
 pub mod nemesis;
 pub mod script;
+pub mod subject;
 
 use crate::plan::script::Script;
 use maelstrom::Maelstrom;
-use nemesis::Scheduled;
+use nemesis::{FaultKind, Scheduled};
 use quorate_targets::bugs::Bug;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -20,6 +26,9 @@ use quorate_workloads::finale::RECOVERY;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// The maximum number of clients.
+pub const CONCURRENCY_MAX: usize = 10_000;
 
 /// Default settings of a run. Targets have further defaults of their own.
 pub mod defaults {
@@ -147,6 +156,71 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Returns a plan with the default load and without faults.
+    pub fn new(target: &str, workload: &str, nodes: u16) -> Plan {
+        Plan {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            command: String::new(),
+            target: target.to_owned(),
+            external: None,
+            maelstrom: None,
+            workload: workload.to_owned(),
+            nodes,
+            concurrency: defaults::clients(nodes),
+            rate: defaults::RATE,
+            time_limit: defaults::TIME_LIMIT,
+            nemesis: Vec::new(),
+            nemesis_interval: defaults::INTERVAL,
+            seed: Seed(0),
+            bugs: Vec::new(),
+            target_options: BTreeMap::new(),
+            workload_options: BTreeMap::new(),
+            limits: Limits::default(),
+            schedule: Vec::new(),
+            conditions: None,
+            clients_only: false,
+            fail_fast: false,
+            script: None,
+        }
+    }
+
+    /// Draws the schedule from the seed. Omits the kinds for which the cluster is too small.
+    pub fn draw_faults(&mut self, kinds: &[FaultKind]) {
+        let (interval, length) = (self.nemesis_interval, self.time_limit);
+        self.schedule = nemesis::schedule(kinds, interval, length, &self.members(), self.seed);
+        let drawn = kinds.iter().filter(|kind| self.schedules(**kind));
+        self.nemesis = drawn.map(FaultKind::to_string).collect();
+    }
+
+    /// Checks whether the schedule has a fault of this kind.
+    pub fn schedules(&self, kind: FaultKind) -> bool {
+        self.schedule.iter().any(|scheduled| scheduled.action.kind() == kind)
+    }
+
+    /// Returns the kinds of faults that it names or schedules, in the order of their healing.
+    pub fn faults(&self) -> Vec<FaultKind> {
+        let mut kinds = FaultKind::ALL.to_vec();
+        kinds.retain(|kind| self.schedules(*kind) || self.nemesis.contains(&kind.to_string()));
+        kinds
+    }
+
+    /// Checks the numbers, whether they come from a command line or from a file.
+    pub fn validate(&self) -> Result<(), String> {
+        Err(if !self.rate.is_finite() || self.rate < 0.0 {
+            format!("--rate {} is not a valid number of operations per second", self.rate)
+        } else if !(1..=CONCURRENCY_MAX).contains(&self.concurrency) {
+            format!("the number of clients must be from 1 to {CONCURRENCY_MAX}")
+        } else if self.time_limit.is_zero() {
+            "--time-limit must be greater than 0".into()
+        } else if self.nemesis_interval < Duration::from_millis(10) {
+            "--nemesis-interval must be at least 10ms".into()
+        } else if self.limits.recovery.is_zero() {
+            "--recovery must be greater than 0".into()
+        } else {
+            return Ok(());
+        })
+    }
+
     /// Returns the members of the cluster.
     pub fn members(&self) -> Vec<NodeId> {
         match &self.maelstrom {

@@ -1,9 +1,10 @@
 //! The interface between the interpreter and the system under test: it accepts operations and
 //! faults, and reports their outcomes.
 //!
-//! The interpreter drives a [`World`] and cannot tell which kind it is: [`processes`] on this
-//! machine, nodes in virtual time ([`sim`]), or a map inside the harness ([`null`]). A world
-//! never writes to the history; it acts and reports.
+//! There are two worlds: [`processes`] on this machine, which run in real time, and a cluster in
+//! virtual time ([`sim`]). Operations and faults only begin in a call. Each ends later with a
+//! [`WorldEvent`], which [`World::poll`] returns. This is the only method that waits, so a
+//! simulation can let its time pass there. A world never writes to the history.
 
 mod client_threads;
 pub mod cluster;
@@ -11,7 +12,7 @@ pub mod external;
 mod injector;
 mod maelstrom;
 pub mod network;
-pub mod null;
+mod null;
 pub mod processes;
 pub mod proxy;
 pub mod sim;
@@ -20,63 +21,89 @@ mod statuses;
 pub mod switch;
 mod target_file;
 
-use crate::plan::catalog;
+use crate::plan::Plan;
 use crate::plan::nemesis::{Action, FaultOutcome};
-use crate::plan::{External, Plan};
+use crate::plan::subject::Subject;
 use crate::run::link_traffic::LinkTraffic;
 use crate::run::messages::Message;
 use crate::terminal::interrupt::{self, AtExit};
-use crate::usage::{usage_error, usage_error_from, with_sources};
-use anyhow::{Context, Result};
-use cluster::Setup;
+use anyhow::Result;
 use external::deployment::Deployment;
-use external::file::TargetFile;
-use external::secret;
-use null::Null;
-use processes::{Processes, StartError};
+use processes::Processes;
 use quorate_checkers::history::Nanos;
 use quorate_checkers::value::Value;
-use quorate_targets::api::kv::Session;
 use quorate_targets::api::{Outcome, Request};
-use quorate_targets::caller::Policy;
 use quorate_targets::node::{NodeId, Status};
-use quorate_targets::sim::{Cluster, RoleChange};
+use quorate_targets::sim::{RoleChange, Trace};
 use quorate_workloads::generator::Invocation;
-use quorate_workloads::workload::Completion;
+use quorate_workloads::workload::{Completion, Workload};
 use sim::Simulated;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+/// A system under test with its clients.
+pub trait World {
+    /// Returns the nanoseconds since the run began.
+    fn now(&self) -> Nanos;
+
+    /// Begins an operation of an idle client thread. [`WorldEvent::Completed`] follows.
+    fn invoke(&mut self, thread: usize, operation: Operation);
+
+    /// Begins a fault action. [`WorldEvent::Injected`] follows, and the next must wait for that.
+    fn inject(&mut self, action: &Action);
+
+    /// Waits for the next event, but not longer than until the given time.
+    fn poll(&mut self, until: Nanos) -> Option<WorldEvent>;
+
+    /// Returns what is known about the nodes now.
+    fn state(&mut self) -> State<'_>;
+
+    /// Prepares the final phase, so that it tests only the database: simulated networks and disks
+    /// become ideal, and clients that fail from now on are replaced.
+    fn end_disturbances(&mut self);
+
+    /// Shuts the world down. No part of it is running afterwards.
+    fn stop(self: Box<Self>) -> Remains;
+}
+
+/// An operation for a client, which sends it in the form that it understands.
+#[derive(Debug)]
+pub struct Operation {
+    /// The node to send it to.
+    pub node: NodeId,
+    /// The process number of the client.
+    pub process: u64,
+    /// The form of the history, for the programs of users.
+    pub invocation: Invocation,
+    /// The form of an API, for built-in clients.
+    pub request: Request,
+}
+
+/// How an operation ended, in the form in which it was sent.
+#[derive(Debug)]
+pub enum Answer {
+    /// The result of its request.
+    Outcome(Outcome),
+    /// The result of its invocation.
+    Completion(Completion),
+    /// The client has a bug, so its answers mean nothing. The run must end.
+    ClientBug(String),
+}
+
 /// An event that a world reports.
 #[derive(Debug)]
 pub enum WorldEvent {
-    /// The operation of a thread ended.
+    /// An operation ended.
     Completed {
-        /// The thread.
+        /// Its client thread.
         thread: usize,
-        /// The outcome that the client knows.
-        outcome: Outcome,
+        /// What the client knows.
+        answer: Answer,
+        /// Whether the client can continue at once. Otherwise [`WorldEvent::Ready`] follows.
+        is_ready: bool,
     },
-    /// The operation that a thread began with [`World::perform`] ended.
-    Performed {
-        /// The thread.
-        thread: usize,
-        /// The completion, as it goes into the history.
-        completion: Completion,
-    },
-    /// The client of a thread needs time after its current operation, so the thread must not get
-    /// another one before [`WorldEvent::Prepared`].
-    Preparing {
-        /// The thread.
-        thread: usize,
-    },
-    /// The client of a thread is ready for the next operation.
-    Prepared {
-        /// The thread.
-        thread: usize,
-    },
-    /// A client has a bug, so the outcomes that it reports mean nothing. The run must end.
-    ClientBug(String),
+    /// The client of this thread is ready again, for example because it has a new connection.
+    Ready(usize),
     /// The latest fault action has been carried out.
     Injected(FaultOutcome),
     /// An event to be recorded in the history.
@@ -94,15 +121,40 @@ pub enum WorldEvent {
         reason: String,
     },
     /// The simulation cannot continue: an invariant is violated, or virtual time no longer
-    /// advances.
-    Stopped {
-        /// A short name of the problem.
-        what: String,
-        /// A description of the problem, in one sentence.
-        reason: String,
-    },
+    /// advances. The value describes this for the history.
+    Stopped(Value),
     /// The user asked to end the run (Ctrl-C).
     Interrupted,
+}
+
+/// What is known about the nodes at one time.
+#[derive(Debug)]
+pub struct State<'a> {
+    /// The time.
+    pub time: Nanos,
+    /// The latest status that each node reported. Nodes that do not answer are missing.
+    pub statuses: BTreeMap<NodeId, Status>,
+    /// All changes of role or term so far whose exact time is known.
+    pub role_changes: &'a [RoleChange],
+    /// Whether the next phase can begin. Databases need time after a start or a restart.
+    pub is_ready: bool,
+    /// The numbers of messages so far if a checker needs them, and otherwise `null`.
+    pub sent: Value,
+}
+
+/// What remains of a world after it has stopped.
+#[derive(Debug, Default)]
+pub struct Remains {
+    /// A limited number of the messages between the nodes.
+    pub messages: Vec<Message>,
+    /// The number of all these messages, if they were counted.
+    pub sent: Option<u64>,
+    /// The traffic of each link, if it was counted.
+    pub links: Vec<LinkTraffic>,
+    /// The latest events of a simulation.
+    pub trace: Option<Trace>,
+    /// To be dropped when there is a verdict.
+    pub leftovers: Leftovers,
 }
 
 /// What a run leaves behind: keys in a running database, disks, and everything that the `cleanup`
@@ -114,81 +166,27 @@ pub struct Leftovers {
     _deployment: Option<Deployment>,
 }
 
-/// A system under test with its clients; see the [module](self).
-pub trait World {
-    /// Returns the nanoseconds since the run began.
-    fn now(&mut self) -> Nanos;
-
-    /// Begins an operation of an idle thread, whose client is connected to `node`.
-    fn invoke(&mut self, thread: usize, node: NodeId, request: Request);
-
-    /// Returns whether clients accept the operation as this API request ([`World::invoke`]).
-    /// Otherwise they need it in the form of the history ([`World::perform`]).
-    fn accepts_request(&self, request: &Request) -> bool {
-        let _ = request;
-        true
-    }
-
-    /// Begins an operation of an idle thread, in the form of the history. `process` is the thread's
-    /// current process number, and its client is connected to `node`.
-    fn perform(&mut self, thread: usize, node: NodeId, process: u64, invocation: &Invocation) {
-        let _ = (thread, node, process, invocation);
-    }
-
-    /// Begins a fault action. At most one may be in progress at a time.
-    fn inject(&mut self, action: &Action);
-
-    /// Waits for the next event, but not longer than until the given time.
-    fn poll(&mut self, until: Nanos) -> Option<WorldEvent>;
-
-    /// Returns the latest status that each node reported. Nodes that do not answer are missing.
-    fn statuses(&mut self) -> BTreeMap<NodeId, Status>;
-
-    /// Prepares the final phase, when all faults have ended: restores normal network and disk
-    /// conditions, so that the phase tests only the database. Only simulations have other ones.
-    fn end_disturbances(&mut self) {}
-
-    /// Returns whether all running nodes can serve, according to their status. Real databases
-    /// need time after a restart.
-    fn is_ready(&mut self) -> bool {
-        true
-    }
-
-    /// Returns the simulated cluster with its trace and counters, if this is a simulation.
-    fn simulation(&self) -> Option<&dyn Cluster> {
-        None
-    }
-
-    /// Returns the messages sent between the nodes so far. Only a limited number is kept.
-    fn messages(&mut self) -> Vec<Message> {
-        Vec::new()
-    }
-
-    /// Returns the number of messages so far, as a value for the history; `null` where they are
-    /// not counted.
-    fn sent(&mut self) -> Value {
-        Value::Null
-    }
-
-    /// Returns how many messages each link between nodes has carried so far, where they are
-    /// counted.
-    fn link_traffic(&mut self) -> Vec<LinkTraffic> {
-        Vec::new()
-    }
-
-    /// Returns the changes of role or term since the previous call. Only a simulation knows them
-    /// exactly.
-    fn role_changes(&mut self) -> Vec<RoleChange> {
-        Vec::new()
-    }
-
-    /// Returns what the run leaves behind. The caller drops it when there is a verdict.
-    fn leftovers(&mut self) -> Leftovers {
-        Leftovers::default()
-    }
-
-    /// Shuts the world down. No part of it is running afterwards, even if this returns an error.
-    fn stop(self: Box<Self>) -> Result<()>;
+/// Opens the world of a run: starts its nodes, with their files in `folder`, and its clients.
+pub fn open(
+    subject: &Subject,
+    plan: &Plan,
+    workload: &dyn Workload,
+    folder: &Path,
+) -> Result<Box<dyn World>> {
+    interrupt::listen()?;
+    Ok(match subject {
+        Subject::Simulated(target, conditions) => {
+            Box::new(Simulated::new(target, *conditions, plan, None)?)
+        }
+        Subject::Bundled => Box::new(Processes::bundled(std::env::current_exe()?, plan, folder)?),
+        Subject::External(file, options) => {
+            let (file, options) = (*file.clone(), options.clone());
+            let deployment = Deployment::new(file, options, &plan.members(), folder, plan.seed)?;
+            Box::new(target_file::open(&deployment, plan, workload)?)
+        }
+        Subject::Maelstrom(nodes) => Box::new(maelstrom::start(nodes.clone(), plan, folder)?),
+        Subject::Null => Box::new(null::start(plan.concurrency)?),
+    })
 }
 
 /// Returns the current leader: if several nodes claim to lead, the one with the highest term.
@@ -202,85 +200,6 @@ pub fn leader(statuses: &BTreeMap<NodeId, Status>) -> Option<NodeId> {
 fn leader_or_coordinator(statuses: &BTreeMap<NodeId, Status>) -> Option<NodeId> {
     let mut busy = statuses.iter().filter(|(node, status)| status.leader == Some(**node));
     leader(statuses).or_else(|| busy.next().map(|(node, _)| *node))
-}
-
-/// Opens the world that a plan describes: starts its nodes, with their files in `folder`, and its
-/// clients.
-pub fn open(plan: &Plan, folder: &Path) -> Result<Box<dyn World>> {
-    let is_interrupted = interrupt::listen()?;
-    if let Some(conditions) = plan.conditions {
-        let options = sim::Options::of_plan(plan, conditions);
-        let mut world = Simulated::new(&options)?;
-        // An earlier interrupt has ended a hunt, whose failures must still be saved.
-        if !interrupt::is_requested() {
-            world.watch_interrupt(is_interrupted);
-        }
-        return Ok(Box::new(world));
-    }
-    // From here on, the nodes are processes that die with the harness.
-    if let Some(external) = &plan.external {
-        return open_external(plan, external, folder);
-    }
-    if let Some(maelstrom_plan) = &plan.maelstrom {
-        let options = maelstrom::Options {
-            plan: maelstrom_plan.clone(),
-            workload: plan.workload.clone(),
-            threads: plan.concurrency,
-            seed: plan.seed,
-            folder: folder.to_path_buf(),
-        };
-        return Ok(Box::new(maelstrom::start(options)?));
-    }
-    if plan.nodes == 0 {
-        let world =
-            Null::new(plan.concurrency).context("cannot start the threads that drive the run")?;
-        return Ok(Box::new(world));
-    }
-    let program = std::env::current_exe().context("cannot find the path of the running program")?;
-    let setup = Setup {
-        program,
-        arguments: vec!["node".into(), plan.target.clone()],
-        members: plan.members(),
-        seed: plan.seed,
-        bugs: plan.bugs.clone(),
-        options: plan.target_options.clone(),
-        folder: folder.to_path_buf(),
-        ready_max: plan.limits.startup,
-    };
-    let options =
-        processes::Options { setup, threads: plan.concurrency, policy: Policy::default() };
-    Ok(Box::new(Processes::start(options)?))
-}
-
-fn open_external(plan: &Plan, external: &External, folder: &Path) -> Result<Box<dyn World>> {
-    let text = secret::reveal(&external.file);
-    let file = TargetFile::parse(&text, Path::new(&external.argument)).map_err(usage_error_from)?;
-    let revealed =
-        |(name, value): (&String, &String)| (name.clone(), secret::reveal_option(name, value));
-    let options = plan.target_options.iter().map(revealed).collect();
-    let options = file.with_options(&options).map_err(usage_error_from)?;
-    let members = plan.members();
-    let deployment = Deployment::new(file, options, &members, folder, plan.seed)?;
-    let workload =
-        catalog::new_workload(&plan.workload, &plan.workload_options, plan.seed, &members)
-            .map_err(anyhow::Error::msg)?;
-    let probe = workload.probe();
-    let request = workload.encode(&probe, Session { client: 0, seq: 0 });
-    let options = target_file::Options {
-        deployment,
-        members,
-        threads: plan.concurrency,
-        workload: plan.workload.clone(),
-        probe: (probe, request),
-    };
-    match target_file::start(options) {
-        Ok(world) => Ok(Box::new(world)),
-        // The target file does not work on this machine: an error of the user, not of Quorate.
-        Err(error @ (StartError::Cluster(_) | StartError::FirstOperation(_))) => {
-            Err(usage_error(with_sources(&error)))
-        }
-        Err(error) => Err(error.into()),
-    }
 }
 
 #[cfg(test)]

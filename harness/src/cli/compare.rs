@@ -16,13 +16,13 @@ use crate::plan::Plan;
 use crate::plan::catalog;
 use crate::plan::duration;
 use crate::plan::script::Script;
-use crate::run;
+use crate::run::{FinishedRun, Run, machine};
 use crate::terminal::{interrupt, out, output};
 use crate::world::Leftovers;
+use crate::world::external::file::TargetFile;
 use crate::world::external::secret;
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
-use crate::world::switch::namespace;
 use anyhow::{Result, ensure};
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Valid;
@@ -64,20 +64,22 @@ pub struct Args {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
+    // All runs are resolved before anything is checked, so that errors are reported immediately.
+    let runs = args.targets.as_ref().map(|targets| resolve(args, &configurations(targets)?));
+    let runs = runs.transpose()?.unwrap_or_default();
+    machine::prepare(&runs)?;
     let mut columns = Vec::new();
     for path in &args.histories {
         columns.push(recorded(args, path)?);
     }
-    if let Some(targets) = &args.targets {
-        columns.extend(run_all(args, &configurations(targets)?)?);
-    }
+    columns.extend(run_all(args, runs)?);
     let comparison = Comparison::of(columns);
-    let default = args.targets.is_some().then(|| args.options.results.join("compare.html"));
+    let default = args.targets.is_some().then(|| args.options.output.results.join("compare.html"));
     let file = args.html.clone().or(default);
     if let Some(file) = &file {
         output::write(file, |out| Ok(write!(out, "{}", page::render(&comparison))?))?;
     }
-    match args.options.format {
+    match args.options.output.format {
         Format::Json => out::json(&comparison.to_json())?,
         Format::Text => {
             text::print(&comparison);
@@ -92,8 +94,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 
 /// Checks a recorded history.
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
-    let loaded = load::load(&args.options.results, Some(path), None)?;
-    if !args.options.quiet {
+    let loaded = load::load(&args.options.output.results, Some(path), None)?;
+    if !args.options.output.quiet {
         for note in loaded.messages() {
             errln!("{note}");
         }
@@ -108,11 +110,11 @@ fn recorded(args: &Args, path: &Path) -> Result<Column> {
 }
 
 /// Returns the name of a target with its bugs and options, without options that all others share.
-fn name_of(plan: &Plan, others: &[Plan]) -> String {
+fn name_of(plan: &Plan, others: &[Run]) -> String {
     let bugs = plan.bugs.iter().map(|bug| format!("bug={}", bug.name()));
     let is_own = |(key, value): &(&String, &String)| {
         others.len() < 2
-            || others.iter().any(|other| other.target_options.get(*key) != Some(*value))
+            || others.iter().any(|other| other.plan.target_options.get(*key) != Some(*value))
     };
     let options = plan.target_options.iter().filter(is_own);
     let options = options.map(|(key, value)| format!("{key}={value}"));
@@ -188,56 +190,56 @@ fn is_option(text: &str) -> bool {
         && name.chars().all(plain)
 }
 
-/// Runs all targets, each with and without faults. The first run generates the operations, and
-/// the others repeat them.
-fn run_all(args: &Args, configurations: &[Configuration]) -> Result<Vec<Column>> {
-    let mut run_options = args.options.clone();
-    let mut script = None;
-    let mut plans = Vec::new();
+/// Returns a run for each target. The first decides their seed, workload and number of nodes.
+fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     if configurations.iter().any(|configuration| configuration.target.contains("://")) {
-        namespace::disable("clients in a network namespace could not reach the running server");
+        machine::keep_network();
     }
+    let mut run_options = args.options.clone();
+    let (mut plans, mut options) = (Vec::new(), BTreeMap::new());
     for configuration in configurations {
-        // Make all plans before running anything, so that errors are reported immediately.
-        let plan = plan(args, &run_options, configuration)?;
+        let (plan, file) = plan(args, &run_options, configuration)?;
         run_options.seed = Some(plan.seed.0);
-        // The operations of the first target mean nothing in another workload.
         run_options.workload = Some(plan.workload.clone());
         if plan.nodes > 0 {
             run_options.nodes = Some(plan.nodes);
         }
-        plans.push(plan);
+        options.extend(plan.workload_options.clone());
+        plans.push((plan, file));
     }
-    share_options(&mut plans);
-    let names: Vec<String> = plans.iter().map(|plan| name_of(plan, &plans)).collect();
-    let mut columns = Vec::new();
-    for (mut plan, name) in plans.into_iter().zip(names) {
-        plan.script.clone_from(&script);
-        let done = carry_out(args, &plan)?;
-        let script = script.get_or_insert_with(|| Script::record(&done.history, plan.concurrency));
-        let fault_free = check_without_faults(args, &plan, script)?;
-        let source = done.folder.display().to_string();
-        let mut column = compare_history(args, name, source, &done.history)?;
-        let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
+    // Every target gets the workload options that any of them needs. Otherwise a target without
+    // compare-and-set, for example, would spend its run on refusing the operations of another one.
+    let run = |(plan, file)| Run::new(Plan { workload_options: options.clone(), ..plan }, file);
+    plans.into_iter().map(run).collect()
+}
+
+/// Runs all targets, each with and without faults. The first run generates the operations, and
+/// the others repeat them.
+fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
+    let names: Vec<String> = runs.iter().map(|run| name_of(&run.plan, &runs)).collect();
+    let (mut columns, mut script) = (Vec::new(), None);
+    for (mut run, name) in runs.into_iter().zip(names) {
+        run.plan.script.clone_from(&script);
+        let file = run.subject.file().cloned();
+        let (done, mut column, consistent) = carry_out(args, run, name)?;
+        script.get_or_insert_with(|| Script::record(&done.history, done.plan.concurrency));
+        let mut fault_free = Valid::Unknown;
+        if !done.plan.schedule.is_empty() {
+            let mut plan = Plan { script: script.clone(), ..done.plan.clone() };
+            plan.draw_faults(&[]);
+            (_, _, fault_free) = carry_out(args, Run::new(plan, file)?, String::new())?;
+        }
         column.service = Some(Service::of(&done, consistent, fault_free));
         columns.push(column);
     }
     Ok(columns)
 }
 
-/// Gives every target the workload options that any of them needs. Otherwise a target without
-/// compare-and-set, for example, would spend its run on refusing the operations generated for
-/// another one.
-fn share_options(plans: &mut [Plan]) {
-    let all =
-        plans.iter().flat_map(|plan| plan.workload_options.clone()).collect::<BTreeMap<_, _>>();
-    for plan in plans {
-        plan.workload_options.clone_from(&all);
-        plan.command = plan.command_line();
-    }
-}
-
-fn plan(args: &Args, run_options: &RunOptions, configuration: &Configuration) -> Result<Plan> {
+fn plan(
+    args: &Args,
+    run_options: &RunOptions,
+    configuration: &Configuration,
+) -> Result<(Plan, Option<TargetFile>)> {
     let mut run_options = run_options.clone();
     // The target's own options override those given for all targets.
     let key = |option: &String| option.split('=').next().map(str::to_owned);
@@ -245,41 +247,26 @@ fn plan(args: &Args, run_options: &RunOptions, configuration: &Configuration) ->
     run_options.target_options.retain(|option| !own.contains(&key(option)));
     run_options.target_options.extend(configuration.options.iter().cloned());
     run_options.bugs.extend(configuration.bugs.iter().cloned());
-    let mut plan = plans::plan(&configuration.target, &run_options)?;
+    let (mut plan, file) = plans::plan(&configuration.target, &run_options)?;
     if args.sim {
         catalog::simulated(&configuration.target)?;
         plan.conditions = Some(default_conditions());
         // A violated invariant would end one run early, although no client notices it.
         plan.clients_only = true;
     }
-    plan.command = plan.command_line();
-    Ok(plan)
+    Ok((plan, file))
 }
 
-fn carry_out(args: &Args, plan: &Plan) -> Result<run::FinishedRun> {
+/// Carries out a run and checks its models. Also returns whether it satisfies the strongest one, or
+/// passes the workload's own check if no model applies.
+fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column, Valid)> {
     ensure!(!interrupt::is_requested(), StartError::Interrupted);
-    let options = run::Options { results: args.options.results.clone(), quiet: args.options.quiet };
-    let mut done = run::run(plan, &options)?;
+    let mut done = args.options.output.run(run)?;
     // The next run starts before this one is dropped.
     done.leftovers = Leftovers::default();
-    Ok(done)
-}
-
-/// Checks whether the same operations without faults satisfy the strongest model, or pass the
-/// workload's own check if no model applies.
-fn check_without_faults(args: &Args, plan: &Plan, script: &Script) -> Result<Valid> {
-    let fault_free = Plan {
-        nemesis: Vec::new(),
-        schedule: Vec::new(),
-        script: Some(script.clone()),
-        ..plan.clone()
-    };
-    if plan.schedule.is_empty() {
-        return Ok(Valid::Unknown);
-    }
-    let done = carry_out(args, &fault_free)?;
-    let column = compare_history(args, String::new(), String::new(), &done.history)?;
-    Ok(column.satisfies_strongest().unwrap_or(done.verdict.valid))
+    let column = compare_history(args, name, done.folder.display().to_string(), &done.history)?;
+    let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
+    Ok((done, column, consistent))
 }
 
 #[cfg(test)]

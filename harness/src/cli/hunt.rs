@@ -1,18 +1,16 @@
 //! `quorate hunt`: runs many randomized simulations and reports the failures.
 
-use super::run::pairs;
+use super::run::{Output, pairs};
 use super::{ConditionsChoice, Format, usage_error, usage_error_from};
 use crate::hunt::events;
 use crate::hunt::parameters::FixedParameters;
 use crate::hunt::shrink::{self, ShrunkRun, Size};
 use crate::hunt::{self, FailedRun, Options, Strategy, Tally};
 use crate::outln;
-use crate::plan::catalog;
-use crate::plan::duration;
 use crate::plan::nemesis::FaultKind;
-use crate::run;
-use crate::run::results;
-use crate::run::results::file;
+use crate::plan::{catalog, command, duration};
+use crate::run::results::{self, file};
+use crate::run::{FinishedRun, Run};
 use crate::terminal::interrupt;
 use crate::terminal::out::{self, Style};
 use crate::terminal::progress::Progress;
@@ -114,15 +112,8 @@ pub struct Args {
     /// Network and disk conditions [default: ideal in a third of the runs, otherwise random]
     #[arg(long, value_name = "CONDITIONS", value_enum)]
     conditions: Option<ConditionsChoice>,
-    /// Folder for failing runs
-    #[arg(long, value_name = "DIR", default_value = "results")]
-    results: PathBuf,
-    /// Output format
-    #[arg(long, value_enum, default_value = "text")]
-    format: Format,
-    /// Do not print progress to stderr
-    #[arg(short, long)]
-    quiet: bool,
+    #[command(flatten)]
+    output: Output,
 }
 
 /// A failure with its run folder, and its shrunk plan unless `--no-shrink` is set.
@@ -137,7 +128,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let options = options(args)?;
     let interrupt = interrupt::listen()?;
     let begun = Instant::now();
-    let mut progress = Progress::new(args.quiet);
+    let mut progress = Progress::new(args.output.quiet);
     let runs = options.runs.map_or("runs".to_owned(), |runs| text::count(runs as usize, "run"));
     progress.print_line(&format!("simulating {runs} of {}", args.target));
     let tally = hunt::hunt(&options, interrupt, &mut |tally| {
@@ -146,7 +137,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     progress.finish();
     let took = begun.elapsed();
     let saved = save_failures(args, &tally)?;
-    match args.format {
+    match args.output.format {
         Format::Json => out::json(&as_json(&tally, &saved, took))?,
         Format::Text => print(&tally, &saved, took),
     }
@@ -156,7 +147,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 fn options(args: &Args) -> Result<Options> {
     let target = catalog::simulated(&args.target)?;
     let workload = args.workload.as_deref().unwrap_or(target.workloads[0]);
-    let bugs = args.bugs.iter().map(|name| target.bug(name)).collect::<Result<_, _>>();
+    catalog::cluster_size(target.name, args.nodes, target.nodes)?;
+    let faults = args.nemesis.as_deref().map(FaultKind::parse_list);
     let fixed = FixedParameters {
         target: target.name,
         workload: target.workload(workload).map_err(usage_error_from)?,
@@ -164,20 +156,15 @@ fn options(args: &Args) -> Result<Options> {
         clients_per_node: args.clients,
         rate: args.rate,
         time_limit: args.time_limit,
-        faults: args
-            .nemesis
-            .as_deref()
-            .map(FaultKind::parse_list)
-            .transpose()
-            .map_err(usage_error)?,
+        faults: faults.transpose().map_err(usage_error)?,
         interval: args.nemesis_interval,
-        bugs: bugs.map_err(usage_error_from)?,
+        bugs: target.bugs_named(&args.bugs)?,
         target_options: pairs("--target-opt", &args.target_options)?,
         workload_options: pairs("--workload-opt", &args.workload_options)?,
         ideal_conditions: args.conditions.map(|choice| choice == ConditionsChoice::Ideal),
         clients_only: args.clients_only,
     };
-    check(args, &fixed, &target)?;
+    check(args, &fixed)?;
     let cores = || std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let is_unlimited = args.seeds.is_none() && args.time.is_some();
     Ok(Options {
@@ -192,7 +179,7 @@ fn options(args: &Args) -> Result<Options> {
 }
 
 /// Checks the arguments and makes sure that they allow a run.
-fn check(args: &Args, fixed: &FixedParameters, target: &catalog::Target) -> Result<()> {
+fn check(args: &Args, fixed: &FixedParameters) -> Result<()> {
     if args.seeds == Some(0) {
         return Err(usage_error("--seeds must be at least 1"));
     }
@@ -202,24 +189,14 @@ fn check(args: &Args, fixed: &FixedParameters, target: &catalog::Target) -> Resu
     if args.threads == Some(0) {
         return Err(usage_error("--threads must be at least 1"));
     }
-    if args.nodes.is_some_and(|nodes| !(1..=25).contains(&nodes)) {
-        return Err(usage_error("--nodes must be from 1 to 25"));
-    }
     if args.clients.is_some_and(|clients| !(1..=100).contains(&clients)) {
         return Err(usage_error("--clients must be from 1 to 100"));
     }
     if args.rate.is_some_and(|rate| !(rate.is_finite() && rate > 0.0)) {
         return Err(usage_error("--rate must be greater than 0"));
     }
-    if args.time_limit.is_some_and(|limit| limit.is_zero()) {
-        return Err(usage_error("--time-limit must be greater than 0"));
-    }
-    if args.nemesis_interval.is_some_and(|interval| interval < Duration::from_millis(10)) {
-        return Err(usage_error("--nemesis-interval must be at least 10ms"));
-    }
-    let plan = hunt::parameters::random_plan(fixed, quorate_targets::seed::Seed(args.from))
-        .map_err(|error| usage_error(format!("{error:#}")))?;
-    target.validate(&plan.members(), &fixed.bugs, &fixed.target_options).map_err(usage_error)
+    let plan = hunt::parameters::random_plan(fixed, quorate_targets::seed::Seed(args.from))?;
+    Run::new(plan, None).map(drop)
 }
 
 fn so_far(tally: &Tally, runs: Option<u64>, begun: Instant) -> String {
@@ -239,23 +216,17 @@ fn save_failures(args: &Args, tally: &Tally) -> Result<Vec<SavedFailure>> {
     let mut saved = Vec::new();
     let firsts = tally.failures.iter().filter(|run| reasons.insert(run.failure.reason.clone()));
     for failed in firsts.take(SHRUNK_MAX) {
-        saved.push(save_one(args, failed)?);
+        let output = Output { quiet: true, ..args.output.clone() };
+        let done = output.run(Run::new(failed.plan.clone(), None)?)?;
+        let shrunk = if args.no_shrink { None } else { Some(reduce(&done, args.output.quiet)?) };
+        saved.push(SavedFailure { number: failed.number, folder: done.folder, shrunk });
     }
     Ok(saved)
 }
 
-fn save_one(args: &Args, failed: &FailedRun) -> Result<SavedFailure> {
-    let options = run::Options { results: args.results.clone(), quiet: true };
-    let folder = run::run(&failed.plan, &options)?.folder;
-    let shrunk =
-        if args.no_shrink { None } else { Some(reduce(&failed.plan, &folder, args.quiet)?) };
-    Ok(SavedFailure { number: failed.number, folder, shrunk })
-}
-
 /// Shrinks a failing plan. Writes the smaller plan and the events of its run to the run folder.
 pub(super) fn reduce(
-    plan: &crate::plan::Plan,
-    folder: &std::path::Path,
+    FinishedRun { plan, folder, .. }: &FinishedRun,
     quiet: bool,
 ) -> Result<ShrunkRun> {
     let interrupt = interrupt::listen()?;
@@ -267,13 +238,13 @@ pub(super) fn reduce(
     let mut shrunk = shrink::shrink(plan, shrink::Budget::default(), interrupt, &mut report)?;
     progress.finish();
     let path = folder.join(file::MINIMAL);
-    shrunk.plan.command = format!("quorate sim --plan {}", path.display());
+    shrunk.plan.command = command::simulate(&path);
     results::write_json(&path, &shrunk.plan)?;
     results::write_text(&folder.join(file::EVENTS), &events::of_plan(&shrunk.plan)?)?;
     // The smaller plan gets a complete run folder of its own, above all for the report.
     let minimal = folder.join(file::MINIMAL_RUN);
     fs::create_dir(&minimal).with_context(|| format!("cannot create {}", minimal.display()))?;
-    run::run_in(minimal, &shrunk.plan, true)?;
+    Run::new(shrunk.plan.clone(), None)?.carry_out(minimal, true)?;
     Ok(shrunk)
 }
 

@@ -5,7 +5,6 @@ use crate::learn::answer::{self, Feedback, Question};
 use crate::learn::exercise::{self, Exercise, NONE};
 use crate::learn::progress::{ExerciseProgress, Progress};
 use crate::learn::run_hidden;
-use crate::plan::Plan;
 use crate::run::results::file;
 use crate::terminal::out;
 use crate::terminal::summary::wrap;
@@ -103,15 +102,6 @@ fn run(
     folder: &Path,
     done: &mut ExerciseProgress,
 ) -> Result<()> {
-    let plan = plan(exercise, options)?;
-    errln!("simulating the cluster");
-    run_hidden(exercise, &plan, &folder.join((done.runs + 1).to_string()))?;
-    done.runs += 1;
-    Ok(())
-}
-
-/// Returns the plan of an exercise, with the faults and seed that the user asked for, if any.
-fn plan(exercise: &Exercise, options: Option<&Args>) -> Result<Plan> {
     let own = ["quorate", "sim"].into_iter().chain(exercise.run.split_whitespace());
     let cli = Cli::try_parse_from(own)
         .with_context(|| format!("the exercise {} cannot be run", exercise.name))?;
@@ -121,7 +111,11 @@ fn plan(exercise: &Exercise, options: Option<&Args>) -> Result<Plan> {
     if let Some(options) = options {
         sim.change(options.nemesis.as_deref(), options.seed);
     }
-    sim.plan()
+    let run = sim.run()?;
+    errln!("simulating the cluster");
+    run_hidden(exercise, run, &folder.join((done.runs + 1).to_string()))?;
+    done.runs += 1;
+    Ok(())
 }
 
 fn check_answers(args: &Args, exercise: &Exercise, run: &Path) -> Result<Vec<Feedback>> {

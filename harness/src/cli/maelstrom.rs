@@ -4,17 +4,14 @@ mod levels;
 mod nodes;
 mod plan;
 
-use super::{Format, exit_code};
-use crate::plan::Plan;
+use super::exit_code;
+use super::run::Output;
 use crate::plan::duration;
 use crate::plan::maelstrom::{LatencyDist, Topology, defaults};
-use crate::run;
-use crate::run::results::VerdictFile;
-use crate::terminal::{out, summary};
 use crate::usage::usage_error;
 use anyhow::Result;
 use clap::Subcommand;
-use quorate_checkers::verdict::{Valid, Verdict};
+use quorate_checkers::verdict::Valid;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -57,11 +54,7 @@ struct Unsupported {
     args_override_self = true,
     after_help = "Examples:\n  quorate maelstrom test -w echo --bin ./echo.py --node-count 1 --time-limit 10\n  quorate maelstrom test -w unique-ids --bin ./ids --rate 1000 --availability total --nemesis partition\n  quorate maelstrom test -w broadcast --bin ./broadcast --node-count 25 --rate 100 --latency 100\n  quorate maelstrom test -w lin-kv --bin ./raft.py --concurrency 4n --nemesis partition,kill -- --verbose"
 )]
-#[expect(
-    clippy::struct_excessive_bools,
-    clippy::struct_field_names,
-    reason = "each field is a flag, whose name is Maelstrom's"
-)]
+#[expect(clippy::struct_field_names, reason = "each field is a flag, whose name is Maelstrom's")]
 struct Test {
     /// Executable that runs one node
     #[arg(long, value_name = "FILE")]
@@ -143,15 +136,8 @@ struct Test {
     /// Print messages as they are delivered
     #[arg(long)]
     log_net_recv: bool,
-    /// Folder for the results
-    #[arg(long, value_name = "DIR", default_value = "results")]
-    results: PathBuf,
-    /// Output format
-    #[arg(long, value_enum, default_value = "text")]
-    format: Format,
-    /// Do not print progress to stderr
-    #[arg(short, long)]
-    quiet: bool,
+    #[command(flatten)]
+    output: Output,
     #[command(flatten)]
     _jepsen_options: JepsenOptions,
 }
@@ -204,29 +190,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 }
 
 fn test(args: &Test) -> Result<ExitCode> {
-    let mut plan = plan::of(args)?;
-    let mut valid = Valid::True;
-    for number in 0..args.test_count.max(1) {
-        if number > 0 {
-            plan = plan::of(&Test { seed: Some(plan.seed.0.wrapping_add(1)), ..args.clone() })?;
+    let mut args = args.clone();
+    for _ in 0..args.test_count.max(1) {
+        let done = args.output.run_and_print(plan::of(&args)?)?;
+        if done.verdict.valid != Valid::True {
+            return Ok(exit_code(done.verdict.valid));
         }
-        valid = carry_out(args, &plan)?.valid;
-        if valid != Valid::True {
-            break;
-        }
+        args.seed = Some(done.plan.seed.0.wrapping_add(1));
     }
-    Ok(exit_code(valid))
-}
-
-/// Runs a plan and prints the verdict.
-fn carry_out(args: &Test, plan: &Plan) -> Result<Verdict> {
-    let options = run::Options { results: args.results.clone(), quiet: args.quiet };
-    let done = run::run(plan, &options)?;
-    match args.format {
-        Format::Json => out::json(&VerdictFile::of(&done.verdict, plan, &done.folder))?,
-        Format::Text => {
-            summary::print(&done.verdict, &done.history, Some((plan, &done.folder)), &[]);
-        }
-    }
-    Ok(done.verdict)
+    Ok(ExitCode::SUCCESS)
 }

@@ -93,12 +93,7 @@ pub fn main(args: Args) -> Result<ExitCode> {
     options.authorization = std::env::var(host::AUTHORIZATION).ok();
     options.disk = if args.note_syncs { host::Disk::Simulated } else { host::Disk::Sync };
     options.seed = Seed(args.seed);
-    options.bugs = args
-        .bugs
-        .iter()
-        .map(|name| target.bug(name))
-        .collect::<Result<_, _>>()
-        .map_err(usage_error_from)?;
+    options.bugs = target.bugs_named(&args.bugs)?;
     options.options = super::run::pairs("--target-opt", &args.options)?;
     options.parent = args.parent;
     target.validate(&options.members, &options.bugs, &options.options).map_err(usage_error)?;

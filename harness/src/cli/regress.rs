@@ -1,10 +1,9 @@
 //! `quorate regress`: repeats runs that once showed a violation, which all must be valid now.
 
-use super::run::{Tally, update};
-use super::{Format, exit_code, usage_error};
-use crate::plan::Plan;
+use super::run::{Output, Tally, resolve_again};
+use super::{exit_code, usage_error};
 use crate::plan::command::quote;
-use crate::run::{self, results};
+use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
@@ -25,43 +24,34 @@ pub struct Args {
     /// Write the results to this file in JUnit's format, which most CI services can show
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Folder for the results
-    #[arg(long, value_name = "DIR", default_value = "results")]
-    results: PathBuf,
-    /// Output format
-    #[arg(long, value_enum, default_value = "text")]
-    format: Format,
-    /// Do not print progress to stderr
-    #[arg(short, long)]
-    quiet: bool,
+    #[command(flatten)]
+    output: Output,
 }
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     ci::report(args.junit.as_deref(), |results| {
         // All plans are checked before the first run starts.
-        let plans: Vec<(PathBuf, Plan)> = files(&args.path)?
-            .into_iter()
-            .map(|path| read(&path).map(|plan| (path, plan)))
-            .collect::<Result<_>>()?;
-        let options = run::Options { results: args.results.clone(), quiet: args.quiet };
+        let paths = files(&args.path)?;
+        let runs: Vec<Run> = paths.iter().map(|path| read(path)).collect::<Result<_>>()?;
+        machine::prepare(&runs)?;
         let mut tally = Tally::new();
-        for (path, plan) in &plans {
+        for (path, run) in paths.iter().zip(runs) {
             if interrupt::is_requested() {
                 // The remaining plans may be invalid.
-                let code = tally.finish(args.format, results)?;
+                let code = tally.finish(args.output.format, results)?;
                 return Ok(if code == ExitCode::SUCCESS {
                     exit_code(Valid::Unknown)
                 } else {
                     code
                 });
             }
-            let mut done = run::run(plan, &options)?;
+            let mut done = args.output.run(run)?;
             let name = path.display().to_string();
-            tally.add(&name, plan, &mut done, args.format)?;
-            results.add(&name, plan, &done);
+            tally.add(&name, &mut done, args.output.format)?;
+            results.add(&name, &done.plan, &done);
         }
-        tally.finish(args.format, results)
+        tally.finish(args.output.format, results)
     })
 }
 
@@ -85,9 +75,8 @@ fn files(path: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn read(path: &Path) -> Result<Plan> {
+fn read(path: &Path) -> Result<Run> {
     let mut plan = results::parse_plan(path, fs::read_to_string(path))?;
-    update(&mut plan).map_err(|error| usage_error(format!("{}: {error:#}", path.display())))?;
     plan.command = format!("quorate regress {}", quote(&path.display().to_string()));
-    Ok(plan)
+    resolve_again(plan).map_err(|error| usage_error(format!("{}: {error:#}", path.display())))
 }

@@ -3,19 +3,16 @@
 mod plan;
 mod repeat;
 
-pub(super) use plan::{concurrency, pairs, plan, random_seed, update};
+pub(super) use plan::{concurrency, pairs, plan, random_seed, resolve_again};
 pub(super) use repeat::Tally;
 
 use super::{Format, exit_code};
 use crate::errln;
 use crate::outln;
-use crate::plan::catalog;
-use crate::plan::duration;
-use crate::plan::{Plan, defaults};
-use crate::run;
+use crate::plan::{catalog, defaults, duration};
 use crate::run::results::{self, VerdictFile};
-use crate::terminal::summary;
-use crate::terminal::{ci, output};
+use crate::run::{FinishedRun, Run, machine};
+use crate::terminal::{ci, out, output, summary};
 use anyhow::Result;
 use quorate_checkers::verdict::Valid;
 use std::path::PathBuf;
@@ -112,6 +109,13 @@ pub struct RunOptions {
     /// Stop the load as soon as a violation is detected
     #[arg(long)]
     fail_fast: bool,
+    #[command(flatten)]
+    pub(super) output: Output,
+}
+
+/// Where the results of runs go.
+#[derive(clap::Args, Clone, Debug, Default)]
+pub(super) struct Output {
     /// Folder for the results
     #[arg(long, value_name = "DIR", default_value = "results")]
     pub(super) results: PathBuf,
@@ -142,51 +146,49 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         if let Some(limit) = repeat::Limit::of(args)? {
             return repeat::main(args, limit, results);
         }
-        let mut plan = plan(&args.target, &args.options)?;
-        plan.command = plan.command_line();
-        let done = carry_out(&plan, &args.options)?;
-        results.add(&plan.name(), &plan, &done);
-        args.keep(&plan, &done)?;
+        let (plan, file) = plan(&args.target, &args.options)?;
+        let done = args.options.output.run_and_print(Run::new(plan, file)?)?;
+        results.add(&done.plan.name(), &done.plan, &done);
+        args.keep(&done)?;
         Ok(exit_code(done.verdict.valid))
     })
 }
 
 impl Args {
     /// Saves the plan of an invalid run, if the user wants that.
-    fn keep(&self, plan: &Plan, done: &run::FinishedRun) -> Result<()> {
+    fn keep(&self, done: &FinishedRun) -> Result<()> {
         let Some(folder) = self.keep.as_ref().filter(|_| done.verdict.valid == Valid::False) else {
             return Ok(());
         };
         let start = done.folder.file_name().unwrap_or_default().to_string_lossy();
-        let path = folder.join(format!("{}-{start}.json", plan.name()));
-        results::write_json(&path, plan)?;
-        if self.options.format == Format::Text {
+        let path = folder.join(format!("{}-{start}.json", done.plan.name()));
+        results::write_json(&path, &done.plan)?;
+        if self.options.output.format == Format::Text {
             outln!("plan kept in {}", path.display());
         }
         Ok(())
     }
 }
 
-/// Runs a plan and prints the verdict.
-pub(super) fn carry_out(plan: &Plan, run_options: &RunOptions) -> Result<run::FinishedRun> {
-    let done = run_plan(plan, run_options)?;
-    match run_options.format {
-        Format::Json => {
-            crate::terminal::out::json(&VerdictFile::of(&done.verdict, plan, &done.folder))?;
-        }
-        Format::Text => {
-            summary::print(&done.verdict, &done.history, Some((plan, &done.folder)), &[]);
-        }
-    }
-    Ok(done)
-}
-
-fn run_plan(plan: &Plan, run_options: &RunOptions) -> Result<run::FinishedRun> {
-    if !run_options.quiet {
-        for note in catalog::ineffective_settings(plan) {
+impl Output {
+    /// Carries out a run in a new run folder.
+    pub(super) fn run(&self, run: Run) -> Result<FinishedRun> {
+        machine::prepare(std::slice::from_ref(&run))?;
+        for note in catalog::ineffective_settings(&run.plan).iter().filter(|_| !self.quiet) {
             errln!("{note}");
         }
+        let folder = results::create(&self.results, &run.plan.name())?;
+        run.carry_out(folder, self.quiet)
     }
-    let options = run::Options { results: run_options.results.clone(), quiet: run_options.quiet };
-    run::run(plan, &options)
+
+    /// Carries out a run and prints its verdict.
+    pub(super) fn run_and_print(&self, run: Run) -> Result<FinishedRun> {
+        let done = self.run(run)?;
+        let FinishedRun { plan, folder, history, verdict, .. } = &done;
+        match self.format {
+            Format::Json => out::json(&VerdictFile::of(verdict, plan, folder))?,
+            Format::Text => summary::print(verdict, history, Some((plan, folder)), &[]),
+        }
+        Ok(done)
+    }
 }

@@ -4,8 +4,8 @@ use super::run::{self, RunOptions};
 use super::{ConditionsChoice, Format, exit_code, hunt, usage_error};
 use crate::hunt::events;
 use crate::outln;
-use crate::plan::Plan;
-use crate::plan::catalog;
+use crate::plan::{catalog, command};
+use crate::run::Run;
 use crate::run::results::{self, file};
 use crate::world::sim::default_conditions;
 use anyhow::Result;
@@ -51,31 +51,37 @@ impl Args {
         self.options.seed = seed.or(self.options.seed);
     }
 
-    /// Returns the plan for the arguments.
-    pub(super) fn plan(&self) -> Result<Plan> {
-        match (&self.plan, &self.target) {
-            (Some(path), _) => read(path),
-            (None, Some(target)) => plan(target, self),
-            (None, None) => Err(usage_error("name a target or a plan")),
+    /// Returns the run for the arguments.
+    pub(super) fn run(&self) -> Result<Run> {
+        if let Some(path) = &self.plan {
+            return read(path);
         }
+        let target = catalog::simulated(self.target.as_deref().unwrap_or_default())?;
+        let (mut plan, _) = run::plan(target.name, &self.options)?;
+        plan.conditions = Some(match self.conditions {
+            ConditionsChoice::Ideal => default_conditions(),
+            ConditionsChoice::Random => Conditions::draw(plan.seed),
+        });
+        plan.clients_only = self.clients_only;
+        Run::new(plan, None)
     }
 }
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    let plan = args.plan()?;
-    let done = run::carry_out(&plan, &args.options)?;
+    let output = &args.options.output;
+    let done = output.run_and_print(args.run()?)?;
     if args.shrink && done.verdict.valid == Valid::False {
-        let shrunk = hunt::reduce(&plan, &done.folder, args.options.quiet)?;
-        if args.options.format == Format::Text {
+        let shrunk = hunt::reduce(&done, output.quiet)?;
+        if output.format == Format::Text {
             outln!("  shrunk   {}", hunt::describe_size(shrunk.after));
             outln!("  rerun    {} --events", shrunk.plan.command);
         }
     }
     if args.events {
-        let text = events::of_plan(&plan)?;
+        let text = events::of_plan(&done.plan)?;
         results::write_text(&done.folder.join(file::EVENTS), &text)?;
-        if args.options.format == Format::Text {
+        if output.format == Format::Text {
             outln!();
             outln!("{}", text.trim_end());
         }
@@ -83,28 +89,14 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     Ok(exit_code(done.verdict.valid))
 }
 
-fn plan(target: &str, args: &Args) -> Result<Plan> {
-    catalog::simulated(target)?;
-    let mut plan = run::plan(target, &args.options)?;
-    plan.conditions = Some(match args.conditions {
-        ConditionsChoice::Ideal => default_conditions(),
-        ConditionsChoice::Random => Conditions::draw(plan.seed),
-    });
-    plan.clients_only = args.clients_only;
-    plan.command = plan.command_line();
-    Ok(plan)
-}
-
 /// Reads a plan from a file, and turns the plan of a real run into a simulation.
-fn read(path: &Path) -> Result<Plan> {
+fn read(path: &Path) -> Result<Run> {
     let mut plan = results::parse_plan(path, fs::read_to_string(path))?;
-    catalog::expect_bundled(&plan)
-        .map_err(|why| usage_error(format!("{}: {why}", path.display())))?;
     // A simulation's plan already has the command that repeats it. The command of a real run
     // would not simulate it.
     if plan.conditions.is_none() {
         plan.conditions = Some(default_conditions());
-        plan.command = format!("quorate sim --plan {}", path.display());
+        plan.command = command::simulate(path);
     }
-    Ok(plan)
+    Run::new(plan, None).map_err(|error| usage_error(format!("{}: {error:#}", path.display())))
 }

@@ -5,9 +5,9 @@
 //! few values that differ widely. Parameters that the user has set are kept. The random numbers
 //! come from a separate stream, so that they do not affect the run itself.
 
-use crate::plan::catalog::{self, Target};
+use crate::plan::Plan;
+use crate::plan::catalog::Target;
 use crate::plan::nemesis::{self, FaultKind};
-use crate::plan::{Limits, Plan};
 use crate::world::sim::default_conditions;
 use anyhow::Result;
 use quorate_targets::bugs::Bug;
@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The parameters that the user has set; `None` means random.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct FixedParameters {
     /// The target's name.
     pub target: &'static str,
@@ -55,21 +55,7 @@ pub struct FixedParameters {
 impl FixedParameters {
     /// Returns the parameters for a target with its first workload; everything else is random.
     pub fn of(target: &Target) -> FixedParameters {
-        FixedParameters {
-            target: target.name,
-            workload: target.workloads[0],
-            nodes: None,
-            clients_per_node: None,
-            rate: None,
-            time_limit: None,
-            faults: None,
-            interval: None,
-            bugs: Vec::new(),
-            target_options: BTreeMap::new(),
-            workload_options: BTreeMap::new(),
-            ideal_conditions: None,
-            clients_only: false,
-        }
+        FixedParameters { target: target.name, workload: target.workloads[0], ..Self::default() }
     }
 }
 
@@ -92,6 +78,8 @@ const LENGTHS_MS: &[u64] = &[2_000, 3_000, 5_000, 8_000];
 const RATES: &[f64] = &[50.0, 150.0, 300.0, 600.0];
 const INTERVALS_MS: &[u64] = &[100, 200, 400, 800, 1_600];
 const SIZES: &[u16] = &[3, 3, 3, 5, 5, 7];
+/// How often the options of the target are drawn at most.
+const DRAWS_MAX: u32 = 20;
 
 /// Returns the plan for this seed.
 pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
@@ -108,51 +96,48 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
     let at_leaders = rng.random_ratio(1, 3);
     let target = registry::find(fixed.target)?;
     let options_rng = &mut rng.clone();
-    let drawn = draw_options(rng, target.info.hunt_options.iter().copied());
+    let varied = target.info.hunt_options.iter().copied();
+    let drawn = draw_options(rng, varied.clone());
     let of_workload = WORKLOAD_OPTIONS.iter().filter(|(workload, ..)| *workload == fixed.workload);
     let mut workload_options =
         draw_options(rng, of_workload.map(|(_, name, values)| (*name, *values)));
     workload_options.extend(target.defaults(fixed.workload));
     workload_options.extend(fixed.workload_options.clone());
-    let sizes = [nodes, default_size(fixed.target)].into_iter().chain(SIZES.iter().copied());
-    let fits = |size: &u16| supports(fixed.target, *size, &fixed.target_options);
+    let sizes = [nodes, target.info.nodes].into_iter().chain(SIZES.iter().copied());
+    let fits = |size: &u16| supports(fixed.target, *size, &[], fixed.target_options.clone());
     let nodes = fixed.nodes.or_else(|| { sizes }.find(fits)).unwrap_or(nodes);
-    let time_limit = fixed.time_limit.unwrap_or(length);
-    let interval = fixed.interval.unwrap_or(interval);
-    let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
-    let target_options = possible_options(fixed, &members, drawn, options_rng);
-    catalog::new_workload(fixed.workload, &workload_options, seed, &members)
-        .map_err(anyhow::Error::msg)?;
-    let target_options = add_rare_options(rng, fixed, target, &members, target_options);
-    let faults = fixed.faults.clone().unwrap_or_else(|| add_rare_faults(rng, fixed, faults));
+    let accepts =
+        |options: &BTreeMap<_, _>| supports(fixed.target, nodes, &fixed.bugs, options.clone());
+    // Options that contradict the user's are drawn again, and in the end keep their defaults.
+    let mut target_options = std::iter::once(drawn)
+        .chain((1..DRAWS_MAX).map(|_| draw_options(options_rng, varied.clone())))
+        .map(|drawn| drawn.into_iter().chain(fixed.target_options.clone()).collect())
+        .find(accepts)
+        .unwrap_or_else(|| fixed.target_options.clone());
+    // Rare options are added unless the target refuses them together with the others, or the user
+    // has enabled a bug or set an option.
+    for (name, values) in target.info.rare_options {
+        let (is_drawn, mut more) = (rng.random_ratio(1, 4), target_options.clone());
+        more.insert((*name).to_owned(), pick(rng, values).to_owned());
+        if is_drawn && fixed.bugs.is_empty() && fixed.target_options.is_empty() && accepts(&more) {
+            target_options = more;
+        }
+    }
+    let is_ideal = fixed.ideal_conditions.unwrap_or(is_ideal);
     let mut plan = Plan {
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        command: String::new(),
-        target: fixed.target.to_owned(),
-        external: None,
-        maelstrom: None,
-        workload: fixed.workload.to_owned(),
-        nodes,
         concurrency: fixed.clients_per_node.unwrap_or(clients) * usize::from(nodes),
         rate: fixed.rate.unwrap_or(rate),
-        time_limit,
-        nemesis: faults.iter().map(|fault| fault.name().to_owned()).collect(),
-        nemesis_interval: interval,
+        time_limit: fixed.time_limit.unwrap_or(length),
+        nemesis_interval: fixed.interval.unwrap_or(interval),
         seed,
         bugs: fixed.bugs.clone(),
         target_options,
         workload_options,
-        limits: Limits::default(),
-        schedule: nemesis::schedule(&faults, interval, time_limit, &members, seed),
-        conditions: Some(if fixed.ideal_conditions.unwrap_or(is_ideal) {
-            default_conditions()
-        } else {
-            Conditions::draw(seed)
-        }),
+        conditions: Some(if is_ideal { default_conditions() } else { Conditions::draw(seed) }),
         clients_only: fixed.clients_only,
-        fail_fast: false,
-        script: None,
+        ..Plan::new(fixed.target, fixed.workload, nodes)
     };
+    plan.draw_faults(&fixed.faults.clone().unwrap_or_else(|| add_rare_faults(rng, fixed, faults)));
     if at_leaders {
         nemesis::aim_at_leaders(&mut plan.schedule);
     }
@@ -160,40 +145,11 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
     Ok(plan)
 }
 
-/// Adds the user's options to those drawn. If they contradict each other, draws again, and in the
-/// end leaves the options at their defaults.
-fn possible_options(
-    fixed: &FixedParameters,
-    members: &[NodeId],
-    mut drawn: BTreeMap<String, String>,
-    rng: &mut ChaCha8Rng,
-) -> BTreeMap<String, String> {
-    const DRAWS_MAX: u32 = 20;
-    let Ok(target) = registry::find(fixed.target) else { return drawn };
-    for _ in 0..DRAWS_MAX {
-        drawn.extend(fixed.target_options.clone());
-        let (members, bugs, options) = (members.to_vec(), fixed.bugs.clone(), drawn.clone());
-        if target.validate(Config { id: NodeId(1), members, bugs, options }).is_ok() {
-            return drawn;
-        }
-        drawn = draw_options(rng, target.info.hunt_options.iter().copied());
-    }
-    fixed.target_options.clone()
-}
-
-/// Checks whether the target supports this cluster size.
-pub fn supports_size(target: &str, nodes: u16) -> bool {
-    supports(target, nodes, &BTreeMap::new())
-}
-
-fn supports(target: &str, nodes: u16, options: &BTreeMap<String, String>) -> bool {
-    let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
-    let config = Config { id: NodeId(1), members, bugs: Vec::new(), options: options.clone() };
+/// Checks whether a cluster of the target starts with these settings.
+pub fn supports(target: &str, nodes: u16, bugs: &[Bug], options: BTreeMap<String, String>) -> bool {
+    let members = (1..=nodes).map(NodeId).collect();
+    let config = Config { id: NodeId(1), members, bugs: bugs.to_vec(), options };
     registry::find(target).is_ok_and(|target| target.validate(config).is_ok())
-}
-
-fn default_size(target: &str) -> u16 {
-    registry::find(target).map_or(1, |target| target.info.nodes)
 }
 
 /// Chooses a value for each option. Options that keep their default are omitted.
@@ -205,32 +161,6 @@ fn draw_options(
         .map(|(name, values)| (name.to_owned(), pick(rng, values).to_owned()))
         .filter(|(_, value)| !value.is_empty())
         .collect()
-}
-
-/// Adds some of the target's rare options, unless the target refuses them together with the others,
-/// or the user has enabled a bug or set an option.
-fn add_rare_options(
-    rng: &mut ChaCha8Rng,
-    fixed: &FixedParameters,
-    target: &registry::Target,
-    members: &[NodeId],
-    mut options: BTreeMap<String, String>,
-) -> BTreeMap<String, String> {
-    for (name, values) in target.info.rare_options {
-        let (is_drawn, value) = (rng.random_ratio(1, 4), pick(rng, values).to_owned());
-        if !is_drawn || !fixed.bugs.is_empty() || !fixed.target_options.is_empty() {
-            continue;
-        }
-        let mut more = options.clone();
-        more.insert((*name).to_owned(), value);
-        let (members, options_to_check) = (members.to_vec(), more.clone());
-        let config =
-            Config { id: members[0], members, bugs: Vec::new(), options: options_to_check };
-        if target.validate(config).is_ok() {
-            options = more;
-        }
-    }
-    options
 }
 
 /// Adds wrong clocks and disturbed messages to some runs, unless the user has enabled a bug:

@@ -10,7 +10,7 @@
 
 mod nodes;
 
-use crate::hunt::parameters;
+use crate::hunt::parameters::supports;
 use crate::hunt::trial::{self, Failure};
 use crate::plan::Plan;
 use crate::plan::nemesis::{Action, Scheduled};
@@ -237,7 +237,7 @@ impl Shrinker<'_> {
         self.options();
         self.report_part("nodes");
         let seeds = std::mem::replace(&mut self.other_seeds, NODE_SEEDS);
-        let is_supported = |size: &u16| parameters::supports_size(&self.best.target, *size);
+        let is_supported = |size: &u16| supports(&self.best.target, *size, &[], [].into());
         let sizes: Vec<u16> = (1..self.best.nodes).filter(is_supported).collect();
         for size in sizes {
             if self.attempt(nodes::reduced(&self.best, size)) {

@@ -6,12 +6,13 @@ use crate::checking::stopped;
 use crate::plan::Plan;
 use crate::plan::nemesis::FaultKind;
 use crate::plan::nemesis::windows::{self, FaultEvent};
-use crate::run::interpreter::Counts;
+use crate::plan::subject::Subject;
+use crate::run::Run;
+use crate::run::interpreter::Interpreter;
 use crate::run::recorder::Recorder;
-use crate::run::{await_service, drive};
-use crate::world::World;
-use crate::world::sim::{Options, Simulated, default_conditions};
-use anyhow::{Context, Result};
+use crate::world::sim::Simulated;
+use crate::world::{State, World};
+use anyhow::{Result, bail};
 use quorate_checkers::history::{EventType, History, Nanos, Process};
 use quorate_checkers::recovery;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -67,40 +68,36 @@ struct Snapshot {
 
 /// Simulates a plan in memory. The checkers use one thread.
 pub fn carry_out(plan: &Plan, detail: Detail) -> Result<Trial> {
-    let conditions = plan.conditions.unwrap_or_else(default_conditions);
-    let mut world = Simulated::new(&Options::of_plan(plan, conditions).in_memory(detail))?;
-    let mut recorder = Recorder::in_memory();
+    let mut run = Run::new(plan.clone(), None)?;
+    let Subject::Simulated(target, conditions) = run.subject else { bail!("not a simulation") };
+    let mut world = Simulated::new(target, conditions, plan, Some(detail))?;
+    let mut recorder = Recorder::default();
     let mut snapshots = Vec::new();
     let members = usize::from(plan.nodes);
-    let mut observer = |world: &mut dyn World, _: Counts| {
-        let statuses = world.statuses();
+    let mut observer = |State { time, statuses, .. }: &State<'_>, _: &Recorder| {
         let terms = || statuses.values().map(|status| status.term);
         snapshots.push(Snapshot {
-            time: world.now(),
+            time: *time,
             leaders: statuses.values().filter(|status| status.role == "leader").count(),
             term_gap: terms().max().unwrap_or(0) - terms().min().unwrap_or(0),
             silent: members.saturating_sub(statuses.len()),
         });
         Ok(())
     };
-    if await_service(plan, &mut world, &mut recorder)? {
-        drive(plan, &mut world, &mut recorder, &mut observer)?;
+    let mut interpreter = Interpreter::new(&mut run, &mut world, &mut recorder);
+    if interpreter.await_service()? {
+        interpreter.drive(&mut observer)?;
     }
-    let history = History::from_events(recorder.finish()?)
-        .context("the recorded history is not well-formed")?;
-    let mut request = checking::Request::of_plan(plan)?;
+    let (history, mut request) = (recorder.finish()?, run.request);
     request.threads = Some(1);
     request.timeout = Duration::from_mins(1);
     request.in_depth = false;
-    let verdict = checking::check(&history, &request);
-    let end = world.now();
-    let cluster = world.simulation().context("the world is not simulated")?;
     Ok(Trial {
-        verdict,
-        coverage: cluster.coverage(),
-        counts: cluster.counts(),
-        end,
-        trace: cluster.trace().clone(),
+        verdict: checking::check(&history, &request),
+        coverage: world.cluster.coverage(),
+        counts: world.cluster.counts(),
+        end: world.now(),
+        trace: world.cluster.trace().clone(),
         windows: windows(&history, &snapshots),
         history,
     })

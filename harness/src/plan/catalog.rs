@@ -5,7 +5,7 @@
 use crate::plan::{Plan, known};
 use crate::text;
 use crate::usage::{usage_error, usage_error_from};
-use crate::world::external::file::TargetFile;
+use crate::world::external::file::{NODES_MAX, TargetFile};
 use crate::world::external::schemes;
 use crate::world::external::secret;
 use anyhow::Result;
@@ -13,10 +13,7 @@ use quorate_targets::bugs::{self, Bug};
 use quorate_targets::names::UnknownName;
 use quorate_targets::node::{Config, NodeId};
 use quorate_targets::registry;
-use quorate_targets::seed::Seed;
-use quorate_workloads::options::Options;
 use quorate_workloads::registry as workloads;
-use quorate_workloads::workload::Workload;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -31,7 +28,8 @@ pub struct Target {
     pub workloads: &'static [&'static str],
     /// The default cluster size; 0 for a target without nodes.
     pub nodes: u16,
-    bundled: Option<&'static registry::Target>,
+    /// Its entry in the registry, if it is a bundled database.
+    pub bundled: Option<&'static registry::Target>,
 }
 
 /// The target without a cluster: a map inside the harness.
@@ -182,22 +180,14 @@ pub fn target(name: &str) -> Result<Target, UnknownName> {
         .ok_or_else(|| UnknownName::new("target", name, targets().map(|target| target.name)))
 }
 
-/// Checks whether this version has the bundled database of a plan, with its bugs and options.
-pub fn expect_bundled(plan: &Plan) -> Result<(), String> {
-    let target = target(&plan.target).map_err(|error| error.to_string())?;
-    target.validate(&plan.members(), &plan.bugs, &plan.target_options)
-}
-
-/// Creates an instance of a workload. The error says which option is wrong.
-pub fn new_workload(
-    name: &str,
-    options: &BTreeMap<String, String>,
-    seed: Seed,
-    members: &[NodeId],
-) -> Result<Box<dyn Workload>, String> {
-    let entry = workloads::find(name).map_err(|error| error.to_string())?;
-    let options = Options::from(options.clone());
-    (entry.construct)(&options, seed, members).map_err(|error| error.to_string())
+/// Returns the number of nodes of a target. A default of 0 means that it has none.
+pub fn cluster_size(target: &str, wanted: Option<u16>, default: u16) -> Result<u16> {
+    let nodes = wanted.unwrap_or(default);
+    match (default, nodes) {
+        (0, 0) | (1.., 1..=NODES_MAX) => Ok(nodes),
+        (0, _) => Err(usage_error(format!("{target} has no nodes; remove --nodes"))),
+        _ => Err(usage_error(format!("--nodes {nodes} is out of range: 1 to {NODES_MAX}"))),
+    }
 }
 
 /// Describes the bugs and options of a plan that have no effect, because they only matter to
@@ -245,11 +235,6 @@ impl Target {
         Target { name, description, workloads, nodes, bundled: Some(bundled) }
     }
 
-    /// Returns its entry in the registry, if it is a bundled database.
-    pub fn bundled(&self) -> Option<&'static registry::Target> {
-        self.bundled
-    }
-
     /// Finds the workload called `name`, if this target supports it.
     pub fn workload(&self, name: &str) -> Result<&'static str, UnknownName> {
         self.workloads.iter().find(|known| **known == name).copied().ok_or_else(|| {
@@ -267,6 +252,11 @@ impl Target {
         self.bugs().find(|entry| entry.name == name).map(|entry| entry.bug).ok_or_else(|| {
             UnknownName::new("bug", name, self.bugs().map(|entry| entry.name)).owned_by(self.name)
         })
+    }
+
+    /// Finds the bugs that a user named.
+    pub fn bugs_named(&self, names: &[String]) -> Result<Vec<Bug>> {
+        names.iter().map(|name| self.bug(name).map_err(usage_error_from)).collect()
     }
 
     /// Checks whether a node would start with these options. The error says which one is wrong.

@@ -46,8 +46,9 @@ impl Plan {
         if self.nemesis_interval != defaults::INTERVAL {
             flag("--nemesis-interval", duration::format(self.nemesis_interval));
         }
-        let may_have_other_default = |external: &External| external.file.contains("recovery");
-        if self.limits.recovery != RECOVERY || self.external.iter().any(may_have_other_default) {
+        // A target file may have another default.
+        let sets = |it: &External| it.file.lines().any(|line| line.trim().starts_with("recovery"));
+        if self.limits.recovery != RECOVERY || self.external.iter().any(sets) {
             flag("--recovery", duration::format(self.limits.recovery));
         }
         if nemesis::is_aimed_at_leaders(&self.schedule) {
@@ -74,6 +75,11 @@ impl Plan {
         }
         words.join(" ")
     }
+}
+
+/// Returns the command line that simulates the plan in a file.
+pub(crate) fn simulate(path: &std::path::Path) -> String {
+    format!("quorate sim --plan {}", quote(&path.to_string_lossy()))
 }
 
 /// Quotes a word for a shell, if necessary.

@@ -1,12 +1,8 @@
 //! How many messages each link between nodes carried over time: `links.jsonl`, one link per line.
 
-use crate::run::results;
 use crate::world::network::{LinkId, flow::Flow};
-use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::io::Write;
-use std::path::Path;
 
 /// The traffic of one direction of a link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,18 +37,4 @@ pub(crate) fn of_flows(mut flows: BTreeMap<LinkId, Flow>) -> Vec<LinkTraffic> {
 pub(crate) fn total(links: &[LinkTraffic]) -> Option<u64> {
     let counts = links.iter().flat_map(|link| link.counts.iter().flatten());
     (!links.is_empty()).then(|| counts.map(|count| u64::from(*count)).sum())
-}
-
-/// Writes the file, unless there are no links.
-pub(crate) fn write(path: &Path, links: &[LinkTraffic]) -> Result<()> {
-    if links.is_empty() {
-        return Ok(());
-    }
-    results::replace(path, |out| {
-        for link in links {
-            serde_json::to_writer(&mut *out, link)?;
-            out.write_all(b"\n")?;
-        }
-        Ok(())
-    })
 }

@@ -16,7 +16,6 @@ use quorate_targets::node::NodeId;
 use quorate_targets::sim::MessageRecord;
 use quorate_targets::sim::message_log::MessageOutcome;
 use serde::{Deserialize, Serialize};
-use std::io::Write;
 use std::path::Path;
 
 /// The maximum number of messages in the file.
@@ -173,17 +172,6 @@ pub fn choose(messages: Vec<Message>, most: usize, rank: impl Fn(&Message) -> u8
     chosen.into_iter().map(|(_, message)| message).collect()
 }
 
-/// Writes the file.
-pub fn write(path: &Path, messages: &[Message]) -> Result<()> {
-    results::replace(path, |out| {
-        for message in messages {
-            serde_json::to_writer(&mut *out, message)?;
-            out.write_all(b"\n")?;
-        }
-        Ok(())
-    })
-}
-
 /// Reads the file; returns no messages if it does not exist.
 pub fn read(path: &Path) -> Result<Vec<Message>> {
     results::read_lines(path, "a message")
@@ -220,7 +208,7 @@ mod tests {
         let path = folder.path().join("messages.jsonl");
         assert_eq!(read(&path).unwrap(), []);
         let all = [message(0, 1), Message { fate: Fate::Open, ended: None, ..message(7, 2) }];
-        write(&path, &all).unwrap();
+        results::write_lines(&path, &all).unwrap();
         assert_eq!(read(&path).unwrap(), all);
         let text = fs::read_to_string(&path).unwrap();
         fs::write(&path, &text[..text.len() - 9]).unwrap();

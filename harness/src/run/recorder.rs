@@ -1,15 +1,17 @@
 //! Records events: numbers them, writes them to `history.jsonl`, and keeps them in memory for the
 //! checkers.
+//!
+//! It also follows the run for the progress line and for `--fail-fast`. A violation found here may
+//! end the load early, but it is never the verdict: the complete history is checked at the end.
 
-use crate::run::live::Live;
+use crate::checking::live_check::LiveCheck;
+use crate::plan::nemesis::windows::ActiveFaults;
 use anyhow::{Context, Result};
-use quorate_checkers::history::{Event, EventType, Nanos, OpIndex, Process, jsonl};
-use quorate_checkers::value::{Name, Value};
-use quorate_targets::node::NodeId;
-use std::collections::BTreeMap;
+use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process, jsonl};
+use quorate_checkers::value::Value;
 use std::fs::File;
-use std::io::BufWriter;
-use std::path::{Path, PathBuf};
+use std::io::{BufWriter, Write};
+use std::path::PathBuf;
 
 /// Creates an event of the nemesis.
 pub fn nemesis(time: Nanos, f: &str, value: Value) -> Event {
@@ -27,49 +29,38 @@ pub fn nemesis(time: Nanos, f: &str, value: Value) -> Event {
     }
 }
 
-/// The recorder of one run.
+/// Counts of the operations of a run so far.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// Operations invoked.
+    pub invoked: u64,
+    /// Operations that ended `ok`.
+    pub ok: u64,
+    /// Operations that ended `fail`.
+    pub fail: u64,
+    /// Operations that ended `info`.
+    pub info: u64,
+}
+
+/// The recorder of one run. The default one writes no file.
+#[derive(Default)]
 pub struct Recorder {
     path: PathBuf,
-    /// Absent if the history is only kept in memory.
     out: Option<jsonl::Writer<BufWriter<File>>>,
-    events: Vec<Event>,
-    names: BTreeMap<NodeId, Name>,
-    live: Option<Live>,
+    /// The events so far.
+    pub(super) events: Vec<Event>,
+    pub(super) counts: Counts,
+    faults: ActiveFaults,
+    check: Option<LiveCheck>,
 }
 
 impl Recorder {
-    /// Creates a recorder that writes no file.
-    pub fn in_memory() -> Recorder {
-        Recorder {
-            path: PathBuf::new(),
-            out: None,
-            events: Vec::new(),
-            names: BTreeMap::new(),
-            live: None,
-        }
-    }
-
-    /// Creates a recorder that writes to a new history file.
-    pub fn create(path: &Path) -> Result<Recorder> {
+    /// Creates a recorder that writes to a new history file, and passes each event to `check`.
+    pub fn create(path: PathBuf, check: Option<LiveCheck>) -> Result<Recorder> {
         let file =
-            File::create(path).with_context(|| format!("cannot create {}", path.display()))?;
-        Ok(Recorder {
-            path: path.to_path_buf(),
-            out: Some(jsonl::Writer::new(BufWriter::with_capacity(1 << 16, file))),
-            events: Vec::new(),
-            names: BTreeMap::new(),
-            live: None,
-        })
-    }
-
-    /// Passes each event from now on to `live`.
-    pub fn follow(&mut self, live: Option<Live>) {
-        self.live = live;
-    }
-
-    /// Returns whether the run should end early, because the live check found a violation.
-    pub fn is_over(&self) -> bool {
-        self.live.as_ref().is_some_and(Live::is_over)
+            File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
+        let out = Some(jsonl::Writer::new(BufWriter::with_capacity(1 << 16, file)));
+        Ok(Recorder { path, out, check, ..Recorder::default() })
     }
 
     /// Records an event and sets its index. Times in a history never decrease, so an event that is
@@ -82,33 +73,40 @@ impl Recorder {
         if let Some(out) = &mut self.out {
             out.event(&event).with_context(|| format!("cannot write {}", self.path.display()))?;
         }
-        if let Some(live) = &self.live {
-            live.push(&event);
+        match (event.process, event.kind) {
+            (Process::Nemesis, _) => self.faults.update(&event),
+            (_, EventType::Invoke) => self.counts.invoked += 1,
+            (_, EventType::Ok) => self.counts.ok += 1,
+            (_, EventType::Fail) => self.counts.fail += 1,
+            (_, EventType::Info) => self.counts.info += 1,
+        }
+        if let Some(check) = &self.check {
+            check.push(&event);
         }
         self.events.push(event);
         Ok(&self.events[index as usize])
     }
 
-    /// Returns the events so far.
-    pub fn events(&self) -> &[Event] {
-        &self.events
+    /// Returns whether the live check found a violation, which no later event can undo.
+    pub fn is_violated(&self) -> bool {
+        self.check.as_ref().is_some_and(LiveCheck::is_violated)
     }
 
-    /// Returns the name of a node. Names are cached.
-    pub fn node_name(&mut self, node: NodeId) -> Name {
-        self.names.entry(node).or_insert_with(|| node.to_string().into()).clone()
+    /// Describes the active faults and the verdict so far, in a few words.
+    pub fn describe(&self) -> impl Iterator<Item = String> {
+        let faults = self.faults.any().then(|| format!("[{}]", self.faults.kinds().join(", ")));
+        faults.into_iter().chain(self.check.as_ref().map(LiveCheck::describe))
     }
 
     /// Flushes everything recorded so far to the file, so that it survives a crash.
     pub fn flush(&mut self) -> Result<()> {
-        use std::io::Write;
         let Some(out) = &mut self.out else { return Ok(()) };
         out.get_mut().flush().with_context(|| format!("cannot write {}", self.path.display()))
     }
 
-    /// Completes the file and returns all events.
-    pub fn finish(mut self) -> Result<Vec<Event>> {
+    /// Completes the file and returns the history.
+    pub fn finish(mut self) -> Result<History> {
         self.flush()?;
-        Ok(self.events)
+        History::from_events(self.events).context("the recorded history is not well-formed")
     }
 }

@@ -225,6 +225,13 @@ pub fn write_json(path: &Path, value: &impl serde::Serialize) -> Result<()> {
     replace(path, |out| writeln!(out, "{text}"))
 }
 
+/// Writes values to a file of the run, as one line of JSON each.
+pub fn write_lines(path: &Path, values: &[impl serde::Serialize]) -> Result<()> {
+    replace(path, |out| {
+        values.iter().try_for_each(|value| writeln!(out, "{}", serde_json::to_string(value)?))
+    })
+}
+
 /// Writes text to a file of the run.
 pub fn write_text(path: &Path, text: &impl std::fmt::Display) -> Result<()> {
     replace(path, |out| write!(out, "{text}"))

@@ -1,10 +1,10 @@
 //! The statuses that the nodes reported over time: `status.jsonl`, with a line for each change. The
 //! report plots the leadership from it.
 
+use crate::world::State;
 use anyhow::{Context, Result};
 use quorate_checkers::history::Nanos;
 use quorate_targets::node::{NodeId, Status};
-use quorate_targets::sim::RoleChange;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -16,6 +16,8 @@ pub struct StatusLog {
     out: BufWriter<File>,
     /// The statuses of the last line.
     last: BTreeMap<NodeId, Status>,
+    /// The number of exact changes that were written.
+    changes: usize,
 }
 
 impl StatusLog {
@@ -23,11 +25,14 @@ impl StatusLog {
     pub fn create(path: &Path) -> Result<StatusLog> {
         let file =
             File::create(path).with_context(|| format!("cannot create {}", path.display()))?;
-        Ok(StatusLog { path: path.into(), out: BufWriter::new(file), last: BTreeMap::new() })
+        let out = BufWriter::new(file);
+        Ok(StatusLog { path: path.into(), out, last: BTreeMap::new(), changes: 0 })
     }
 
     /// Writes a line if any role or term changed, or if a node stopped or resumed answering.
-    pub fn write(&mut self, time: Nanos, statuses: &BTreeMap<NodeId, Status>) -> Result<()> {
+    pub fn write(&mut self, state: &State<'_>) -> Result<()> {
+        self.write_changes(state)?;
+        let statuses = &state.statuses;
         let same = statuses.len() == self.last.len()
             && statuses.iter().zip(&self.last).all(|((one, now), (other, then))| {
                 (one, &now.role, now.term) == (other, &then.role, then.term)
@@ -36,14 +41,17 @@ impl StatusLog {
             return Ok(());
         }
         self.last.clone_from(statuses);
-        self.line(time)
+        self.line(state.time)
     }
 
-    /// Writes a line for a change of role or term whose time is known exactly. Call it before
-    /// [`StatusLog::write`] with a later time.
-    pub fn role_change(&mut self, change: &RoleChange) -> Result<()> {
-        self.last.insert(change.node, change.status.clone());
-        self.line(Nanos(change.time.0))
+    /// Writes a line for each new change of role or term whose time is known exactly.
+    pub fn write_changes(&mut self, state: &State<'_>) -> Result<()> {
+        while let Some(change) = state.role_changes.get(self.changes) {
+            self.changes += 1;
+            self.last.insert(change.node, change.status.clone());
+            self.line(Nanos(change.time.0))?;
+        }
+        Ok(())
     }
 
     fn line(&mut self, time: Nanos) -> Result<()> {

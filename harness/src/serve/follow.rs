@@ -1,11 +1,11 @@
 //! Follows a run while its history grows, and derives counts, rate, latencies, active faults, the
 //! leader and a preliminary verdict from the new lines.
 
+use crate::checking::Request;
 use crate::checking::live_check::LiveCheck;
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::ActiveFaults;
 use crate::report::StatusLine;
-use crate::run::live;
 use crate::run::results::{self, file};
 use quorate_checkers::history::{Event, EventType, Process, jsonl};
 use serde::Serialize;
@@ -124,7 +124,9 @@ impl Follower {
         let run = folder.strip_prefix(root).unwrap_or(&folder).to_string_lossy().into_owned();
         let plan = results::read(&folder.join(file::PLAN)).ok();
         let plan: Option<Plan> = plan.and_then(|text| serde_json::from_str(&text).ok());
-        let object = plan.as_ref().and_then(|plan| live::object_of(plan).ok().flatten());
+        let object = plan
+            .as_ref()
+            .and_then(|plan| Request::of_plan(plan).ok()?.claims.objects.first().copied());
         let (target, workload) =
             plan.map_or_else(Default::default, |plan| (plan.target, plan.workload));
         let state = RunState { run, target, workload, going: true, ..RunState::default() };

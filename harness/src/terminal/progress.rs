@@ -2,7 +2,7 @@
 //! elsewhere, or nothing with `--quiet`.
 
 use crate::errln;
-use crate::run::interpreter::Counts;
+use crate::run::recorder::Counts;
 use crate::terminal::out;
 use crate::text;
 use indicatif::{ProgressBar, ProgressStyle};

@@ -1,5 +1,5 @@
-//! The client threads of worlds that run in real time: a task for each of them, and one queue of
-//! events on which the interpreter waits.
+//! The client threads of a run in real time: a task for each of them, and one queue of events on
+//! which the interpreter waits.
 //!
 //! The interpreter is an ordinary thread; the clients are tasks of a small tokio runtime. Each
 //! client thread has a channel for its operations, and one channel returns the events of all.
@@ -7,13 +7,10 @@
 //! timer slack (50 µs).
 
 use crate::terminal::interrupt;
-use crate::world::WorldEvent;
+use crate::world::{Answer, Operation, WorldEvent};
 use quorate_checkers::history::Nanos;
-use quorate_targets::api::{Outcome, Request};
+use quorate_targets::api::Outcome;
 use quorate_targets::node::NodeId;
-use quorate_workloads::generator::Invocation;
-use quorate_workloads::workload::Completion;
-use std::fmt;
 use std::io;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::{Duration, Instant};
@@ -23,35 +20,10 @@ use tokio::sync::mpsc as tasks;
 /// The number of threads of the runtime, which proxies, clients and fault injection share.
 const WORKERS: usize = 2;
 
-/// An operation for a client thread.
-#[derive(Clone, Debug)]
-pub(crate) enum Job {
-    /// An API request.
-    Request(Request),
-    /// An operation in the form of the history.
-    Operation {
-        /// The process number of the client.
-        process: u64,
-        /// The operation.
-        invocation: Invocation,
-    },
-}
-
-/// The result of a job, which may be that the outcome is unknown.
-#[derive(Debug)]
-pub(crate) enum Answer {
-    /// The result of a request.
-    Outcome(Outcome),
-    /// The result of an operation.
-    Completion(Completion),
-    /// The client has a bug, so its answers mean nothing.
-    ClientBug(String),
-}
-
 /// Runs the operations of one client thread.
 pub(crate) trait Caller: Send + 'static {
-    /// Runs an operation on `node`.
-    fn call(&mut self, node: NodeId, job: Job) -> impl Future<Output = Answer> + Send;
+    /// Runs an operation.
+    fn call(&mut self, operation: Operation) -> impl Future<Output = Answer> + Send;
 
     /// Returns whether it can begin the next operation at once.
     fn is_ready(&self) -> bool {
@@ -66,78 +38,54 @@ pub(crate) trait Caller: Send + 'static {
     }
 }
 
-/// Creates the runtime of a world.
-pub(super) fn runtime() -> io::Result<Runtime> {
-    Builder::new_multi_thread()
-        .worker_threads(WORKERS)
-        .thread_name("quorate-world")
-        .enable_all()
-        .build()
-}
-
 /// The client threads and the queue of events.
 pub(super) struct ClientThreads {
     epoch: Instant,
     /// The channel for the operations of each client thread.
-    jobs: Vec<tasks::UnboundedSender<(NodeId, Job)>>,
+    operations: Vec<tasks::UnboundedSender<Operation>>,
     events: Receiver<WorldEvent>,
-    /// The sending end of `events`, for all parts of the world.
-    sender: Sender<WorldEvent>,
-}
-
-impl fmt::Debug for ClientThreads {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Lanes").field("threads", &self.jobs.len()).finish_non_exhaustive()
-    }
+    /// The sending end of `events`, for all parts of the world. It fails only after the run.
+    pub(super) sender: Sender<WorldEvent>,
+    /// Runs all tasks of the world. When its threads end, the kernel kills the nodes.
+    pub(super) runtime: Runtime,
 }
 
 impl ClientThreads {
     /// Creates a queue without client threads. Time counts from `epoch`.
-    pub(super) fn new(epoch: Instant) -> Self {
+    pub(super) fn new(epoch: Instant) -> io::Result<Self> {
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(WORKERS)
+            .thread_name("quorate-world")
+            .enable_all()
+            .build()?;
         let (sender, events) = mpsc::channel();
-        ClientThreads { epoch, jobs: Vec::new(), events, sender }
-    }
-
-    /// Adds a client thread to `runtime`.
-    pub(super) fn add(&mut self, runtime: &Runtime, mut caller: impl Caller) {
-        let (to, mut jobs) = tasks::unbounded_channel();
-        let thread = self.jobs.len();
-        let sender = self.sender.clone();
-        self.jobs.push(to);
-        runtime.spawn(async move {
-            while let Some((node, job)) = jobs.recv().await {
-                let event = match caller.call(node, job).await {
-                    Answer::Outcome(outcome) => WorldEvent::Completed { thread, outcome },
-                    Answer::Completion(completion) => WorldEvent::Performed { thread, completion },
-                    Answer::ClientBug(why) => WorldEvent::ClientBug(why),
-                };
-                // Sending fails only after the end of the run.
-                if caller.is_ready() {
-                    let _ = sender.send(event);
-                    continue;
-                }
-                // The first event must come before the completion, which frees the thread.
-                let _ = sender.send(WorldEvent::Preparing { thread });
-                let _ = sender.send(event);
-                caller.prepare(node).await;
-                let _ = sender.send(WorldEvent::Prepared { thread });
-            }
-        });
-    }
-
-    /// Turns the first interrupt of the user into [`WorldEvent::Interrupted`].
-    pub(super) fn listen(&self, runtime: &Runtime) {
-        let sender = self.sender.clone();
+        let interrupts = sender.clone();
         runtime.spawn(async move {
             interrupt::requested().await;
-            // If nobody receives it, the run has ended already.
-            let _ = sender.send(WorldEvent::Interrupted);
+            let _ = interrupts.send(WorldEvent::Interrupted);
         });
+        Ok(ClientThreads { epoch, operations: Vec::new(), events, sender, runtime })
     }
 
-    /// Returns a sender for events.
-    pub(super) fn sender(&self) -> Sender<WorldEvent> {
-        self.sender.clone()
+    /// Adds a thread for each of these clients.
+    pub(super) fn add(&mut self, callers: impl IntoIterator<Item = impl Caller>) {
+        for mut caller in callers {
+            let (to, mut operations) = tasks::unbounded_channel();
+            let (thread, sender) = (self.operations.len(), self.sender.clone());
+            self.operations.push(to);
+            self.runtime.spawn(async move {
+                while let Some(operation) = operations.recv().await {
+                    let node = operation.node;
+                    let answer = caller.call(operation).await;
+                    let is_ready = caller.is_ready();
+                    let _ = sender.send(WorldEvent::Completed { thread, answer, is_ready });
+                    if !is_ready {
+                        caller.prepare(node).await;
+                        let _ = sender.send(WorldEvent::Ready(thread));
+                    }
+                }
+            });
+        }
     }
 
     pub(super) fn now(&self) -> Nanos {
@@ -145,12 +93,10 @@ impl ClientThreads {
     }
 
     /// Passes an operation to a client thread. If the thread does not exist, the outcome says so.
-    pub(super) fn invoke(&self, thread: usize, node: NodeId, job: Job) {
-        let taken = self.jobs.get(thread).is_some_and(|jobs| jobs.send((node, job)).is_ok());
-        if !taken {
-            let outcome = Outcome::Refused(format!("there is no client thread {thread}"));
-            // Cannot fail: the receiver lives as long as `self`.
-            let _ = self.sender.send(WorldEvent::Completed { thread, outcome });
+    pub(super) fn invoke(&self, thread: usize, operation: Operation) {
+        if self.operations.get(thread).is_none_or(|to| to.send(operation).is_err()) {
+            let answer = Answer::Outcome(Outcome::Refused(format!("no client thread {thread}")));
+            let _ = self.sender.send(WorldEvent::Completed { thread, answer, is_ready: true });
         }
     }
 

@@ -1,34 +1,36 @@
-//! The world of real processes: a cluster on this machine, clients over HTTP, faults through
-//! proxies and signals.
+//! The world in real time: nodes are processes on this machine, and faults act through signals and
+//! through the links between the nodes.
+//!
+//! Each kind of target starts with an empty world and adds its clients and its cluster.
 
-use crate::plan::nemesis::Action;
-use crate::plan::nemesis::FaultOutcome;
-use crate::plan::nemesis::windows::MESSAGES;
-use crate::run::link_traffic::{self, LinkTraffic};
-use crate::run::messages::{self, Message};
-use crate::world::client_threads::{self, Answer, Caller, ClientThreads, Job};
+use crate::errln;
+use crate::plan::Plan;
+use crate::plan::nemesis::windows::{MESSAGES, PACKETS};
+use crate::plan::nemesis::{Action, FaultOutcome};
+use crate::run::{link_traffic, messages};
+use crate::terminal::interrupt;
+use crate::usage::with_sources;
+use crate::world::client_threads::{Caller, ClientThreads};
 use crate::world::cluster::{
-    Cluster, ClusterContext, ClusterError, PreflightError, Setup, preflight,
+    Cluster, ClusterContext, ClusterError, PreflightError, Setup, UnexpectedExit, preflight,
 };
 use crate::world::external::deployment::Deployment;
 use crate::world::injector::{Command, FaultyLinks, Injector};
+use crate::world::maelstrom::simulated_network::SimulatedNetwork;
 use crate::world::network::{Counters, LinkId, Links};
 use crate::world::proxy::{NetworkError, Proxies};
 use crate::world::statuses::{StatusSource, Statuses};
-use crate::world::{Leftovers, World, WorldEvent};
-use anyhow::Context;
+use crate::world::{Answer, Leftovers, Operation, Remains, State, World, WorldEvent};
 use quorate_checkers::history::Nanos;
-use quorate_targets::api::{Outcome, Request};
+use quorate_checkers::value::Value;
 use quorate_targets::caller::Policy;
 use quorate_targets::client::{AddressBook, Client, ClientError};
-use quorate_targets::node::{NodeId, Status};
-use quorate_workloads::generator::Invocation;
 use std::collections::BTreeMap;
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::runtime::Runtime;
-use tokio::sync::mpsc::{self, UnboundedSender};
+use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
 
 /// How long the orderly shutdown of a cluster may take. Remaining processes are then killed.
@@ -63,76 +65,114 @@ pub enum StartError {
     Abandoned,
 }
 
-/// The settings of the world.
-pub struct Options {
-    /// The settings of the cluster.
-    pub setup: Setup,
-    /// The number of client threads.
-    pub threads: usize,
-    /// The timeouts and retries of their clients.
-    pub policy: Policy,
+/// The kind of nodes, with the state that only this kind has.
+pub(super) enum NodeKind {
+    None,
+    Bundled,
+    External(Deployment),
+    Maelstrom(Arc<SimulatedNetwork>),
 }
 
-/// A running cluster with its clients. Dropping it kills the cluster; [`Processes::stop`] shuts
-/// it down in order.
+/// A running cluster with its clients. Dropping it kills the cluster; [`World::stop`] shuts it down
+/// in order.
 pub struct Processes {
-    pub(super) threads: ClientThreads,
+    pub(super) nodes: NodeKind,
     /// The links between the nodes, if Quorate controls them.
     pub(super) links: Option<Arc<Links>>,
     pub(super) statuses: Statuses,
     /// Absent if Quorate did not start the nodes.
-    pub(super) injector: Option<UnboundedSender<Command>>,
-    /// The database of a target file, and whether its clients take operations instead of API
-    /// requests.
-    pub(super) deployment: Option<(Deployment, bool)>,
-    /// Dropped after all fields above: all tasks run in it, and when its threads end, the kernel
-    /// kills the nodes.
-    pub(super) runtime: Runtime,
+    injector: Option<UnboundedSender<Command>>,
+    /// Whether all faults have ended.
+    is_healed: bool,
+    /// Dropped after all fields above, because all tasks run in its runtime.
+    pub(super) threads: ClientThreads,
     /// Dropped last, unless the caller keeps it until there is a verdict.
     pub(super) leftovers: Leftovers,
 }
 
 impl Processes {
-    /// Checks the run folder and the machine, then starts network, cluster and clients. Returns
-    /// when all nodes are ready.
-    pub fn start(options: Options) -> Result<Processes, StartError> {
-        let Options { setup, threads, policy } = options;
-        preflight(&setup.folder, &setup.members, threads)?;
-        let epoch = Instant::now();
-        let runtime = client_threads::runtime()?;
-        let mut clients = ClientThreads::new(epoch);
-        clients.listen(&runtime);
-        let members = setup.members.clone();
-        let network = runtime.block_on(Proxies::open(&members, setup.seed, epoch))?;
-        let network = Arc::new(network);
-        let book = AddressBook::default();
-        let (exits, exit_events) = mpsc::unbounded_channel();
-        let context = ClusterContext { network: Arc::clone(&network), book: book.clone(), exits };
-        // On a worker thread, not on this one: nodes die with the thread that starts them.
-        let starting = runtime.spawn(Cluster::start(setup, context));
-        let cluster = runtime.block_on(starting).map_err(|_| StartError::Abandoned)??;
-
-        for _ in 0..threads {
-            clients.add(&runtime, Client::new(book.clone(), policy)?);
-        }
-        let source = Arc::new(StatusSource::Nodes(Client::new(book, policy)?));
-        let statuses = Statuses::default();
-        runtime.spawn(statuses.clone().poll(Arc::clone(&source), members));
-        let (injector, commands) = mpsc::unbounded_channel();
-        let events = clients.sender();
-        let disturbed = Some(FaultyLinks::new(Arc::clone(network.links()), MESSAGES));
-        let injector_task = Injector { cluster, network: disturbed, status_source: source, events };
-        runtime.spawn(injector_task.run(commands, exit_events));
-        let (links, injector) = (Some(Arc::clone(network.links())), Some(injector));
+    /// Creates a world without nodes and clients. Its time counts from `epoch`.
+    pub(super) fn new(epoch: Instant) -> Result<Processes, StartError> {
         Ok(Processes {
-            threads: clients,
-            links,
-            statuses,
-            injector,
-            deployment: None,
-            runtime,
+            nodes: NodeKind::None,
+            links: None,
+            statuses: Statuses::default(),
+            injector: None,
+            is_healed: false,
+            threads: ClientThreads::new(epoch)?,
             leftovers: Leftovers::default(),
         })
+    }
+
+    /// Starts a bundled database, whose nodes are processes of `program`, with its network and its
+    /// clients. Returns when all nodes are ready.
+    pub fn bundled(program: PathBuf, plan: &Plan, folder: &Path) -> Result<Processes, StartError> {
+        let (members, epoch) = (plan.members(), Instant::now());
+        preflight(folder, &members, plan.concurrency)?;
+        let mut world = Processes::new(epoch)?;
+        let network = world.threads.runtime.block_on(Proxies::open(&members, plan.seed, epoch))?;
+        world.nodes = NodeKind::Bundled;
+        world.links = Some(Arc::clone(network.links()));
+        let setup = Setup {
+            program,
+            arguments: vec!["node".into(), plan.target.clone()],
+            members: members.clone(),
+            seed: plan.seed,
+            bugs: plan.bugs.clone(),
+            options: plan.target_options.clone(),
+            folder: folder.to_path_buf(),
+            ready_max: plan.limits.startup,
+        };
+        let book = AddressBook::default();
+        let (exits, exit_events) = mpsc::unbounded_channel();
+        let context = ClusterContext { network: Arc::new(network), book: book.clone(), exits };
+        let cluster = world.launch(Cluster::start(setup, context))??;
+        for _ in 0..plan.concurrency {
+            world.threads.add([Client::new(book.clone(), Policy::default())?]);
+        }
+        let source = Arc::new(StatusSource::Nodes(Client::new(book, Policy::default())?));
+        world.threads.runtime.spawn(world.statuses.clone().poll(Arc::clone(&source), members));
+        world.control(cluster, exit_events, source);
+        Ok(world)
+    }
+
+    /// Waits for a task that starts processes, unless the user interrupts it. The task runs on a
+    /// worker thread, not on this one, because processes die with the thread that starts them.
+    pub(super) fn launch<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> Result<T, StartError> {
+        self.threads.runtime.block_on(async {
+            tokio::select! {
+                started = tokio::spawn(task) => started.map_err(|_| StartError::Abandoned),
+                () = interrupt::requested() => Err(StartError::Interrupted),
+            }
+        })
+    }
+
+    /// Applies the faults to this cluster from now on, and reports the exits of its nodes.
+    pub(super) fn control(
+        &mut self,
+        cluster: Cluster,
+        exits: UnboundedReceiver<UnexpectedExit>,
+        status_source: Arc<StatusSource>,
+    ) {
+        let network = self.links.clone().map(|links| FaultyLinks::new(links, self.unit()));
+        let events = self.threads.sender.clone();
+        let injector = Injector { cluster, network, status_source, events };
+        let (sender, commands) = mpsc::unbounded_channel();
+        self.threads.runtime.spawn(injector.run(commands, exits));
+        self.injector = Some(sender);
+    }
+
+    /// Returns what the links count.
+    fn unit(&self) -> &'static str {
+        if matches!(self.nodes, NodeKind::External(_)) { PACKETS } else { MESSAGES }
+    }
+
+    /// Passes a command to the injector. Returns `false` if there is none.
+    fn command(&self, command: Command) -> bool {
+        self.injector.as_ref().is_some_and(|injector| injector.send(command).is_ok())
     }
 
     /// Returns the traffic counters of each link.
@@ -140,67 +180,34 @@ impl Processes {
         self.links.as_ref().map(|links| links.counters()).unwrap_or_default()
     }
 
-    /// Stops the nodes, and kills those that do not exit in time. None is running afterwards,
-    /// even if this returns an error.
-    pub fn stop(self) -> Result<(), ClusterError> {
+    /// Stops the nodes. Those that do not exit in time are killed when the world is dropped.
+    pub fn stop_nodes(&self) -> Result<(), ClusterError> {
         let (done, stopped) = oneshot::channel();
-        let request = self.injector.as_ref().map(|injector| injector.send(Command::Stop(done)));
-        if !matches!(request, Some(Ok(()))) {
-            return Ok(()); // there is no cluster, or its owner has already ended
-        }
-        let stopped =
-            self.runtime.block_on(async { tokio::time::timeout(STOP_MAX, stopped).await });
-        match stopped {
-            Ok(Ok(result)) => result,
-            // Dropping the runtime kills the remaining nodes.
-            Ok(Err(_)) | Err(_) => Ok(()),
-        }
+        self.command(Command::Stop(done));
+        let stopped = async { tokio::time::timeout(STOP_MAX, stopped).await.ok()?.ok() };
+        self.threads.runtime.block_on(stopped).unwrap_or(Ok(()))
     }
 }
 
 impl Caller for Client {
-    async fn call(&mut self, node: NodeId, job: Job) -> Answer {
-        Answer::Outcome(match job {
-            Job::Request(request) => Client::call(self, node, request).await,
-            Job::Operation { .. } => Outcome::Refused("this client accepts only requests".into()),
-        })
+    async fn call(&mut self, operation: Operation) -> Answer {
+        Answer::Outcome(Client::call(self, operation.node, operation.request).await)
     }
 }
 
 impl World for Processes {
-    fn now(&mut self) -> Nanos {
+    fn now(&self) -> Nanos {
         self.threads.now()
     }
 
-    fn invoke(&mut self, thread: usize, node: NodeId, request: Request) {
-        self.threads.invoke(thread, node, Job::Request(request));
-    }
-
-    fn accepts_request(&self, request: &Request) -> bool {
-        // Client commands take operations. Log operations are an exception, because only their
-        // requests contain the offset up to which the client has read.
-        !matches!(self.deployment, Some((_, true))) || matches!(request, Request::Log(_))
-    }
-
-    fn perform(&mut self, thread: usize, node: NodeId, process: u64, invocation: &Invocation) {
-        let job = Job::Operation { process, invocation: invocation.clone() };
-        self.threads.invoke(thread, node, job);
-    }
-
-    fn end_disturbances(&mut self) {
-        self.deployment.iter().for_each(|(deployment, _)| deployment.set_healed());
-    }
-
-    fn is_ready(&mut self) -> bool {
-        self.deployment.as_ref().is_none_or(|(deployment, _)| deployment.is_ready())
+    fn invoke(&mut self, thread: usize, operation: Operation) {
+        self.threads.invoke(thread, operation);
     }
 
     fn inject(&mut self, action: &Action) {
-        // The injector lives as long as `self`: only `stop` ends it, which consumes `self`.
-        let command = Command::Apply(action.clone());
-        if self.injector.as_ref().is_none_or(|injector| injector.send(command).is_err()) {
+        if !self.command(Command::Apply(action.clone())) {
             let outcome = FaultOutcome::Skipped("Quorate did not start these nodes".into());
-            let _ = self.threads.sender().send(WorldEvent::Injected(outcome));
+            let _ = self.threads.sender.send(WorldEvent::Injected(outcome));
         }
     }
 
@@ -208,24 +215,38 @@ impl World for Processes {
         self.threads.poll(until)
     }
 
-    fn statuses(&mut self) -> BTreeMap<NodeId, Status> {
-        self.statuses.last()
+    fn state(&mut self) -> State<'_> {
+        let statuses = self.statuses.last();
+        // Healing has waited for the restarts, except for those of external nodes.
+        let serves = self.is_healed || statuses.values().any(|status| status.ready);
+        let (is_ready, sent) = match &self.nodes {
+            NodeKind::None => (true, Value::Null),
+            NodeKind::Bundled => (serves, Value::Null),
+            NodeKind::External(deployment) => (deployment.is_ready(), Value::Null),
+            NodeKind::Maelstrom(network) => (serves, network.counts()),
+        };
+        State { time: self.now(), statuses, role_changes: &[], is_ready, sent }
     }
 
-    fn messages(&mut self) -> Vec<Message> {
-        let frames = self.links.as_ref().map(|links| links.messages());
-        messages::of_frames(&frames.unwrap_or_default())
+    fn end_disturbances(&mut self) {
+        self.is_healed = true;
+        if let NodeKind::External(deployment) = &self.nodes {
+            deployment.set_healed();
+        }
     }
 
-    fn link_traffic(&mut self) -> Vec<LinkTraffic> {
-        link_traffic::of_flows(self.links.as_ref().map(|links| links.flows()).unwrap_or_default())
-    }
-
-    fn leftovers(&mut self) -> Leftovers {
-        std::mem::take(&mut self.leftovers)
-    }
-
-    fn stop(self: Box<Self>) -> anyhow::Result<()> {
-        Processes::stop(*self).context("the cluster did not shut down cleanly")
+    fn stop(mut self: Box<Self>) -> Remains {
+        let links = self.links.as_deref();
+        let messages = match &self.nodes {
+            NodeKind::Maelstrom(network) => network.messages(),
+            _ => messages::of_frames(&links.map(Links::messages).unwrap_or_default()),
+        };
+        let links = link_traffic::of_flows(links.map(Links::flows).unwrap_or_default());
+        let sent = link_traffic::total(&links).filter(|_| self.unit() == MESSAGES);
+        if let Err(error) = self.stop_nodes() {
+            errln!("the cluster did not shut down cleanly: {}", with_sources(&error));
+        }
+        let leftovers = std::mem::take(&mut self.leftovers);
+        Remains { messages, sent, links, trace: None, leftovers }
     }
 }

@@ -5,26 +5,26 @@
 //! the simulator instead of using signals and proxies: for example, a partition cuts simulated
 //! links.
 
+use crate::checking::stopped;
 use crate::plan::Plan;
 use crate::plan::nemesis::{
     Action, FaultActions, FaultOutcome, Grudge, Packet, grudge_json, nodes_json,
 };
-use crate::run::messages::{self, Message};
-use crate::world::{self, World, WorldEvent};
+use crate::run::messages;
+use crate::terminal::interrupt;
+use crate::world::{self, Answer, Operation, Remains, State, World, WorldEvent};
 use anyhow::{Context, Result};
 use futures_util::FutureExt;
 use quorate_checkers::history::Nanos;
-use quorate_targets::api::Request;
+use quorate_checkers::value::Value;
 use quorate_targets::caller::Policy;
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::{NodeId, Status};
-use quorate_targets::registry;
-use quorate_targets::seed::Seed;
+use quorate_targets::registry::Target;
 use quorate_targets::sim::{
     self, Cluster, Conditions, Detail, Fault, Gate, Injected, RoleChange, Setup, Stop, trace,
 };
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::BTreeMap;
 
 /// How long a fault aimed at the leader waits if there is none, as with processes.
 const LEADER_MAX: Nanos = Nanos(1_000_000_000);
@@ -32,51 +32,6 @@ const LEADER_MAX: Nanos = Nanos(1_000_000_000);
 const MESSAGES_MAX: usize = 1 << 18;
 /// The pause between two attempts to find a leader.
 const LEADER_RETRY: Nanos = Nanos(50_000_000);
-
-/// The settings of the world.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// The target's name.
-    pub target: String,
-    /// The seed of all random choices.
-    pub seed: Seed,
-    /// The nodes, the conditions, and the size of the trace.
-    pub setup: Setup,
-    /// The timeouts and retries of the clients.
-    pub policy: Policy,
-    /// Whether a violated invariant ends the run. Otherwise only violations that clients observe
-    /// count.
-    pub invariants: bool,
-}
-
-impl Options {
-    /// Creates the settings for a plan, with a trace of all events and with recorded messages.
-    pub fn of_plan(plan: &Plan, conditions: Conditions) -> Options {
-        let mut setup = Setup::new(plan.nodes).with_conditions(conditions);
-        setup.trace_max = trace::TRACE_MAX;
-        setup.message_log_max = MESSAGES_MAX;
-        for config in &mut setup.nodes {
-            config.bugs.clone_from(&plan.bugs);
-            config.options.clone_from(&plan.target_options);
-        }
-        Options {
-            target: plan.target.clone(),
-            seed: plan.seed,
-            setup,
-            policy: Policy::default(),
-            invariants: !plan.clients_only,
-        }
-    }
-
-    /// Changes the settings for a run that writes no files: the trace has this detail, and
-    /// messages are not recorded.
-    #[must_use]
-    pub fn in_memory(mut self, detail: Detail) -> Options {
-        self.setup.detail = detail;
-        self.setup.message_log_max = 0;
-        self
-    }
-}
 
 /// Returns the network and disk conditions of a cluster on one machine, which are the default.
 pub fn default_conditions() -> Conditions {
@@ -95,55 +50,80 @@ struct PendingAction {
 
 /// A simulated cluster with its clients.
 pub struct Simulated {
-    cluster: Box<dyn Cluster>,
+    /// The simulator, with its trace and its counters.
+    pub cluster: Box<dyn Cluster>,
     members: Vec<NodeId>,
     /// The properties of every link when no fault is active.
     link: sim::Link,
+    /// Whether a violated invariant ends the run.
     invariants: bool,
-    /// Events to report before the simulation continues.
-    ready: VecDeque<WorldEvent>,
+    /// The outcome of a fault action, until it has been reported.
+    injected: Option<FaultOutcome>,
     /// A fault action that waits for a leader.
     waiting: Option<PendingAction>,
-    interrupt: Option<&'static AtomicBool>,
-    /// Whether the simulation cannot continue. Time still passes.
-    stopped: bool,
+    role_changes: Vec<RoleChange>,
+    /// Whether an interrupt of the user has yet to be reported.
+    is_interruptible: bool,
+    stage: Stage,
     now: Nanos,
 }
 
+/// How far a simulation has come.
+#[derive(PartialEq)]
+enum Stage {
+    /// Faults and bad conditions are possible.
+    Disturbed,
+    /// They have ended.
+    Healed,
+    /// The simulation cannot continue. Time still passes.
+    Stopped,
+}
+
 impl Simulated {
-    /// Creates a world at time 0.
-    pub fn new(options: &Options) -> Result<Simulated> {
-        let Options { target, seed, setup, policy, invariants } = options;
-        let cluster = registry::find(target)?
-            .simulate(*seed, setup.clone(), *policy)
-            .with_context(|| format!("{target} cannot be simulated"))?;
+    /// Creates a world at time 0. A `trial` is a run without files: its trace has this detail, and
+    /// its messages are not recorded.
+    pub fn new(
+        target: &Target,
+        conditions: Conditions,
+        plan: &Plan,
+        trial: Option<Detail>,
+    ) -> Result<Simulated> {
+        let mut setup = Setup::new(plan.nodes).with_conditions(conditions);
+        setup.trace_max = trace::TRACE_MAX;
+        setup.detail = trial.unwrap_or(setup.detail);
+        setup.message_log_max = if trial.is_some() { 0 } else { MESSAGES_MAX };
+        for config in &mut setup.nodes {
+            config.bugs.clone_from(&plan.bugs);
+            config.options.clone_from(&plan.target_options);
+        }
+        let cluster = target.simulate(plan.seed, setup, Policy::default());
         Ok(Simulated {
-            members: cluster.members(),
-            cluster,
-            link: setup.link,
-            invariants: *invariants,
-            ready: VecDeque::new(),
+            cluster: cluster.with_context(|| format!("{} cannot be simulated", plan.target))?,
+            members: plan.members(),
+            link: conditions.link,
+            invariants: !plan.clients_only,
+            injected: None,
             waiting: None,
-            interrupt: None,
-            stopped: false,
+            role_changes: Vec::new(),
+            // An earlier interrupt has ended a hunt, whose failures must still be saved.
+            is_interruptible: trial.is_none() && !interrupt::is_requested(),
+            stage: Stage::Disturbed,
             now: Nanos(0),
         })
     }
 
-    /// Ends the run when this flag is set.
-    pub fn watch_interrupt(&mut self, interrupt: &'static AtomicBool) {
-        self.interrupt = Some(interrupt);
-    }
-
-    fn interrupted(&mut self) -> bool {
-        let is_set = self.interrupt.is_some_and(|flag| flag.load(Ordering::Relaxed));
-        is_set && self.interrupt.take().is_some()
-    }
-
-    /// Applies an action; returns `None` if it must wait for a leader.
-    fn apply(&mut self, action: &Action) -> Option<FaultOutcome> {
+    /// Applies an action. If it needs a leader and there is none, it waits until `deadline`.
+    fn attempt(&mut self, action: Action, deadline: Nanos) -> Option<FaultOutcome> {
         // The futures of this world never wait, so polling them once completes them.
-        action.apply(self).now_or_never().flatten()
+        match action.apply(self).now_or_never().flatten() {
+            None if self.now < deadline => {
+                let next = Nanos(self.now.0 + LEADER_RETRY.0);
+                self.waiting = Some(PendingAction { action, next, deadline });
+                None
+            }
+            None => Some(FaultOutcome::Skipped("no node reports that it is the leader".into())),
+            outcome => outcome,
+        }
     }
 
     /// Sets the properties of each link.
@@ -156,11 +136,6 @@ impl Simulated {
         }
     }
 
-    fn inject_all(&mut self, fault: impl Fn(NodeId) -> Fault, idle: &str) -> FaultOutcome {
-        let members = self.members.clone();
-        self.inject_each(&members, fault, idle)
-    }
-
     /// Applies a fault to each of `nodes`. `idle` is the reason if it has no effect on any.
     fn inject_each(
         &mut self,
@@ -168,17 +143,12 @@ impl Simulated {
         fault: impl Fn(NodeId) -> Fault,
         idle: &str,
     ) -> FaultOutcome {
-        let mut result = Vec::new();
-        for node in nodes {
-            if self.cluster.inject(&fault(*node)) == Injected::Installed {
-                result.push(*node);
-            }
+        let mut hit = nodes.to_vec();
+        hit.retain(|node| self.cluster.inject(&fault(*node)) == Injected::Installed);
+        if hit.is_empty() {
+            return FaultOutcome::Skipped(idle.to_owned());
         }
-        if result.is_empty() {
-            FaultOutcome::Skipped(idle.to_owned())
-        } else {
-            FaultOutcome::Installed(nodes_json(&result))
-        }
+        FaultOutcome::Installed(nodes_json(&hit))
     }
 
     fn current_statuses(&self) -> BTreeMap<NodeId, Status> {
@@ -189,15 +159,7 @@ impl Simulated {
     /// Repeats the action that waits for a leader.
     fn retry(&mut self) -> Option<WorldEvent> {
         let PendingAction { action, deadline, .. } = self.waiting.take()?;
-        let outcome = self.apply(&action).or_else(|| {
-            let late = self.now >= deadline;
-            late.then(|| FaultOutcome::Skipped("no node reports that it is the leader".into()))
-        });
-        if outcome.is_none() {
-            let next = Nanos(self.now.0 + LEADER_RETRY.0);
-            self.waiting = Some(PendingAction { action, next, deadline });
-        }
-        outcome.map(WorldEvent::Injected)
+        self.attempt(action, deadline).map(WorldEvent::Injected)
     }
 
     /// Runs the simulation until `until` or until the next event to report.
@@ -208,14 +170,15 @@ impl Simulated {
             match event {
                 Ok(None) => return None,
                 Ok(Some(sim::ClusterEvent::Completed { thread, outcome })) => {
-                    return Some(WorldEvent::Completed { thread, outcome });
+                    let answer = Answer::Outcome(outcome);
+                    return Some(WorldEvent::Completed { thread, answer, is_ready: true });
                 }
                 Ok(Some(sim::ClusterEvent::Stopped { node, why })) => {
                     return Some(WorldEvent::NodeDied { node, reason: why });
                 }
                 Err(Stop::Violation(_)) if !self.invariants => {}
                 Err(stop) => {
-                    self.stopped = true;
+                    self.stage = Stage::Stopped;
                     return Some(event_of(&stop));
                 }
             }
@@ -232,7 +195,7 @@ fn event_of(stop: &Stop) -> WorldEvent {
         Stop::Livelock { .. } => ("livelock".to_owned(), stop.to_string()),
         Stop::Overflow { .. } => ("overflow".to_owned(), stop.to_string()),
     };
-    WorldEvent::Stopped { what, reason }
+    WorldEvent::Stopped(stopped::value(&what, &reason))
 }
 
 impl FaultActions for Simulated {
@@ -253,7 +216,7 @@ impl FaultActions for Simulated {
     }
 
     async fn start_stopped(&mut self) -> FaultOutcome {
-        self.inject_all(|node| Fault::Start { node }, "no node is down")
+        self.inject_each(&self.members(), |node| Fault::Start { node }, "no node is down")
     }
 
     async fn pause(&mut self, nodes: &[NodeId]) -> FaultOutcome {
@@ -261,7 +224,7 @@ impl FaultActions for Simulated {
     }
 
     async fn resume(&mut self) -> FaultOutcome {
-        self.inject_all(|node| Fault::Resume { node }, "no node is paused")
+        self.inject_each(&self.members(), |node| Fault::Resume { node }, "no node is paused")
     }
 
     async fn partition(&mut self, grudge: &Grudge) -> FaultOutcome {
@@ -281,13 +244,9 @@ impl FaultActions for Simulated {
 
     async fn shape(&mut self, nodes: &[NodeId], packet: Packet) -> FaultOutcome {
         let (normal, shaped) = (self.link, packet.link(self.link));
-        let is_affected = |node| nodes.contains(&node);
+        let is_hit = |node| nodes.contains(&node);
         // All other links are normal again, also those that an earlier fault has shaped.
-        self.set_links(
-            |from, to| {
-                if is_affected(from) || is_affected(to) { shaped } else { normal }
-            },
-        );
+        self.set_links(|from, to| if is_hit(from) || is_hit(to) { shaped } else { normal });
         FaultOutcome::Installed(nodes_json(nodes))
     }
 
@@ -303,33 +262,27 @@ impl FaultActions for Simulated {
 }
 
 impl World for Simulated {
-    fn now(&mut self) -> Nanos {
+    fn now(&self) -> Nanos {
         self.now
     }
 
-    fn invoke(&mut self, thread: usize, node: NodeId, request: Request) {
-        self.cluster.begin(thread, node, request);
+    fn invoke(&mut self, thread: usize, operation: Operation) {
+        self.cluster.begin(thread, operation.node, operation.request);
     }
 
     fn inject(&mut self, action: &Action) {
-        if let Some(outcome) = self.apply(action) {
-            self.ready.push_back(WorldEvent::Injected(outcome));
-        } else {
-            let (next, deadline) = (self.now.0 + LEADER_RETRY.0, self.now.0 + LEADER_MAX.0);
-            let (next, deadline) = (Nanos(next), Nanos(deadline));
-            self.waiting = Some(PendingAction { action: action.clone(), next, deadline });
-        }
+        self.injected = self.attempt(action.clone(), Nanos(self.now.0 + LEADER_MAX.0));
     }
 
     fn poll(&mut self, until: Nanos) -> Option<WorldEvent> {
-        if self.interrupted() {
+        if interrupt::is_requested() && std::mem::take(&mut self.is_interruptible) {
             return Some(WorldEvent::Interrupted);
         }
-        if let Some(event) = self.ready.pop_front() {
-            return Some(event);
+        if let Some(outcome) = self.injected.take() {
+            return Some(WorldEvent::Injected(outcome));
         }
         // Retries happen at fixed times, so that the times of polling do not affect the run.
-        while !self.stopped
+        while self.stage != Stage::Stopped
             && let Some(next) = self.waiting.as_ref().map(|waiting| waiting.next)
             && next <= until
         {
@@ -338,18 +291,24 @@ impl World for Simulated {
                 return event;
             }
         }
-        if !self.stopped {
+        if self.stage != Stage::Stopped {
             return self.advance(until);
         }
         self.now = self.now.max(until);
         None
     }
 
-    fn statuses(&mut self) -> BTreeMap<NodeId, Status> {
-        self.current_statuses()
+    fn state(&mut self) -> State<'_> {
+        self.role_changes.extend(self.cluster.take_role_changes());
+        let (statuses, role_changes) = (self.current_statuses(), &self.role_changes);
+        let is_ready = self.stage == Stage::Healed || statuses.values().any(|status| status.ready);
+        State { time: self.now, statuses, role_changes, is_ready, sent: Value::Null }
     }
 
     fn end_disturbances(&mut self) {
+        if self.stage == Stage::Disturbed {
+            self.stage = Stage::Healed;
+        }
         let Conditions { link, disk, .. } = default_conditions();
         self.set_links(|_, _| link);
         for node in self.members.clone() {
@@ -357,19 +316,12 @@ impl World for Simulated {
         }
     }
 
-    fn simulation(&self) -> Option<&dyn Cluster> {
-        Some(self.cluster.as_ref())
-    }
-
-    fn messages(&mut self) -> Vec<Message> {
-        messages::of_simulation(self.cluster.message_log().messages())
-    }
-
-    fn role_changes(&mut self) -> Vec<RoleChange> {
-        self.cluster.take_role_changes()
-    }
-
-    fn stop(self: Box<Self>) -> Result<()> {
-        Ok(())
+    fn stop(self: Box<Self>) -> Remains {
+        Remains {
+            messages: messages::of_simulation(self.cluster.message_log().messages()),
+            sent: Some(self.cluster.counts().sent),
+            trace: Some(self.cluster.trace().clone()),
+            ..Remains::default()
+        }
     }
 }

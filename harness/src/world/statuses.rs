@@ -60,12 +60,8 @@ impl StatusSource {
 
     /// Applies a clock fault to `node`, or ends it. Returns whether the node confirmed it.
     pub(super) async fn set_clock(&self, node: NodeId, fault: ClockFault) -> bool {
-        match self {
-            StatusSource::Nodes(client) => client.set_clock(node, fault).await,
-            StatusSource::BuiltIn(_) | StatusSource::Commands(_) | StatusSource::Unavailable => {
-                false
-            }
-        }
+        let StatusSource::Nodes(client) = self else { return false };
+        client.set_clock(node, fault).await
     }
 
     /// Returns whether asking is slow and expensive, because it runs a command.
@@ -95,7 +91,7 @@ impl Statuses {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Status>> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Status>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

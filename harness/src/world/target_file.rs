@@ -1,27 +1,29 @@
 //! The world of a target file: its nodes, if Quorate starts them, and its clients.
 //!
-//! Problems of the file or its client are found before the load begins. [`start`] then returns an
+//! Problems of the file or its client are found before the load begins. [`open`] then returns an
 //! error and leaves nothing running.
 
 use crate::errln;
-use crate::plan::nemesis::windows::PACKETS;
-use crate::terminal::interrupt::{self, AtExit};
-use crate::world::Leftovers;
-use crate::world::client_threads::{self, Answer, Caller, ClientThreads, Job};
+use crate::plan::Plan;
+use crate::terminal::interrupt::AtExit;
+use crate::usage::{usage_error, with_sources};
+use crate::world::client_threads::Caller;
 use crate::world::cluster::{Cluster, preflight};
 use crate::world::external::builtin;
-use crate::world::external::client::{CommandClient, CommandError, with_log};
+use crate::world::external::client::{CommandClient, CommandError, Job, with_log};
 use crate::world::external::deployment::{Deployment, Probe};
 use crate::world::external::run_keys::RunKeys;
-use crate::world::injector::{FaultyLinks, Injector};
-use crate::world::processes::{Processes, StartError};
-use crate::world::statuses::{StatusSource, Statuses};
+use crate::world::processes::{NodeKind, Processes, StartError};
+use crate::world::statuses::StatusSource;
+use crate::world::{Answer, Leftovers, Operation};
 use futures_util::future::try_join_all;
 use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
+use quorate_targets::api::kv::Session;
 use quorate_targets::api::{Outcome, Request};
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::Invocation;
+use quorate_workloads::workload::Workload;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -40,21 +42,6 @@ const FIRST_RETRY: Duration = Duration::from_millis(100);
 const DELETE_MAX: Duration = Duration::from_secs(10);
 /// How long the first client is watched for a second answer to its operation.
 const SECOND_ANSWER_MAX: Duration = Duration::from_millis(20);
-
-/// The settings of the world.
-pub(super) struct Options {
-    /// The nodes and their commands.
-    pub(super) deployment: Deployment,
-    /// The nodes' names.
-    pub(super) members: Vec<NodeId>,
-    /// The number of client threads.
-    pub(super) threads: usize,
-    /// The name of the workload.
-    pub(super) workload: String,
-    /// An operation that changes nothing, in the form of the history and as an API request. Each
-    /// client must complete it before the load begins.
-    pub(super) probe: (Invocation, Request),
-}
 
 /// Deletes the keys of a run from a database that was running before. Uses a new client, because
 /// those of the run no longer exist, and a new thread, because the caller may belong to a runtime.
@@ -80,8 +67,27 @@ fn delete_keys(deployment: &Deployment, node: NodeId, run_keys: &RunKeys) -> Res
 }
 
 /// Starts the nodes and the clients. Returns when each client has completed an operation.
-pub(super) fn start(options: Options) -> Result<Processes, StartError> {
-    let Options { deployment, members, threads: count, workload, probe } = options;
+pub(super) fn open(
+    deployment: &Deployment,
+    plan: &Plan,
+    workload: &dyn Workload,
+) -> anyhow::Result<Processes> {
+    let probe = workload.probe();
+    let request = workload.encode(&probe, Session { client: 0, seq: 0 });
+    start(deployment, plan, (probe, request)).map_err(|error| match error {
+        // The target file does not work on this machine: an error of the user, not of Quorate.
+        StartError::Cluster(_) | StartError::FirstOperation(_) => usage_error(with_sources(&error)),
+        error => error.into(),
+    })
+}
+
+/// `probe` is an operation that changes nothing, in both of its forms.
+fn start(
+    deployment: &Deployment,
+    plan: &Plan,
+    probe: (Invocation, Request),
+) -> Result<Processes, StartError> {
+    let (members, count, workload) = (plan.members(), plan.concurrency, plan.workload.clone());
     preflight(deployment.folder(), &members, count)?;
     let keys = (!deployment.file().starts_nodes()).then(RunKeys::now);
     let served = Arc::new(AtomicBool::new(false));
@@ -97,16 +103,13 @@ pub(super) fn start(options: Options) -> Result<Processes, StartError> {
             _ => {}
         })
     });
-    let leftovers = Leftovers { _keys: delete, _deployment: Some(deployment.clone()) };
-    let runtime = client_threads::runtime()?;
-    let mut threads = ClientThreads::new(deployment.epoch());
-    threads.listen(&runtime);
+    let mut world = Processes::new(deployment.epoch())?;
+    world.leftovers = Leftovers { _keys: delete, _deployment: Some(deployment.clone()) };
+    world.nodes = NodeKind::External(deployment.clone());
+    world.links = deployment.links().cloned();
     let (exits, exit_events) = mpsc::unbounded_channel();
-
-    // On a worker thread, not on this one: nodes and clients die with the thread that starts
-    // them.
     let (launch, nodes, own) = (deployment.clone(), members.clone(), keys.clone());
-    let starting = runtime.spawn(async move {
+    let (cluster, clients) = world.launch(async move {
         let cluster = if launch.file().starts_nodes() {
             Some(Cluster::launch(Arc::new(launch.clone()), exits).await?)
         } else {
@@ -121,31 +124,18 @@ pub(super) fn start(options: Options) -> Result<Processes, StartError> {
         launch.sync_disks()?;
         launch.set_probe(probe_of_restarted_nodes(own, workload, probe));
         Ok::<_, StartError>((cluster, clients))
-    });
-    let starting = async { starting.await.map_err(|_| StartError::Abandoned)? };
-    let (cluster, clients) = runtime.block_on(async {
-        tokio::select! {
-            started = starting => started,
-            () = interrupt::requested() => Err(StartError::Interrupted),
-        }
-    })?;
-
+    })??;
     served.store(true, Ordering::Relaxed);
-    let takes_operations = matches!(clients, Clients::Processes(_));
-    let source = Arc::new(status_source(&deployment, &members, keys.as_ref())?);
-    clients.add_to_threads(&runtime, &mut threads);
-    let statuses = Statuses::default();
-    runtime.spawn(statuses.clone().poll(Arc::clone(&source), members));
-    let links = deployment.links().cloned();
-    let injector = cluster.map(|cluster| {
-        let (injector, commands) = mpsc::unbounded_channel();
-        let network = links.clone().map(|links| FaultyLinks::new(links, PACKETS));
-        let task = Injector { cluster, network, status_source: source, events: threads.sender() };
-        runtime.spawn(task.run(commands, exit_events));
-        injector
-    });
-    let deployment = Some((deployment, takes_operations));
-    Ok(Processes { threads, links, statuses, injector, deployment, runtime, leftovers })
+    match clients {
+        Clients::Processes(all) => world.threads.add(all),
+        Clients::BuiltIn(all) => world.threads.add(all),
+    }
+    let source = Arc::new(status_source(deployment, &members, keys.as_ref())?);
+    world.threads.runtime.spawn(world.statuses.clone().poll(Arc::clone(&source), members));
+    if let Some(cluster) = cluster {
+        world.control(cluster, exit_events, source);
+    }
+    Ok(world)
 }
 
 /// Returns the `leader` command of the file, or else its built-in client.
@@ -216,21 +206,6 @@ impl Clients {
         begun.map_err(|why| StartError::FirstOperation(with_log(deployment, &why)))?;
         Ok(Clients::Processes(clients))
     }
-
-    fn add_to_threads(self, runtime: &tokio::runtime::Runtime, client_threads: &mut ClientThreads) {
-        match self {
-            Clients::Processes(all) => {
-                for client in all {
-                    client_threads.add(runtime, client);
-                }
-            }
-            Clients::BuiltIn(all) => {
-                for client in all {
-                    client_threads.add(runtime, client);
-                }
-            }
-        }
-    }
 }
 
 fn command_client(
@@ -240,10 +215,7 @@ fn command_client(
     (probe, request): &(Invocation, Request),
     thread: usize,
 ) -> CommandClient {
-    let probe = match request {
-        Request::Log(_) => Job::Request(request.clone()),
-        _ => Job::Operation { process: thread as u64, invocation: probe.clone() },
-    };
+    let probe = Job::new(thread as u64, probe.clone(), request.clone());
     CommandClient::new(deployment.clone(), run_keys.cloned(), workload.to_owned(), probe)
 }
 
@@ -358,11 +330,8 @@ fn failure_of(answer: &Answer) -> Option<String> {
 }
 
 impl Caller for builtin::Client {
-    async fn call(&mut self, node: NodeId, job: Job) -> Answer {
-        Answer::Outcome(match job {
-            Job::Request(request) => self.ask(node, request).await,
-            Job::Operation { .. } => Outcome::Refused("this client accepts only requests".into()),
-        })
+    async fn call(&mut self, operation: Operation) -> Answer {
+        Answer::Outcome(self.ask(operation.node, operation.request).await)
     }
 
     fn is_ready(&self) -> bool {

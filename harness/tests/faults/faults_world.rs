@@ -3,22 +3,20 @@
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use quorate::plan::Plan;
 use quorate::plan::nemesis::{
     Action, Aim, Clock, Cut, Disturbance, FaultKind, FaultOutcome, Grudge, Kill, Packet, Partition,
     Pause, Power,
 };
-use quorate::world::cluster::Setup;
-use quorate::world::processes::{Options, Processes};
-use quorate::world::{World, WorldEvent};
+use quorate::world::processes::Processes;
+use quorate::world::{Answer, Operation, World, WorldEvent};
 use quorate_checkers::history::Nanos;
 use quorate_targets::api::kv::{self, Op};
 use quorate_targets::api::{Outcome, Request, Response};
-use quorate_targets::caller::Policy;
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::NodeId;
-use quorate_targets::seed::Seed;
+use quorate_workloads::generator::Invocation;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -31,18 +29,9 @@ const SECOND: u64 = 1_000_000_000;
 const PATIENCE_S: u64 = 60;
 
 fn start(folder: &Path) -> Processes {
-    let setup = Setup {
-        program: env!("CARGO_BIN_EXE_quorate").into(),
-        arguments: vec!["node".into(), "raft-kv".into()],
-        members: (1..=3).map(NodeId).collect(),
-        seed: Seed(1),
-        bugs: Vec::new(),
-        options: BTreeMap::new(),
-        folder: folder.into(),
-        ready_max: Duration::from_secs(30),
-    };
-    let policy = Policy::default();
-    Processes::start(Options { setup, threads: 3, policy }).unwrap()
+    let mut plan = Plan::new("raft-kv", "register", 3);
+    plan.limits.startup = Duration::from_secs(30);
+    Processes::bundled(env!("CARGO_BIN_EXE_quorate").into(), &plan, folder).unwrap()
 }
 
 fn next(world: &mut Processes) -> WorldEvent {
@@ -61,13 +50,11 @@ fn inject(world: &mut Processes, action: &Action) -> Result<Value, String> {
 }
 
 fn ask(world: &mut Processes, node: u16, op: Op) -> Outcome {
-    world.invoke(
-        usize::from(node) - 1,
-        NodeId(node),
-        Request::Kv(kv::Request { op, session: None }),
-    );
+    let request = Request::Kv(kv::Request { op, session: None });
+    let (thread, invocation) = (usize::from(node) - 1, Invocation::new("unused"));
+    world.invoke(thread, Operation { node: NodeId(node), process: 0, invocation, request });
     match next(world) {
-        WorldEvent::Completed { outcome, .. } => outcome,
+        WorldEvent::Completed { answer: Answer::Outcome(outcome), .. } => outcome,
         other => panic!("{other:?}"),
     }
 }
@@ -162,11 +149,11 @@ fn every_fault_can_be_injected_and_healed() {
 
     let traffic = world.traffic();
     assert!(traffic.values().all(|link| link.frames > 0), "{traffic:?}");
-    let messages = world.messages();
+    world.stop_nodes().unwrap();
+    let messages = Box::new(world).stop().messages;
     assert!(messages.is_sorted_by_key(|message| message.sent));
     let votes = messages.iter().filter(|message| message.kind == "vote");
     assert!(votes.count() > 0 && messages.iter().all(|message| message.kind != "message"));
-    world.stop().unwrap();
     assert!(processes_with(&mark).is_empty());
 }
 

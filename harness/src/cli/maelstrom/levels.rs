@@ -4,7 +4,7 @@
 
 mod table;
 
-use super::{Test, carry_out, plan};
+use super::{Test, plan};
 use crate::cli::exit_code;
 use crate::terminal::out::Style;
 use crate::terminal::summary::wrap;
@@ -109,8 +109,9 @@ fn test_level(level: &Level, program: &std::path::Path, args: &Args) -> Result<E
     let words = ["test"].into_iter().chain(level.options.split_whitespace());
     let words = words.map(Into::into).chain(["--bin".into(), program.as_os_str().to_owned()]);
     let line = TestCommand::try_parse_from(words).context("the command of the level is invalid")?;
-    let test = Test { results: args.results.clone(), ..line.test };
-    let verdict = carry_out(&test, &plan::of(&test)?)?;
+    let mut test = line.test;
+    test.output.results.clone_from(&args.results);
+    let verdict = test.output.run_and_print(plan::of(&test)?)?.verdict;
     outln!();
     let missed = level.goals.iter().filter_map(|goal| Some((goal, goal.missed(&verdict)?)));
     let missed: Vec<(&Goal, String)> = missed.collect();

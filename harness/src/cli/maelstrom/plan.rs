@@ -1,12 +1,12 @@
 //! Makes the plan of `quorate maelstrom test` from its arguments.
 
 use super::Test;
-use crate::checking;
 use crate::cli::run::concurrency;
 use crate::errln;
 use crate::plan::maelstrom::{Log, Maelstrom, Network, members_by_default};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::{Limits, Plan, catalog};
+use crate::run::Run;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_targets::names::UnknownName;
@@ -33,32 +33,26 @@ const SHARED: [&str; 2] = ["g-counter", "pn-counter"];
 const FAULTS: [FaultKind; 4] =
     [FaultKind::Partition, FaultKind::Packet, FaultKind::Kill, FaultKind::Pause];
 
-/// Returns the plan for the arguments.
-pub(super) fn of(args: &Test) -> Result<Plan> {
+/// Returns the run for the arguments.
+pub(super) fn of(args: &Test) -> Result<Run> {
     let program = program(&args.bin)?;
     let workload = workload(&args.workload)?;
     let members = members(args)?;
     let nodes = members.len() as u16;
     let clients = concurrency(&args.concurrency, nodes)?;
-    check_numbers(args)?;
     warn_of_dashes(&args.args);
     let seed = Seed(args.seed.unwrap_or_else(crate::cli::run::random_seed));
     let workload_options = workload_options(args, workload, clients / (2 * members.len()));
-    catalog::new_workload(workload.name, &workload_options, seed, &members).map_err(usage_error)?;
-    let faults = faults(args)?;
-    let mut schedule =
-        nemesis::schedule(&faults, args.nemesis_interval, args.time_limit, &members, seed);
-    nemesis::aim_at_random_nodes(&mut schedule, &members, seed);
     let models = args.consistency_models.iter().map(|name| name.trim().trim_start_matches(':'));
     let maelstrom = Maelstrom {
         program,
         arguments: args.args.clone(),
-        members,
+        members: members.clone(),
         network: Network {
             latency_ms: args.latency,
             latency_dist: args.latency_dist,
-            loss_percent: args.loss,
-            duplicate_percent: args.duplicate,
+            loss_percent: percentage("--loss", args.loss)?,
+            duplicate_percent: percentage("--duplicate", args.duplicate)?,
         },
         topology: args.topology,
         models: models.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
@@ -67,33 +61,19 @@ pub(super) fn of(args: &Test) -> Result<Plan> {
     };
     let name = args.bin.file_name().unwrap_or_default().to_string_lossy();
     let mut plan = Plan {
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        command: String::new(),
-        target: catalog::folder_name(&name),
-        external: None,
         maelstrom: Some(maelstrom),
-        workload: workload.name.to_owned(),
-        nodes,
         concurrency: clients,
         rate: args.rate,
         time_limit: args.time_limit,
-        nemesis: faults.iter().map(|fault| fault.name().to_owned()).collect(),
         nemesis_interval: args.nemesis_interval,
         seed,
-        bugs: Vec::new(),
-        target_options: BTreeMap::new(),
         workload_options,
         limits: Limits { recovery: RECOVERY, ..Limits::default() },
-        schedule,
-        conditions: None,
-        clients_only: false,
-        fail_fast: false,
-        script: None,
+        ..Plan::new(&catalog::folder_name(&name), workload.name, nodes)
     };
-    plan.command = plan.command_line();
-    // This detects unknown names of models before anything starts.
-    checking::Request::of_plan(&plan)?;
-    Ok(plan)
+    plan.draw_faults(&faults(args)?);
+    nemesis::aim_at_random_nodes(&mut plan.schedule, &members, seed);
+    Run::new(plan, None)
 }
 
 fn workload(name: &str) -> Result<&'static Entry> {
@@ -155,30 +135,9 @@ fn node(name: &str) -> Result<NodeId> {
     })
 }
 
-fn check_numbers(args: &Test) -> Result<()> {
-    let share = |flag: &str, percent: f64| {
-        let is_valid = (0.0..=100.0).contains(&percent);
-        if is_valid {
-            Ok(())
-        } else {
-            Err(usage_error(format!("--{flag} {percent} is not a percentage from 0 to 100")))
-        }
-    };
-    share("loss", args.loss)?;
-    share("duplicate", args.duplicate)?;
-    if !args.rate.is_finite() || args.rate < 0.0 {
-        return Err(usage_error(format!(
-            "--rate {} is not a valid number of operations per second",
-            args.rate
-        )));
-    }
-    if args.time_limit.is_zero() {
-        return Err(usage_error("--time-limit must be greater than 0"));
-    }
-    if args.nemesis_interval < Duration::from_millis(10) {
-        return Err(usage_error("--nemesis-interval must be at least 10ms"));
-    }
-    Ok(())
+fn percentage(flag: &str, value: f64) -> Result<f64> {
+    let error = || usage_error(format!("{flag} {value} is not a percentage from 0 to 100"));
+    (0.0..=100.0).contains(&value).then_some(value).ok_or_else(error)
 }
 
 /// Warns of arguments that begin with a dash instead of a hyphen. Web pages turn `--nemesis` into

@@ -3,12 +3,11 @@
 //! `quorate regress`.
 
 use super::plan::{plan, random_seed};
-use super::{Args, Format, run_plan};
+use super::{Args, Format};
 use crate::cli::exit_code;
 use crate::outln;
-use crate::plan::Plan;
-use crate::run::FinishedRun;
 use crate::run::results::file;
+use crate::run::{FinishedRun, Run};
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::terminal::{ci, interrupt};
@@ -82,11 +81,10 @@ impl Tally {
     pub(in crate::cli) fn add(
         &mut self,
         name: &str,
-        plan: &Plan,
         done: &mut FinishedRun,
         format: Format,
     ) -> Result<bool> {
-        let verdict = &done.verdict;
+        let (plan, verdict) = (&done.plan, &done.verdict);
         *self.counts.entry(verdict.valid).or_default() += 1;
         for failure in failures(verdict) {
             *self.failures.entry(failure).or_default() += 1;
@@ -172,22 +170,21 @@ pub(super) fn main(args: &Args, limit: Limit, results: &mut ci::Results) -> Resu
     let mut tally = Tally::new();
     loop {
         options.seed = Some(seed);
-        let mut plan = plan(&args.target, &options)?;
-        plan.command = plan.command_line();
-        let mut done = run_plan(&plan, &options)?;
+        let (plan, file) = plan(&args.target, &options)?;
+        let mut done = options.output.run(Run::new(plan, file)?)?;
         let of = match limit {
             Limit::Runs(runs) => format!(" of {runs}"),
             Limit::Time(_) => String::new(),
         };
         let name = format!("run {}{of}, seed {seed}", tally.runs.len() + 1);
-        if tally.add(&name, &plan, &mut done, options.format)? {
+        if tally.add(&name, &mut done, options.output.format)? {
             results.clear();
-            results.add(&plan.name(), &plan, &done);
+            results.add(&done.plan.name(), &done.plan, &done);
         }
-        args.keep(&plan, &done)?;
+        args.keep(&done)?;
         let is_over = done.verdict.valid == Valid::False || interrupt::is_requested();
         if is_over || !limit.allows_another(&tally) {
-            return tally.finish(options.format, results);
+            return tally.finish(options.output.format, results);
         }
         seed = seed.wrapping_add(1);
     }

@@ -1,16 +1,16 @@
 //! Tests the interpreter with a world in virtual time, in which answers and faults can take long.
 
 use super::*;
-use crate::plan::Limits;
+use crate::plan::Plan;
 use crate::plan::nemesis::FaultKind;
-use crate::run;
-use quorate_checkers::final_phase;
-use quorate_checkers::history::History;
+use crate::world::{Operation, Remains};
+use quorate_checkers::history::{EventType, History, Process};
 use quorate_checkers::verdict::Valid;
-use quorate_targets::api::{Request, Response, kv};
-use quorate_targets::seed::Seed;
-use quorate_workloads::options::Options;
-use quorate_workloads::registry;
+use quorate_checkers::{final_phase, recovery};
+use quorate_targets::api::{Response, kv};
+use quorate_targets::node::NodeId;
+use quorate_workloads::finale::FinalPhase;
+use quorate_workloads::generator::Invocation;
 use std::collections::BTreeMap;
 
 const SECOND: u64 = 1_000_000_000;
@@ -25,11 +25,11 @@ struct Slow {
 }
 
 impl World for Slow {
-    fn now(&mut self) -> Nanos {
+    fn now(&self) -> Nanos {
         self.now
     }
 
-    fn invoke(&mut self, thread: usize, _: NodeId, _: Request) {
+    fn invoke(&mut self, thread: usize, _: Operation) {
         let (latency, is_answered) = (self.answer)(self.requests);
         self.requests += 1;
         let outcome = if is_answered {
@@ -37,7 +37,9 @@ impl World for Slow {
         } else {
             Outcome::Refused("no leader".to_owned())
         };
-        self.events.insert(Nanos(self.now.0 + latency), WorldEvent::Completed { thread, outcome });
+        let answer = Answer::Outcome(outcome);
+        let event = WorldEvent::Completed { thread, answer, is_ready: true };
+        self.events.insert(Nanos(self.now.0 + latency), event);
     }
 
     fn inject(&mut self, _: &Action) {
@@ -51,12 +53,15 @@ impl World for Slow {
         Some(next?.remove())
     }
 
-    fn statuses(&mut self) -> BTreeMap<NodeId, quorate_targets::node::Status> {
-        BTreeMap::new()
+    fn state(&mut self) -> State<'_> {
+        let statuses = BTreeMap::new();
+        State { time: self.now, statuses, role_changes: &[], is_ready: true, sent: Value::Null }
     }
 
-    fn stop(self: Box<Self>) -> Result<()> {
-        Ok(())
+    fn end_disturbances(&mut self) {}
+
+    fn stop(self: Box<Self>) -> Remains {
+        Remains::default()
     }
 }
 
@@ -70,14 +75,11 @@ fn record(
     answer: fn(usize) -> (u64, bool),
     steps: impl FnOnce(&mut Interpreter<'_>),
 ) -> Vec<Event> {
-    let register = registry::find("register").unwrap();
-    let mut workload = (register.construct)(&Options::default(), Seed(1), &[N1]).unwrap();
+    let plan = Plan { concurrency: 1, ..Plan::new("raft-kv", "register", 1) };
     let mut world = Slow { now: Nanos(0), events: BTreeMap::new(), requests: 0, answer };
-    let mut recorder = Recorder::in_memory();
-    let mut observer = |_: &mut dyn World, _: Counts| Ok(());
-    let workload = workload.as_mut();
-    steps(&mut Interpreter::new(&mut world, &mut recorder, workload, &[N1], 1, &mut observer));
-    recorder.finish().unwrap()
+    let mut recorder = Recorder::default();
+    steps(&mut Interpreter::new(&mut Run::new(plan, None).unwrap(), &mut world, &mut recorder));
+    recorder.events
 }
 
 fn read() -> FinalPhase {
@@ -89,7 +91,7 @@ fn slow_faults_delay_the_later_ones() {
     let end = |at_ms| Scheduled { at_ms, action: Action::End(FaultKind::Kill) };
     let events = record(slow_start, |interpreter| {
         let schedule = [end(1000), end(2000), end(4000)];
-        interpreter.run(&mut read(), &schedule, None).unwrap();
+        interpreter.interpret(&mut read(), &schedule, Duration::MAX).unwrap();
     });
     let faults = events.iter().filter(|event| event.process == Process::Nemesis);
     let seconds: Vec<u64> = faults.map(|event| (event.time.0 + SECOND / 2) / SECOND).collect();
@@ -101,9 +103,9 @@ fn a_thread_continues_when_its_late_answer_comes() {
     let mut finale = read();
     let events = record(slow_start, |interpreter| {
         let mut load = read();
-        interpreter.run(&mut load, &[], Some(Duration::from_secs(1))).unwrap();
-        interpreter.drain(&mut load, Duration::from_secs(1)).unwrap();
-        interpreter.run(&mut finale, &[], None).unwrap();
+        interpreter.interpret(&mut load, &[], Duration::from_secs(1)).unwrap();
+        interpreter.drain(&mut load).unwrap();
+        interpreter.interpret(&mut finale, &[], Duration::MAX).unwrap();
     });
     let kinds: Vec<EventType> = events.iter().map(|event| event.kind).collect();
     assert_eq!(kinds, [EventType::Invoke, EventType::Fail, EventType::Invoke, EventType::Ok]);
@@ -119,11 +121,11 @@ fn a_final_phase_that_is_too_short_blames_nobody() {
         _ => (SECOND * 9 / 10, true),
     };
     let events = record(answer, |interpreter| {
-        interpreter.note(final_phase::MAIN_PHASE, Value::Null).unwrap();
+        interpreter.note(MAIN_PHASE, Value::Null).unwrap();
         let reads = (0..20).map(|key| Invocation::new("read").key(key));
-        interpreter.run(&mut FinalPhase::at_each(&[N1], reads), &[], None).unwrap();
-        let limits = Limits { recovery: Duration::from_secs(1), ..Limits::default() };
-        run::final_phase(&limits, interpreter).unwrap();
+        interpreter.interpret(&mut FinalPhase::at_each(&[N1], reads), &[], Duration::MAX).unwrap();
+        interpreter.run.plan.limits.recovery = Duration::from_secs(1);
+        interpreter.final_phase().unwrap();
     });
     let history = History::from_events(events).unwrap();
     assert!(final_phase::unfinished(&history).is_some());

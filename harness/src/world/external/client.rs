@@ -18,8 +18,9 @@ use super::deployment::Deployment;
 use super::run_keys::RunKeys;
 use super::shell::NOT_FOUND;
 use super::supervise::Supervised;
-use crate::world::client_threads::{Answer, Caller, Job};
+use crate::world::client_threads::Caller;
 use crate::world::cluster::logs as node_logs;
+use crate::world::{Answer, Operation};
 use futures_util::StreamExt;
 use quorate_checkers::history::EventType;
 use quorate_checkers::recovery::CLIENT_NOT_READY;
@@ -49,6 +50,24 @@ const REFUSED_FOR: Duration = Duration::from_millis(100);
 const SLOW_START: u32 = 4;
 /// Errors show at most this many characters of an invalid answer.
 const SHOWN_MAX: usize = 80;
+
+/// The form of an operation that a client command needs.
+#[derive(Clone, Debug)]
+pub(crate) enum Job {
+    /// For logs, because only their requests contain the offset up to which the client has read.
+    Request(Request),
+    /// For everything else: the form of the history.
+    Operation { process: u64, invocation: Invocation },
+}
+
+impl Job {
+    pub(crate) fn new(process: u64, invocation: Invocation, request: Request) -> Job {
+        match request {
+            Request::Log(_) => Job::Request(request),
+            _ => Job::Operation { process, invocation },
+        }
+    }
+}
 
 /// An operation, as a client process reads it.
 #[derive(Debug, Serialize)]
@@ -249,9 +268,12 @@ impl CommandClient {
 
     /// Runs an operation. A process that fails to answer is stopped.
     async fn try_call(&mut self, node: NodeId, job: &Job) -> Result<Answer, CommandError> {
-        let sent = match &self.run_keys {
-            Some(run_keys) => run_keys.job(job),
-            None => job.clone(),
+        let sent = match (&self.run_keys, job.clone()) {
+            (Some(keys), Job::Request(request)) => Job::Request(keys.request(request)),
+            (Some(keys), Job::Operation { process, invocation }) => {
+                Job::Operation { process, invocation: keys.operation(&invocation) }
+            }
+            (None, job) => job,
         };
         let Some(operation) = wire(&sent) else { return Ok(without_process(job)) };
         let (mut running, is_new) = self.take(node).await?;
@@ -341,7 +363,11 @@ impl CommandClient {
 }
 
 impl Caller for CommandClient {
-    async fn call(&mut self, node: NodeId, job: Job) -> Answer {
+    async fn call(
+        &mut self,
+        Operation { node, process, invocation, request }: Operation,
+    ) -> Answer {
+        let job = Job::new(process, invocation, request);
         let unready = self.unready.take().filter(|(unready, _)| *unready == node);
         let unready = unready.map(|(_, error)| error).or_else(|| {
             let needs_process = wire(&job).is_some() && !self.running.contains_key(&node);

@@ -3,7 +3,6 @@
 //!
 //! Only the database sees the new names: the history has the names that the workload chose.
 
-use crate::world::client_threads::Job;
 use quorate_checkers::value::Value;
 use quorate_targets::api::{Request, Response, kv, lock, log, queue, store, txn, watch};
 use quorate_workloads::generator::Invocation;
@@ -59,18 +58,8 @@ impl RunKeys {
         }
     }
 
-    /// Renames the keys of an operation in either form.
-    pub(crate) fn job(&self, job: &Job) -> Job {
-        match job {
-            Job::Request(request) => Job::Request(self.request(request.clone())),
-            Job::Operation { process, invocation } => {
-                Job::Operation { process: *process, invocation: self.operation(invocation) }
-            }
-        }
-    }
-
     /// Renames the keys of an operation.
-    fn operation(&self, invocation: &Invocation) -> Invocation {
+    pub(super) fn operation(&self, invocation: &Invocation) -> Invocation {
         let micro = |op: &Value| match op.as_list() {
             Some([kind, key, value]) if kind.as_str() != Some("rp") => {
                 Value::list([kind.clone(), self.key(key), value.clone()])

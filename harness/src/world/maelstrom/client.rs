@@ -2,9 +2,9 @@
 
 use super::simulated_network::SimulatedNetwork;
 use crate::plan::maelstrom::Maelstrom;
-use crate::world::client_threads::{Answer, Caller, Job};
+use crate::world::client_threads::Caller;
+use crate::world::{Answer, Operation};
 use quorate_checkers::value::Value;
-use quorate_targets::api::Outcome;
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::Invocation;
 use quorate_workloads::maelstrom::{self, ClientStep, Rpc, RpcError};
@@ -64,14 +64,7 @@ impl Client {
 }
 
 impl Caller for Client {
-    async fn call(&mut self, node: NodeId, job: Job) -> Answer {
-        match job {
-            Job::Operation { process, invocation } => {
-                Answer::Completion(self.perform(node, process, &invocation).await)
-            }
-            Job::Request(_) => {
-                Answer::Outcome(Outcome::Refused("this client accepts only operations".into()))
-            }
-        }
+    async fn call(&mut self, Operation { node, process, invocation, .. }: Operation) -> Answer {
+        Answer::Completion(self.perform(node, process, &invocation).await)
     }
 }

@@ -55,7 +55,7 @@ pub(super) struct Options {
 }
 
 /// The network of a Maelstrom test; see the [module](self).
-pub(super) struct SimulatedNetwork {
+pub(in crate::world) struct SimulatedNetwork {
     epoch: Instant,
     members: Vec<NodeId>,
     state: Mutex<State>,
@@ -291,12 +291,12 @@ impl SimulatedNetwork {
     }
 
     /// Returns the number of messages so far, as a value for the history.
-    pub(super) fn counts(&self) -> Value {
+    pub(in crate::world) fn counts(&self) -> Value {
         self.lock().journal.counts()
     }
 
     /// Returns the recorded messages.
-    pub(super) fn messages(&self) -> Vec<Message> {
+    pub(in crate::world) fn messages(&self) -> Vec<Message> {
         self.lock().journal.messages()
     }
 }

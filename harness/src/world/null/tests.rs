@@ -1,34 +1,38 @@
 //! Tests that the null world serves requests, and that polling does not wait too long.
 
 use super::*;
-use crate::plan::nemesis::FaultKind;
+use crate::plan::nemesis::{Action, FaultKind, FaultOutcome};
+use crate::world::{World, WorldEvent};
 use quorate_checkers::history::Nanos;
+use quorate_targets::node::NodeId;
+use quorate_workloads::generator::Invocation;
 use serde_json::json;
 
 const SECOND: u64 = 1_000_000_000;
 
-fn world(threads: usize) -> Null {
-    Null::new(threads).unwrap()
+fn send(world: &mut Processes, thread: usize, op: Op) -> Outcome {
+    let request = Request::Kv(kv::Request { op, session: None });
+    let invocation = Invocation::new("unused");
+    world.invoke(thread, Operation { node: NodeId(1), process: 0, invocation, request });
+    match world.poll(Nanos(world.now().0 + 10 * SECOND)) {
+        Some(WorldEvent::Completed { thread: of, answer: Answer::Outcome(outcome), .. }) => {
+            assert_eq!(of, thread);
+            outcome
+        }
+        other => panic!("{other:?}"),
+    }
 }
 
-fn ask(world: &mut Null, thread: usize, op: Op) -> kv::Response {
-    world.invoke(thread, NodeId(1), Request::Kv(kv::Request { op, session: None }));
-    let until = Nanos(world.now().0 + 10 * SECOND);
-    match world.poll(until) {
-        Some(WorldEvent::Completed {
-            thread: of,
-            outcome: Outcome::Answered(Response::Kv(it)),
-        }) => {
-            assert_eq!(of, thread);
-            it
-        }
+fn ask(world: &mut Processes, thread: usize, op: Op) -> kv::Response {
+    match send(world, thread, op) {
+        Outcome::Answered(Response::Kv(response)) => response,
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
 fn registers_support_read_write_and_cas() {
-    let mut world = world(2);
+    let mut world = start(2).unwrap();
     let key = || "k".to_string();
     let value = |value| kv::Response::Value { value };
     assert_eq!(ask(&mut world, 0, Op::Read { key: key() }), value(Value::Null));
@@ -41,7 +45,7 @@ fn registers_support_read_write_and_cas() {
 
 #[test]
 fn polling_ends_at_the_deadline_and_faults_are_skipped() {
-    let mut world = world(1);
+    let mut world = start(1).unwrap();
     let until = Nanos(world.now().0 + SECOND / 100);
     assert!(world.poll(until).is_none());
     assert!(world.now() >= until);
@@ -49,14 +53,6 @@ fn polling_ends_at_the_deadline_and_faults_are_skipped() {
     world.inject(&Action::End(FaultKind::Partition));
     let injected = world.poll(until);
     assert!(matches!(injected, Some(WorldEvent::Injected(FaultOutcome::Skipped(_)))));
-    world.invoke(
-        7,
-        NodeId(1),
-        Request::Kv(kv::Request { op: Op::Read { key: "k".into() }, session: None }),
-    );
-    let nobody = world.poll(until);
-    assert!(
-        matches!(nobody, Some(WorldEvent::Completed { thread: 7, outcome: Outcome::Refused(_) })),
-        "{nobody:?}"
-    );
+    let nobody = send(&mut world, 7, Op::Read { key: "k".into() });
+    assert!(matches!(nobody, Outcome::Refused(_)), "{nobody:?}");
 }

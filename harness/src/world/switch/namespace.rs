@@ -16,18 +16,24 @@ static ENTERED: OnceLock<Result<(), String>> = OnceLock::new();
 /// Moves this process into its own network namespace. Existing threads stay outside. Without root
 /// privileges, the process must not have any other threads. Later calls return the result of the
 /// first. The error says what went wrong and what to do.
-///
-/// A child process tries everything first, because a process cannot leave a namespace that turns
-/// out to be useless.
 pub fn enter() -> Result<(), &'static str> {
-    let entered = ENTERED.get_or_init(|| {
+    test()?;
+    let entered = ENTERED.get_or_init(|| join().map_err(|error| format!("{error:#}")));
+    entered.as_ref().copied().map_err(String::as_str)
+}
+
+/// Returns what [`enter`] would return, without entering. A child process tries everything, because
+/// a process cannot leave a namespace that turns out to be useless.
+pub fn test() -> Result<(), &'static str> {
+    static TESTED: OnceLock<Result<(), String>> = OnceLock::new();
+    let test = || {
         if std::env::var_os(VARIABLE).is_some_and(|value| value == "loopback") {
             return Err(format!("{VARIABLE}=loopback"));
         }
-        test_in_child().map_err(|error| format!("{error:#}"))?;
-        join().map_err(|error| format!("{error:#}"))
-    });
-    entered.as_ref().copied().map_err(String::as_str)
+        test_in_child().map_err(|error| format!("{error:#}"))
+    };
+    let result = ENTERED.get().unwrap_or_else(|| TESTED.get_or_init(test));
+    result.as_ref().copied().map_err(String::as_str)
 }
 
 /// Makes [`enter`] fail with this reason.

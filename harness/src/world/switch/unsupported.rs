@@ -43,6 +43,8 @@ pub mod namespace {
         Err("network namespaces exist only on Linux")
     }
 
+    pub use enter as test;
+
     /// Does nothing, because [`enter`] fails anyway.
     pub fn disable(_: &str) {}
 

@@ -4,7 +4,7 @@
 #![allow(dead_code, reason = "each test uses some of it")]
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
 
-use quorate::plan::{Limits, Plan};
+use quorate::plan::Plan;
 use quorate::report::{LogLine, Sources, StatusLine, render};
 use quorate::run::messages::{Fate, Message, WRITTEN_MAX, choose};
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process};
@@ -17,35 +17,17 @@ use quorate_targets::seed::Seed;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
-use std::time::Duration;
+use std::collections::BinaryHeap;
 
 pub(crate) const THREADS: usize = 10;
 
 pub(crate) fn plan() -> Plan {
     Plan {
-        version: "0.1.0".into(),
         command: "quorate run raft-kv --workload register --seed 7".into(),
-        target: "raft-kv".into(),
-        external: None,
-        maelstrom: None,
-        workload: "register".into(),
-        nodes: 5,
         concurrency: THREADS,
-        rate: 500.0,
-        time_limit: Duration::from_secs(20),
         nemesis: vec!["partition".into(), "kill".into(), "pause".into()],
-        nemesis_interval: Duration::from_secs(4),
         seed: Seed(7),
-        bugs: Vec::new(),
-        target_options: BTreeMap::new(),
-        workload_options: BTreeMap::new(),
-        limits: Limits::default(),
-        schedule: Vec::new(),
-        conditions: None,
-        clients_only: false,
-        script: None,
-        fail_fast: false,
+        ..Plan::new("raft-kv", "register", 5)
     }
 }
 

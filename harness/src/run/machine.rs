@@ -1,0 +1,53 @@
+//! Which faults this machine allows for the nodes of target files, and the namespaces for them.
+
+use crate::plan::nemesis::FaultKind;
+use crate::run::Run;
+use crate::usage::usage_error;
+use crate::world::external::file::TargetFile;
+use crate::world::external::power;
+use crate::world::switch::namespace;
+use anyhow::Result;
+
+/// Returns why a fault is not possible for the nodes of a target file. Changes nothing, so only
+/// [`prepare`] finds out whether disks can lose power.
+pub fn obstacle(fault: FaultKind, file: &TargetFile) -> Option<String> {
+    match fault {
+        _ if !file.starts_nodes() => Some(
+            "not possible, because Quorate did not start this database; use a target file with \
+             `start`"
+                .to_owned(),
+        ),
+        FaultKind::Kill | FaultKind::Pause | FaultKind::Power => None,
+        FaultKind::Partition | FaultKind::Packet => lack_of("networks", namespace::test()),
+        FaultKind::Clock => Some("not possible for the nodes of a target file".to_owned()),
+    }
+}
+
+fn lack_of(things: &str, result: Result<(), &str>) -> Option<String> {
+    Some(format!("not possible, because nodes cannot have their own {things}: {}", result.err()?))
+}
+
+/// Keeps this process in the network of the machine, because a run needs a server there.
+pub fn keep_network() {
+    namespace::disable("clients in a network namespace could not reach the running server");
+}
+
+/// Enters the namespaces that these runs need, and fails if one of their faults is not possible.
+/// This must precede the first run of a series: it cannot be undone, and needs a single thread.
+pub fn prepare(runs: &[Run]) -> Result<()> {
+    let files = runs.iter().filter_map(|run| Some((&run.plan, run.subject.file()?)));
+    if files.clone().any(|(_, file)| !file.starts_nodes()) {
+        keep_network();
+    }
+    for (plan, file) in files {
+        // This gives each node its own address. Without network faults, it may fail.
+        let _ = namespace::enter();
+        for fault in plan.faults() {
+            let disks = || (fault == FaultKind::Power).then(|| lack_of("disks", power::enter()))?;
+            if let Some(why) = obstacle(fault, file).or_else(disks) {
+                return Err(usage_error(format!("{}: --nemesis {fault}: {why}", plan.target)));
+            }
+        }
+    }
+    Ok(())
+}
