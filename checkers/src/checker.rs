@@ -188,6 +188,9 @@ pub static ISOLATION: Checker = Checker {
     about: "isolation of transactions over registers whose version order is unknown",
     applies_to: |_, case| !case.claims.isolation.is_empty(),
     check: |case| {
+        if isolation::is_lists(case.history, &case.claims.isolation) {
+            return transactions::check_causal_lists(case.history, case.stop);
+        }
         let options = serial::Options { stop: Some(&|| (case.stop)()), ..Default::default() };
         isolation::check(case.history, &case.claims.isolation, &options)
     },

@@ -28,6 +28,7 @@ mod list_append;
 mod options;
 mod order;
 mod parse;
+mod predicate;
 pub mod registers;
 mod report;
 mod rw_register;
@@ -43,8 +44,7 @@ mod verdicts;
 mod version_order;
 pub mod weak;
 
-pub use check::{check, check_table, check_until};
-pub use closed_predicate::Predicate;
+pub use check::{check, check_causal_lists, check_until};
 pub(crate) use cycles::cycles_of_reads;
 pub use dependencies::{DEPENDENCIES_MAX, Dependency, NoDependencies, dependencies};
 pub use graph::DependencyKind;
@@ -52,6 +52,7 @@ pub use intern::Interner;
 pub use kind::{AnomalyKind, KindSet};
 pub use options::{CHECKER, IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 pub use parse::{Malformed, is_transactional};
+pub use predicate::Predicate;
 pub use table::{
     Action, KeyId, ListId, MicroOp, Outcome, RowsId, Session, Table, Txn, TxnId, ValueId,
 };

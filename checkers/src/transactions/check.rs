@@ -1,14 +1,16 @@
 //! The entry points that check the transactions of a history.
 
 use super::graph::Edges;
+use super::kind::AnomalyKind;
 use super::options::{KeyRules, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, UnknownOrder, conclude};
 use super::stop::Stop;
-use super::table::{Action, MicroOp, Table};
-use super::{closed_predicate, list_append, parse, rw_register};
+use super::table::{Action, Table};
+use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
 use crate::history::{History, OpIndex};
-use crate::verdict::CheckerReport;
+use crate::models::Model;
+use crate::verdict::{CheckerReport, Valid};
 use std::cell::OnceCell;
 
 impl Workload {
@@ -17,35 +19,18 @@ impl Workload {
     /// otherwise. Fails if lists are mixed with registers or rows. Takes linear time and builds
     /// no table.
     pub fn guess(history: &History) -> Result<Workload, MixedWorkloads> {
-        let guess = Workload::from_signs(|wanted| parse::shows(history, wanted))?;
-        let rows = guess == Workload::Register && closed_predicate::has_initial_rows(history);
-        Ok(if rows { Workload::ClosedPredicate } else { guess })
-    }
-
-    fn of_table(table: &Table) -> Result<Workload, MixedWorkloads> {
-        let sign = |op: &MicroOp| match op.action {
-            Action::Append(_) | Action::ReadList(_) => Some(Workload::Append),
-            Action::Write(_) => Some(Workload::Register),
-            Action::Read(value) => (value != super::ValueId::NIL).then_some(Workload::Register),
-            Action::ReadUnknown => None,
-            _ => Some(Workload::ClosedPredicate),
-        };
-        let is_wanted =
-            |op: &MicroOp, wanted: &[Workload]| sign(op).is_some_and(|sign| wanted.contains(&sign));
-        Workload::from_signs(|wanted| table.all_ops().iter().any(|op| is_wanted(op, wanted)))
-    }
-
-    /// Chooses the workload; `shows` returns whether any operation is typical of one of the given
-    /// workloads.
-    fn from_signs(shows: impl Fn(&[Workload]) -> bool) -> Result<Workload, MixedWorkloads> {
         use Workload::{Append, ClosedPredicate, Register};
-        match (shows(&[Append]), shows(&[Register, ClosedPredicate])) {
-            (true, true) => Err(MixedWorkloads),
-            (true, false) => Ok(Append),
-            // Rows can also be read and written by key.
-            (false, true) if shows(&[ClosedPredicate]) => Ok(ClosedPredicate),
-            (false, _) => Ok(Register),
+        let shows = |workloads: &[Workload]| parse::shows(history, workloads);
+        if shows(&[Append]) {
+            return if shows(&[Register, ClosedPredicate]) {
+                Err(MixedWorkloads)
+            } else {
+                Ok(Append)
+            };
         }
+        // Rows can also be read and written by key.
+        let has_rows = shows(&[ClosedPredicate]) || parse::has_initial_rows(history);
+        Ok(if has_rows { ClosedPredicate } else { Register })
     }
 }
 
@@ -62,67 +47,82 @@ pub fn check_until(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> CheckerReport {
-    let real_time = options.real_time && history.has_real_time();
-    let linearizable = options.keys.linearizable && real_time;
-    let keys = KeyRules { linearizable, ..options.keys };
-    let options = Options { keys, real_time, ..options.clone() };
-    let rows = match options.workload {
-        Some(workload) => workload == Workload::ClosedPredicate,
-        None => Workload::guess(history) == Ok(Workload::ClosedPredicate),
-    };
-    let table = if rows { closed_predicate::table(history) } else { Table::from_history(history) };
-    match table {
-        Ok(table) if table.is_empty() && !history.operations().is_empty() => {
-            CheckerReport::unknown("The history contains no transactions.".into())
-        }
-        Ok(table) => {
-            let ranks = match &options.transaction_order {
-                Some(field) => ranks(history, &table, field),
-                None => Vec::new(),
-            };
-            if let Some(field) = &options.transaction_order
-                && ranks.iter().all(Option::is_none)
-            {
-                let why = format!(
-                    "No transaction has a field `{field}` with an integer, so their order is unknown."
-                );
-                return CheckerReport::unknown(why);
-            }
-            check_as_workload(&table, &options, ranks, &Stop::when(stop))
-        }
-        Err(error) => CheckerReport::unknown(format!("A transaction is malformed: {error}.")),
-    }
+    try_check(history, options, &Stop::when(stop)).unwrap_or_else(CheckerReport::unknown)
 }
 
-/// Checks a table of transactions.
-pub fn check_table(table: &Table, options: &Options) -> CheckerReport {
-    check_as_workload(table, options, Vec::new(), &Stop::when(&|| false))
+/// Checks a history, or fails with the reason why it cannot be checked.
+fn try_check(
+    history: &History,
+    options: &Options,
+    stop: &Stop<'_>,
+) -> Result<CheckerReport, String> {
+    let real_time = options.real_time && history.has_real_time();
+    let keys = KeyRules { linearizable: options.keys.linearizable && real_time, ..options.keys };
+    let options = Options { keys, real_time, ..options.clone() };
+    let workload = options.workload.map_or_else(|| Workload::guess(history), Ok);
+    let workload = workload.map_err(|error| format!("{error}."))?;
+    let table = Table::of_workload(history, workload)
+        .map_err(|error| format!("A transaction is malformed: {error}."))?;
+    if table.is_empty() && !history.operations().is_empty() {
+        return Err("The history contains no transactions.".into());
+    }
+    fits(&table, workload)?;
+    let ranks = options.transaction_order.as_ref().map(|field| ranks(history, &table, field));
+    let ranks = ranks.transpose()?.unwrap_or_default();
+    let report = check_table(&table, workload, &options, ranks, stop);
+    if shows(&report, AnomalyKind::GarbageRead)
+        && let Some(at) = parse::skipped_write(history, workload)
+    {
+        return Err(format!(
+            "Reads return values that no transaction wrote, but operations that are not \
+             transactions may have written them, such as event {at}."
+        ));
+    }
+    Ok(report)
+}
+
+/// Checks lists for causal consistency: first which elements each read returned, then their order.
+pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
+    let limits = serial::Options { stop: Some(stop), ..serial::Options::default() };
+    let elements = isolation::check(history, &[Model::SessionCausal], &limits);
+    if elements.valid == Valid::False {
+        return elements;
+    }
+    let models = vec![Model::StrongSessionReadCommitted];
+    let options = Options { models, everything: false, ..Options::default() };
+    let order = check_until(history, &options, stop);
+    if shows(&order, AnomalyKind::IncompatibleOrder) {
+        let why = "Some reads of a list are not prefixes of each other. Whether that is causal \
+                   depends on how replicas merge lists; the model causal-cerone forbids it.";
+        return CheckerReport::unknown(why.into());
+    }
+    if order.valid == Valid::True { elements } else { order }
+}
+
+fn shows(report: &CheckerReport, kind: AnomalyKind) -> bool {
+    report.anomalies.iter().any(|anomaly| anomaly.kind == kind.name())
 }
 
 /// Returns the position of each transaction in an order that the history records in `field`.
-fn ranks(history: &History, table: &Table, field: &str) -> Vec<Option<i64>> {
+fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<i64>>, String> {
     let of = |at: OpIndex| {
         let extra = history.event(at).extra.as_deref().unwrap_or_default();
         extra.iter().find(|(name, _)| name.as_str() == field)?.1.as_int()
     };
-    table.txns().iter().map(|txn| txn.complete.and_then(of)).collect()
+    let ranks: Vec<_> = table.txns().iter().map(|txn| txn.complete.and_then(of)).collect();
+    ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
+        format!("No transaction has a field `{field}` with an integer, so their order is unknown.")
+    })
 }
 
 /// Checks a table. `ranks` is either empty or has one position for each transaction.
-fn check_as_workload(
+pub(super) fn check_table(
     table: &Table,
+    workload: Workload,
     options: &Options,
     ranks: Vec<Option<i64>>,
     stop: &Stop<'_>,
 ) -> CheckerReport {
-    let guessed = options.workload.map_or_else(|| Workload::of_table(table), Ok);
-    let workload = match guessed {
-        Ok(workload) => workload,
-        Err(error) => return CheckerReport::unknown(format!("{error}.")),
-    };
-    if let Err(why) = fits(table, workload) {
-        return CheckerReport::unknown(why);
-    }
     let nothing = Edges::between(0);
     match workload {
         Workload::Append => {

@@ -29,8 +29,6 @@ mod check;
 mod explain;
 mod links;
 mod observations;
-mod parse;
-mod predicate;
 
 #[cfg(test)]
 mod tests;
@@ -38,18 +36,17 @@ mod tests;
 use super::committed::Committed;
 use super::finding::Findings;
 use super::graph::Edges;
+use super::predicate::Predicate;
 use super::stop::Stop;
-use super::table::{Action, KeyId, Outcome, Session, Table, TxnId, ValueId};
+use super::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use super::text::predicate_of;
 use super::version_order::VersionFacts;
 use crate::value::Value;
 use hashbrown::HashMap;
-pub use predicate::Predicate;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
 pub(super) use explain::explain;
-pub(super) use parse::{has_initial_rows, table};
 
 /// The maximum number of observations of rows by reads. The check gives up if there are more.
 const OBSERVATIONS_MAX: usize = 10_000_000;
@@ -103,13 +100,9 @@ fn written(action: Action) -> Option<State> {
 /// by predicate returned as a read of its own. This leaves out what only predicates show.
 pub(super) fn as_registers(table: &Table) -> Table {
     let mut registers = Table::default();
-    let sessions = (0..table.sessions() as u32).map(|session| table.process(Session(session)));
-    let sessions: Vec<Session> = sessions.map(|process| registers.add_session(process)).collect();
     let mut deleted = 0;
     for id in table.ids() {
-        let txn = table.txn(id);
-        let session = sessions[txn.session.0 as usize];
-        registers.begin(session, txn.outcome, txn.invoke, txn.complete);
+        registers.begin_like(table, id);
         let mut push = |key: KeyId, value: &Value, action: fn(ValueId) -> Action| {
             let (key, value) = (registers.key_id(table.key(key)), registers.value_id(value));
             registers.push(key, action(value));

@@ -6,7 +6,7 @@
 //! reads count as well.
 
 use super::access::{Access, Accesses};
-use super::scratch::{NONE, Scratch};
+use super::scratch::Scratch;
 use super::table::{Action, KeyId, Outcome, Table, TxnId};
 
 /// The set of transactions that count as committed.
@@ -37,9 +37,8 @@ impl Committed {
         Committed(flags)
     }
 
-    /// Adds a transaction and returns whether it is new.
-    pub(super) fn add(&mut self, txn: u32) -> bool {
-        !std::mem::replace(&mut self.0[txn as usize], true)
+    pub(super) fn add(&mut self, txn: u32) {
+        self.0[txn as usize] = true;
     }
 
     pub(super) fn contains(&self, txn: u32) -> bool {
@@ -49,17 +48,11 @@ impl Committed {
     /// Adds the transactions whose writes the reads of one key show. Returns whether their own
     /// reads may add more.
     fn observe(&mut self, table: &Table, accesses: &[Access], scratch: &mut Scratch) -> bool {
-        let mut unsure = false;
-        for (place, access) in accesses.iter().enumerate() {
-            if let Action::Append(value) | Action::Write(value) = access.action
-                && !self.contains(access.txn)
-                && table.txns()[access.txn as usize].outcome == Outcome::Info
-            {
-                scratch.entry(value).writer = place as u32;
-                unsure = true;
-            }
-        }
-        if !unsure {
+        let is_unsure = |txn: u32| table.txn(TxnId(txn)).outcome == Outcome::Info;
+        // A value that was written twice does not show which of its writers committed.
+        if !accesses.iter().any(|access| !self.contains(access.txn) && is_unsure(access.txn))
+            || Accesses::find_writers(table, accesses, scratch).is_err()
+        {
             return false;
         }
         let mut more = false;
@@ -77,13 +70,12 @@ impl Committed {
                 _ => continue,
             };
             for value in seen {
-                let writer = scratch.entry(*value).writer;
-                if writer == NONE {
-                    continue;
-                }
-                let writer = accesses[writer as usize].txn;
-                if !std::mem::replace(&mut self.0[writer as usize], true) {
-                    more |= has_known_reads(table, writer);
+                if let Some(write) = accesses.get(scratch.entry(*value).writer as usize)
+                    && !self.contains(write.txn)
+                    && is_unsure(write.txn)
+                {
+                    self.add(write.txn);
+                    more |= has_known_reads(table, write.txn);
                 }
             }
         }

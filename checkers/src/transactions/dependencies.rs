@@ -89,10 +89,7 @@ pub fn dependencies(
     keys: KeyRules,
 ) -> Result<Graph<Dependency>, NoDependencies> {
     let workload = Workload::guess(history)?;
-    let table = match workload {
-        Workload::ClosedPredicate => closed_predicate::table(history)?,
-        _ => Table::from_history(history)?,
-    };
+    let table = Table::of_workload(history, workload)?;
     if table.is_empty() {
         return Err(NoDependencies::NoTransactions);
     }

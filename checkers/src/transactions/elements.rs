@@ -25,14 +25,9 @@ pub(super) fn as_registers(lists: &Table) -> Option<Table> {
         }
     }
     let mut registers = Table::default();
-    let sessions: Vec<_> = (0..lists.sessions() as u32)
-        .map(|session| registers.add_session(lists.process(super::Session(session))))
-        .collect();
     let mut reads = 0;
     for id in lists.ids() {
-        let txn = lists.txn(id);
-        let session = sessions[txn.session.0 as usize];
-        registers.begin(session, txn.outcome, txn.invoke, txn.complete);
+        registers.begin_like(lists, id);
         for op in lists.ops(id) {
             let seen = match op.action {
                 Action::Append(element) => {

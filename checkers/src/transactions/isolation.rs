@@ -6,11 +6,10 @@
 //! decide.
 
 use super::registers::ReadsFrom;
-use super::serial::{self, Effort, Goal, single_operations};
+use super::serial::{self, Effort, Goal};
 use super::weak::{self, Conclusion, Level};
-use super::{
-    Action, AnomalyKind, KindSet, Table, ValueId, Workload, closed_predicate, elements, parse,
-};
+use super::{Action, AnomalyKind, KindSet, Table, ValueId, Workload, elements, parse};
+use crate::consistency::Operations;
 use crate::history::History;
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{CheckerReport, Valid};
@@ -59,7 +58,7 @@ pub fn is_registers(history: &History) -> bool {
     // Histories of lists and rows are recognized by their first operations, without building a
     // table.
     let others = [Workload::Append, Workload::ClosedPredicate];
-    if parse::shows(history, &others) || closed_predicate::has_initial_rows(history) {
+    if parse::shows(history, &others) || parse::has_initial_rows(history) {
         return false;
     }
     let table = table(history);
@@ -87,7 +86,7 @@ fn table(history: &History) -> Option<Table> {
             Some(table)
         };
     }
-    single_operations(history)
+    Operations::of(history).ok().map(|operations| operations.table)
 }
 
 /// Checks a history against some models. The weak levels and `causal` take the order of each

@@ -48,7 +48,6 @@ pub struct Options {
     pub keys: KeyRules,
     /// For registers: a field in the completion events of transactions that gives the order in
     /// which they wrote. If it is missing or not an integer, the position is unknown.
-    /// `check_table` ignores it.
     pub transaction_order: Option<String>,
     /// For registers: the verdict if the order of versions remains open.
     pub if_order_unknown: IfOrderUnknown,

@@ -1,21 +1,30 @@
 //! Converts a history into a table of transactions.
 //!
+//! | operation | micro-operation | meaning |
+//! |---|---|---|
+//! | `txn` | `["r",k,v]` | reads a register, list or row; `null` if there is none |
+//! | | `["w",k,v]` | writes a register, or updates or creates a row |
+//! | | `["append",k,v]` | appends to a list |
+//! | | `["insert",k,v]` | creates a row where there is none |
+//! | | `["delete",k]` | deletes a row |
+//! | | `["rp",PREDICATE,{k:v,...}]` | reads all rows that match |
+//! | `init` | (a map of keys to values) | these rows exist before everything else |
+//!
 //! The micro-operations of a transaction are taken from its completion if that is `ok` and not
 //! `null`. If the transaction failed or its outcome is unknown, they are taken from its completion
 //! only if that is a list of as many micro-operations. Otherwise they are taken from its
-//! invocation, in which `null` means that the value read is unknown. Operations that are not
-//! transactions are skipped and counted.
+//! invocation. Operations that are not transactions are skipped and counted.
 //!
 //! Most of the work is fetching values that are scattered in memory. Several threads therefore
 //! build tables for parts of the history, which are then concatenated in order.
 
 use super::options::Workload;
-use super::table::{Action, Outcome, Session, Table, ValueId};
+use super::predicate::Predicate;
+use super::table::{Action, KeyId, Outcome, Table, ValueId};
 use crate::history::{Event, EventType, History, OpIndex, OpView, Process};
 use crate::value::Value;
-use hashbrown::HashMap;
 use rayon::prelude::*;
-use rustc_hash::FxBuildHasher;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The error for a malformed transaction.
@@ -32,41 +41,61 @@ pub struct Malformed {
     pub found: String,
 }
 
-const TXN: &str = "a list of micro-operations, each [\"r\", key, value], [\"w\", key, value] or \
-                   [\"append\", key, value]";
+impl Malformed {
+    /// Returns the error. A long value is replaced by its type.
+    fn new(at: OpIndex, field: &str, expected: &'static str, found: &Value) -> Malformed {
+        let text = found.to_string();
+        let found = if text.len() <= 60 { text } else { found.kind().to_string() };
+        Malformed { at, field: field.to_owned(), expected, found }
+    }
+}
+
+const TXN: &str = "a list of micro-operations, such as [\"r\", key, value] or [\"w\", key, value]";
 const REPLY: &str = "the micro-operations of the invocation, with the values that were read";
 const NAME: &str = "the micro-operation \"r\", \"w\" or \"append\"";
+const ROW_NAME: &str = "the micro-operation \"insert\", \"w\", \"delete\", \"r\" or \"rp\"";
 const ELEMENT: &str = "a value other than that of a key that was never written";
-const SPACE: &str = "fewer than 2^32 micro-operations and list elements in total";
+const PREDICATE: &str = "a predicate: true, [\"=\", value] or [\"mod\", divisor, remainder]";
+const ROWS: &str = "a map of keys to values, none of them null";
+const NO_KEY: &str = "no key outside the micro-operations";
+const SPACE: &str = "fewer than 2^32 micro-operations, list elements and rows in total";
 
 /// The number of operations in a part, which one thread converts.
 const PART: usize = 1 << 14;
 /// The number of parts for each thread that are in memory at a time.
 const PARTS_PER_THREAD: usize = 2;
 
-/// The sessions of a table, by process.
-type Sessions = HashMap<u64, Session, FxBuildHasher>;
+/// The keys of rows, by their text. The keys of a JSON map are strings, so they are matched with
+/// the keys of micro-operations in this way.
+type RowKeys<'h> = BTreeMap<String, &'h Value>;
 
 impl Table {
-    /// Converts all transactions of a history: operations `txn`, and all others whose value is a
-    /// list of micro-operations. Takes linear time.
+    /// Converts all transactions of a history of registers or lists: operations `txn`, and all
+    /// others whose value is a list of micro-operations. Takes linear time.
     pub fn from_history(history: &History) -> Result<Table, Malformed> {
+        Table::of_workload(history, Workload::Register)
+    }
+
+    /// Like [`Table::from_history`], but also converts rows if the workload has them.
+    pub(super) fn of_workload(history: &History, workload: Workload) -> Result<Table, Malformed> {
+        let rows = (workload == Workload::ClosedPredicate).then(|| row_keys(history));
         let count = history.operations().len();
-        if count <= PART {
-            return part(history, 0..count);
-        }
-        let (mut table, mut sessions) =
-            (Table::with_initial(history.initial()), Sessions::default());
-        let wave = PART * PARTS_PER_THREAD * rayon::current_num_threads();
-        for begin in (0..count).step_by(wave) {
-            let starts: Vec<usize> = (begin..count.min(begin + wave)).step_by(PART).collect();
-            let part = |start: usize| part(history, start..count.min(start + PART));
-            let parts: Vec<Result<Table, Malformed>> = starts.into_par_iter().map(part).collect();
-            for part in parts {
-                put(&mut table, &mut sessions, &part?)?;
+        let part = |start: usize| part(history, start..count.min(start + PART), rows.as_ref());
+        let mut table: Option<Table> = None;
+        let starts: Vec<usize> = (0..count).step_by(PART).collect();
+        for wave in starts.chunks(PARTS_PER_THREAD * rayon::current_num_threads()) {
+            for part in wave.par_iter().copied().map(part).collect::<Vec<_>>() {
+                match (&mut table, part?) {
+                    (None, first) => table = Some(first),
+                    (Some(table), part) if table.has_room_for(&part) => table.append(&part),
+                    (_, part) => {
+                        let at = part.txns().iter().find_map(|txn| txn.invoke).unwrap_or_default();
+                        return Err(Malformed::new(at, "value", SPACE, &Value::str("more")));
+                    }
+                }
             }
         }
-        Ok(table)
+        Ok(table.unwrap_or_default())
     }
 
     /// Returns the number of operations that are not transactions.
@@ -80,28 +109,44 @@ fn ops(history: &History) -> impl ParallelIterator<Item = OpView<'_>> {
     (0..history.operations().len()).into_par_iter().map(|position| history.op(position))
 }
 
-/// Converts the transactions among some operations.
-fn part(history: &History, positions: Range<usize>) -> Result<Table, Malformed> {
-    let (mut table, mut sessions) = (Table::with_initial(history.initial()), Sessions::default());
-    for op in positions.map(|position| history.op(position)).filter(is_transaction) {
-        let Process::Client(number) = op.process() else { continue };
-        let session = *sessions.entry(number).or_insert_with(|| table.add_session(number));
-        add(&mut table, session, &op)?;
+/// Converts the transactions among some operations. Only histories of rows have `rows`.
+fn part(
+    history: &History,
+    positions: Range<usize>,
+    rows: Option<&RowKeys<'_>>,
+) -> Result<Table, Malformed> {
+    let mut table = Table::with_initial(rows.map_or(history.initial(), |_| &Value::Null));
+    for op in positions.map(|position| history.op(position)) {
+        let initial_rows = rows.filter(|_| is_init(&op));
+        if let Process::Client(process) = op.process()
+            && (initial_rows.is_some() || is_transaction(&op))
+        {
+            let (session, complete) = (table.session(process), op.complete.map(|end| end.index));
+            table.begin(session, outcome(&op), Some(op.invoke.index), complete);
+            match initial_rows {
+                Some(keys) => add_initial_rows(&mut table, &op, keys)?,
+                None => add_micro_ops(&mut table, &op, rows)?,
+            }
+        }
     }
     Ok(table)
 }
 
-/// Appends a part to a table.
-fn put(table: &mut Table, sessions: &mut Sessions, part: &Table) -> Result<(), Malformed> {
-    if !table.has_room_for(part) {
-        let at = part.txns().iter().find_map(|txn| txn.invoke).unwrap_or_default();
-        return Err(Malformed { at, field: "value".into(), expected: SPACE, found: "more".into() });
-    }
-    let processes = (0..part.sessions() as u32).map(|session| part.process(Session(session)));
-    let session = |process| *sessions.entry(process).or_insert_with(|| table.add_session(process));
-    let sessions: Vec<Session> = processes.map(session).collect();
-    table.append(part, &sessions);
-    Ok(())
+/// Returns whether a history lists the rows that existed before everything else.
+pub(super) fn has_initial_rows(history: &History) -> bool {
+    history.ops().any(|op| is_init(&op))
+}
+
+fn is_init(op: &OpView<'_>) -> bool {
+    op.f().as_str() == "init" && op.input().as_map().is_some()
+}
+
+/// Returns an operation that may have written something, but is missing from the table.
+pub(super) fn skipped_write(history: &History, workload: Workload) -> Option<OpIndex> {
+    let has_rows = workload == Workload::ClosedPredicate;
+    let mut skipped = history.ops().filter(|op| !(is_transaction(op) || has_rows && is_init(op)));
+    let write = skipped.find(|op| op.outcome != EventType::Fail && !op.input().is_null())?;
+    Some(write.invoke.index)
 }
 
 /// Returns whether a history contains transactions on registers, lists or rows.
@@ -115,7 +160,7 @@ fn is_transaction(op: &OpView<'_>) -> bool {
 }
 
 fn has_micro_ops(op: &OpView<'_>) -> bool {
-    let known = |name: &str| Name::of(name).is_some() || is_of_rows(name);
+    let known = |name: &str| matches!(name, "r" | "w" | "append" | "insert" | "delete" | "rp");
     let name = |item: &Value| item.as_list()?.first()?.as_str().map(known);
     let items = op.input().as_list().unwrap_or_default();
     !items.is_empty() && items.iter().all(|item| name(item) == Some(true))
@@ -133,88 +178,123 @@ pub(super) fn shows(history: &History, workloads: &[Workload]) -> bool {
 fn signs(event: &Event) -> impl Iterator<Item = Workload> {
     event.value.as_list().unwrap_or_default().iter().filter_map(|item| {
         let item = item.as_list()?;
-        if is_of_rows(item.first()?.as_str()?) {
-            return Some(Workload::ClosedPredicate);
-        }
-        match (item.first()?.as_str().and_then(Name::of)?, item.get(2)) {
-            (Name::Append, _) | (Name::Read, Some(Value::List(_))) => Some(Workload::Append),
-            (Name::Read, None | Some(Value::Null)) => None,
-            (Name::Write | Name::Read, _) => Some(Workload::Register),
+        match (item.first()?.as_str()?, item.get(2)) {
+            ("insert" | "delete" | "rp", _) => Some(Workload::ClosedPredicate),
+            ("append", _) | ("r", Some(Value::List(_))) => Some(Workload::Append),
+            ("r", value) => value.filter(|value| !value.is_null()).map(|_| Workload::Register),
+            (name, _) => (name == "w").then_some(Workload::Register),
         }
     })
 }
 
-/// Returns whether micro-operations with this name work on rows and predicates.
-pub(super) fn is_of_rows(name: &str) -> bool {
-    matches!(name, "insert" | "delete" | "rp")
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Name {
-    Read,
-    Write,
-    Append,
-}
-
-impl Name {
-    fn of(text: &str) -> Option<Name> {
-        match text {
-            "r" => Some(Name::Read),
-            "w" => Some(Name::Write),
-            "append" => Some(Name::Append),
-            _ => None,
-        }
-    }
-}
-
-fn add(table: &mut Table, session: Session, op: &OpView<'_>) -> Result<(), Malformed> {
-    let outcome = outcome(op);
+fn add_micro_ops(
+    table: &mut Table,
+    op: &OpView<'_>,
+    rows: Option<&RowKeys<'_>>,
+) -> Result<(), Malformed> {
     let event = best_event(op);
-    let at = event.index;
-    let is_known = outcome == Outcome::Ok && at != op.invoke.index;
-    let malformed = |field: String, expected, found: &Value| Malformed {
-        at,
-        field,
-        expected,
-        found: shown(found),
-    };
-    let complete = op.complete.map(|event| event.index);
-    table.begin(session, outcome, Some(op.invoke.index), complete);
-    let items =
-        event.value.as_list().ok_or_else(|| malformed("value".into(), TXN, &event.value))?;
-    if !repeats(op.input(), items) {
-        return Err(malformed("value".into(), REPLY, &event.value));
+    let (at, whole) = (event.index, &event.value);
+    let items = whole.as_list().ok_or_else(|| Malformed::new(at, "value", TXN, whole))?;
+    if let (Some(_), Some(key)) = (rows, op.key()) {
+        return Err(Malformed::new(at, "key", NO_KEY, key));
+    } else if rows.is_none() && !repeats(op.input(), items) {
+        return Err(Malformed::new(at, "value", REPLY, whole));
     }
+    let has_results = op.outcome == EventType::Ok && at != op.invoke.index;
+    let invoked = op.input().as_list().unwrap_or_default();
     for (position, item) in items.iter().enumerate() {
-        let field = |inner: &str| format!("value[{position}]{inner}");
+        let malformed = |inner: &str, expected, found: &Value| {
+            Malformed::new(at, &format!("value[{position}]{inner}"), expected, found)
+        };
         let (name, key, value) = match item.as_list() {
             Some([name, key]) => (name, key, &Value::Null),
             Some([name, key, value]) => (name, key, value),
-            _ => return Err(malformed(field(""), TXN, item)),
+            _ => return Err(malformed("", TXN, item)),
         };
-        let name = name.as_str().and_then(Name::of);
-        let name = name.ok_or_else(|| malformed(field("[0]"), NAME, &item_name(item)))?;
-        let is_initial = value == table.value(ValueId::NIL);
-        if name != Name::Read && value.is_null() || name == Name::Write && is_initial {
-            return Err(malformed(field("[2]"), ELEMENT, value));
-        }
         if table.is_full(value.as_list().map_or(1, <[Value]>::len)) {
-            return Err(malformed(field(""), SPACE, item));
+            return Err(malformed("", SPACE, item));
         }
-        let key = match op.key() {
+        let verb = name.as_str().unwrap_or_default();
+        let key = match op.key().or((verb == "rp").then_some(name)) {
             None => table.key_id(key),
+            Some(_) if verb == "rp" && Predicate::of(key).is_none() => {
+                return Err(malformed("[1]", PREDICATE, key));
+            }
             Some(outer) => table.key_id(&Value::list([outer.clone(), key.clone()])),
         };
-        let action = match (name, value) {
-            (Name::Read, Value::Null) if !is_known => Action::ReadUnknown,
-            (Name::Read, Value::List(list)) => Action::ReadList(table.add_list(list)),
-            (Name::Read, value) => Action::Read(table.value_id(value)),
-            (Name::Write, value) => Action::Write(table.value_id(value)),
-            (Name::Append, value) => Action::Append(table.value_id(value)),
+        // A read that repeats its invocation has a placeholder, such as `0` or `[]`, not a result.
+        let is_unknown = !has_results && (value.is_null() || invoked.get(position) == Some(item));
+        let action = match (verb, value, rows) {
+            ("r", ..) | ("rp", _, Some(_)) if is_unknown => Action::ReadUnknown,
+            ("r", Value::List(list), None) => Action::ReadList(table.add_list(list)),
+            ("r", ..) => Action::Read(table.value_id(value)),
+            ("rp", _, Some(keys)) => {
+                let found =
+                    rows_of(table, value, keys).map_err(|of| malformed("[2]", of, value))?;
+                Action::ReadWhere(table.add_rows(found))
+            }
+            ("w" | "append" | "insert", Value::Null, _) => {
+                return Err(malformed("[2]", ELEMENT, value));
+            }
+            ("w", ..) => match table.value_id(value) {
+                ValueId::NIL => return Err(malformed("[2]", ELEMENT, value)),
+                value => Action::Write(value),
+            },
+            ("append", _, None) => Action::Append(table.value_id(value)),
+            ("insert", _, Some(_)) => Action::Insert(table.value_id(value)),
+            ("delete", _, Some(_)) => Action::Delete,
+            _ => return Err(malformed("[0]", rows.map_or(NAME, |_| ROW_NAME), name)),
         };
         table.push(key, action);
     }
     Ok(())
+}
+
+/// Adds the rows of an operation `init`. Unless it succeeded, they are writes like any others.
+fn add_initial_rows(
+    table: &mut Table,
+    op: &OpView<'_>,
+    keys: &RowKeys<'_>,
+) -> Result<(), Malformed> {
+    let event = op.complete.filter(|end| end.value.as_map().is_some()).unwrap_or(op.invoke);
+    let malformed = |expected| Malformed::new(event.index, "value", expected, &event.value);
+    let action = if op.outcome == EventType::Ok { Action::Init } else { Action::Write };
+    for (key, value) in rows_of(table, &event.value, keys).map_err(malformed)? {
+        table.push(key, action(value));
+    }
+    Ok(())
+}
+
+/// Converts a map into rows, or fails with a description of what was expected.
+fn rows_of(
+    table: &mut Table,
+    map: &Value,
+    keys: &RowKeys<'_>,
+) -> Result<Vec<(KeyId, ValueId)>, &'static str> {
+    let rows = map.as_map().filter(|rows| rows.iter().all(|row| !row.1.is_null())).ok_or(ROWS)?;
+    if table.is_full(rows.len()) {
+        return Err(SPACE);
+    }
+    let rows = rows.iter().map(|(key, value)| (keys.get(&text(key)).map_or(key, |key| key), value));
+    Ok(rows.map(|(key, value)| (table.key_id(key), table.value_id(value))).collect())
+}
+
+fn row_keys(history: &History) -> RowKeys<'_> {
+    let mut keys = RowKeys::new();
+    for op in history.ops().filter(is_transaction) {
+        for item in best_event(&op).value.as_list().unwrap_or_default() {
+            if let Some([name, key, ..]) = item.as_list()
+                && name.as_str() != Some("rp")
+            {
+                keys.entry(text(key)).or_insert(key);
+            }
+        }
+    }
+    keys
+}
+
+fn text(key: &Value) -> String {
+    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 
 /// Returns whether a completion has the same micro-operations as the invocation, except for the
@@ -234,7 +314,7 @@ fn repeats(input: &Value, items: &[Value]) -> bool {
 }
 
 /// Returns the outcome of a transaction.
-pub(super) fn outcome(op: &OpView<'_>) -> Outcome {
+fn outcome(op: &OpView<'_>) -> Outcome {
     match op.outcome {
         EventType::Ok => Outcome::Ok,
         EventType::Fail => Outcome::Fail,
@@ -243,7 +323,7 @@ pub(super) fn outcome(op: &OpView<'_>) -> Outcome {
 }
 
 /// Returns the event that best describes what an operation did.
-pub(super) fn best_event<'a>(op: &OpView<'a>) -> &'a Event {
+fn best_event<'a>(op: &OpView<'a>) -> &'a Event {
     let requested = op.input().as_list().map(<[Value]>::len);
     let same = |event: &&Event| {
         op.outcome == EventType::Ok && !event.value.is_null()
@@ -252,16 +332,6 @@ pub(super) fn best_event<'a>(op: &OpView<'a>) -> &'a Event {
             })
     };
     op.complete.filter(same).unwrap_or(op.invoke)
-}
-
-fn item_name(item: &Value) -> Value {
-    item.as_list().and_then(<[Value]>::first).cloned().unwrap_or_default()
-}
-
-/// Formats a value for a message; long values are replaced by their type.
-pub(super) fn shown(value: &Value) -> String {
-    let text = value.to_string();
-    if text.len() <= 60 { text } else { value.kind().to_string() }
 }
 
 #[cfg(test)]

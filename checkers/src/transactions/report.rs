@@ -277,11 +277,11 @@ impl Report<'_> {
         }
         against.extend(holds.decide_open(&possible, others.into_iter(), whole));
         let named = self.options.named_kinds();
-        let counts = |(model, anomaly): &(Model, Anomaly)| {
+        let counts = |(model, kinds, _): &(Model, KindSet, Anomaly)| {
             requested.iter().any(|requested| requested.implies(*model))
-                || AnomalyKind::of(anomaly).is_some_and(|kind| named.contains(kind))
+                || named.and(*kinds) == *kinds
         };
-        let against = against.into_iter().filter(counts).map(|(_, anomaly)| anomaly);
+        let against = against.into_iter().filter(counts).map(|(.., anomaly)| anomaly);
         by_rows.into_iter().chain(against).collect()
     }
 

@@ -30,10 +30,7 @@ mod problem;
 mod reduce;
 mod saturate;
 mod search;
-mod single;
 mod violations;
-
-pub use single::single_operations;
 
 use super::registers::{INITIAL, Node, ReadsFrom};
 use super::weak::{self, Conclusion, Level};
@@ -72,6 +69,12 @@ pub struct Options<'a> {
     pub steps: u64,
     /// Polled regularly. The check gives up when it returns true.
     pub stop: Option<&'a dyn Fn() -> bool>,
+}
+
+impl Options<'_> {
+    fn must_stop(&self) -> bool {
+        self.stop.is_some_and(|stop| stop())
+    }
 }
 
 impl Default for Options<'_> {
@@ -257,17 +260,14 @@ enum Decision {
 
 /// Runs saturation and search, without the checks that come before them.
 fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Decision, Effort) {
-    let never = || false;
-    let stop = options.stop.unwrap_or(&never);
+    let stop = &|| options.must_stop();
     let mut problem = Problem::new(registers, goal);
     let saturated = saturate::saturate(&mut problem, stop);
     let mut effort = Effort { links: problem.links.len(), ..Effort::default() };
     let blamed = match saturated {
-        Saturation::Fixed => None,
+        Saturation::Acyclic => None,
         Saturation::Cycle(cycle) => Some(reduce::transactions_behind(&problem, &cycle.0)),
         Saturation::NoWriter(read) => Some(reduce::transactions_behind_read(&problem, read)),
-        Saturation::Skipped => clocks::find_cycle(&problem)
-            .map(|cycle| reduce::transactions_behind(&problem, &cycle.0)),
     };
     if let Some(blamed) = blamed {
         return (Decision::Impossible(blamed), effort);

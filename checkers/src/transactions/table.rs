@@ -8,6 +8,8 @@
 use super::Interner;
 use crate::history::OpIndex;
 use crate::value::Value;
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
 
 /// The row of a transaction. Rows are in the order of invocations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -111,6 +113,7 @@ pub struct Table {
     rows: Vec<(KeyId, ValueId)>,
     /// The process of each session.
     sessions: Vec<u64>,
+    by_process: HashMap<u64, Session, FxBuildHasher>,
 }
 
 impl Default for Table {
@@ -134,11 +137,10 @@ impl Table {
             row_starts: vec![0],
             rows: Vec::new(),
             sessions: Vec::new(),
+            by_process: HashMap::default(),
         }
     }
-}
 
-impl Table {
     /// Returns the number of transactions.
     pub fn len(&self) -> usize {
         self.txns.len()
@@ -244,6 +246,21 @@ impl Table {
         Session(self.sessions.len() as u32 - 1)
     }
 
+    /// Returns the session of a process, and adds it on the first call.
+    pub(crate) fn session(&mut self, process: u64) -> Session {
+        *self.by_process.entry(process).or_insert_with(|| {
+            self.sessions.push(process);
+            Session(self.sessions.len() as u32 - 1)
+        })
+    }
+
+    /// Adds a transaction of another table, without its micro-operations.
+    pub(super) fn begin_like(&mut self, other: &Table, id: TxnId) {
+        let txn = other.txn(id);
+        let session = self.session(other.process(txn.session));
+        self.begin(session, txn.outcome, txn.invoke, txn.complete);
+    }
+
     /// Adds a transaction without micro-operations; [`Table::push`] adds them.
     pub fn begin(
         &mut self,
@@ -273,9 +290,9 @@ impl Table {
         ListId(self.list_starts.len() as u32 - 2)
     }
 
-    /// Appends the content of another table. `sessions` maps the other table's sessions to those
-    /// of this one.
-    pub(super) fn append(&mut self, other: &Table, sessions: &[Session]) {
+    /// Appends the content of another table.
+    pub(super) fn append(&mut self, other: &Table) {
+        let sessions: Vec<Session> = other.sessions.iter().map(|of| self.session(*of)).collect();
         let keys: Vec<KeyId> = other.keys.values().map(|key| self.key_id(key)).collect();
         let values: Vec<ValueId> =
             other.values.values().map(|value| self.value_id(value)).collect();

@@ -4,8 +4,9 @@
 //! `start-ts` and `commit-ts` of the completion), nothing needs to be inferred. The checker goes
 //! through all timestamps in order: a transaction must read the state at its start, and no other
 //! transaction may have committed a write to the same keys since then (Chronos: "Online
-//! timestamp-based transactional isolation checking", ICDE 2025). A transaction without
-//! `commit-ts` is read-only.
+//! timestamp-based transactional isolation checking", ICDE 2025). The `commit-ts` of a read-only
+//! transaction is ignored. So are the timestamps of one whose outcome is unknown, because a
+//! database may assign them before it decides to commit.
 //!
 //! If `start-ts = commit-ts` for all transactions, the timestamps claim more: that the
 //! transactions ran one after another in this order. They are then serializable as well.
@@ -16,7 +17,6 @@ use super::registers::CHECKER;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use crate::evidence::Evidence;
 use crate::history::{Event, EventType, History, OpIndex};
-use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,7 +76,7 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
 /// Returns a timestamp of an event.
 fn field(event: &Event, name: &str) -> Option<i64> {
     let mut extra = event.extra.as_deref().unwrap_or_default().iter();
-    extra.find(|(field, _)| field.as_str() == name).and_then(|(_, value)| stamp(value))
+    extra.find(|(field, _)| field.as_str() == name).and_then(|(_, value)| value.as_int())
 }
 
 fn times(history: &History, table: &Table) -> Times {
@@ -84,25 +84,20 @@ fn times(history: &History, table: &Table) -> Times {
     for id in table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail) {
         let event = table.txn(id).complete.map(|at| history.event(at));
         let field = |name: &str| field(event?, name);
-        let found = field(START).map(|start| (start, field(COMMIT)));
-        if table.txn(id).outcome == Outcome::Ok {
-            times.of[id.0 as usize] = found;
-            times.missing += usize::from(found.is_none());
-        } else if let Some((_, Some(_))) = found {
-            times.of[id.0 as usize] = found;
-        }
+        let writes = table.ops(id).iter().filter_map(|op| match op.action {
+            Action::Write(value) => Some((op.key, value)),
+            _ => None,
+        });
+        let commit =
+            if writes.clone().next().is_some() { field(COMMIT).map(Some) } else { Some(None) };
+        let committed = table.txn(id).outcome == Outcome::Ok;
+        times.of[id.0 as usize] = field(START).zip(commit).filter(|_| committed);
         if times.of[id.0 as usize].is_none() {
-            times.doubtful.extend(table.ops(id).iter().filter_map(|op| match op.action {
-                Action::Write(value) => Some((op.key, value)),
-                _ => None,
-            }));
+            times.missing += usize::from(committed);
+            times.doubtful.extend(writes);
         }
     }
     times
-}
-
-fn stamp(value: &Value) -> Option<i64> {
-    value.as_int()
 }
 
 fn moments(table: &Table, times: &Times) -> Vec<Moment> {

@@ -10,7 +10,7 @@
 use super::cycles::Cycle;
 use super::graph::DependencyKind;
 use super::isolation;
-use super::kind::KindSet;
+use super::kind::{AnomalyKind, KindSet};
 use super::registers::ReadsFrom;
 use super::serial;
 use super::stop::Stop;
@@ -55,13 +55,14 @@ impl ModelVerdicts {
 
     /// Decides those of the given models that are still open, by whether any order of versions
     /// that the reads allow satisfies them. A positive answer counts only if `whole`, that is, if
-    /// nothing was left out. Returns the violations found, each with its model.
+    /// nothing was left out. Returns the violations found, each with its model and the kinds of its
+    /// cycles.
     pub(super) fn decide_open(
         &mut self,
         possible: &VersionOrderSearch<'_>,
         models: impl Iterator<Item = Model>,
         whole: bool,
-    ) -> Vec<(Model, Anomaly)> {
+    ) -> Vec<(Model, KindSet, Anomaly)> {
         let mut against = Vec::new();
         for model in models {
             if self.of(model) != Valid::Unknown || self.open.contains_key(&model) {
@@ -71,9 +72,9 @@ impl ModelVerdicts {
                 Some(Answer::Yes) if whole => {
                     self.note(model, Valid::True, Model::implies);
                 }
-                Some(Answer::No(anomaly)) => {
+                Some(Answer::No(kinds, anomaly)) => {
                     self.note(model, Valid::False, Model::implies);
-                    against.push((model, *anomaly));
+                    against.push((model, kinds, *anomaly));
                 }
                 Some(Answer::Open(why)) => {
                     self.open.insert(model, why);
@@ -126,9 +127,9 @@ impl ModelVerdicts {
         let stopped = || stop.now();
         let options = serial::Options { stop: Some(&stopped), ..serial::Options::default() };
         let mut against = Vec::new();
-        let mut flaws = registers.flaws().iter().filter(|flaw| !flaw.read_committed_allows);
-        if let Some(flaw) = flaws.next() {
-            let row = Model::ReadCommitted;
+        for flaw in registers.flaws().iter().filter(|flaw| !flaw.read_committed_allows) {
+            let is_garbage = AnomalyKind::of(&flaw.anomaly) == Some(AnomalyKind::GarbageRead);
+            let row = if is_garbage { Model::ReadUncommitted } else { Model::ReadCommitted };
             let is_new =
                 |requested: &Model| requested.implies(row) && self.of(*requested) == Valid::Unknown;
             against.extend(requested.iter().any(is_new).then(|| flaw.anomaly.clone()));

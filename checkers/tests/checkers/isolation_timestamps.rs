@@ -83,3 +83,10 @@ fn transactions_without_timestamps_prove_nothing() {
     let report = timestamps::check(&history(&[none, reads]), true);
     assert_eq!((report.valid, report.models.len()), (Valid::True, 0));
 }
+
+#[test]
+fn only_writers_need_a_commit_timestamp() {
+    let reads = (0, r#"[["r","x",1]]"#, r#","start-ts":7,"commit-ts":0"#);
+    check(&[(1, r#"[["w","x",1]]"#, FIRST), reads], Valid::True, &[]);
+    check(&[(1, r#"[["w","x",1]]"#, r#","start-ts":1"#), reads], Valid::True, &[]);
+}

@@ -4,10 +4,12 @@
 use crate::transactions_support::database::{Isolation, Load, simulate};
 use crate::transactions_support::notation::history;
 use crate::transactions_support::shown;
+use quorate_checkers::history::jsonl;
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::transactions::AnomalyKind as Kind;
 use quorate_checkers::transactions::{
-    AnomalyKind, KeyRules, KindSet, Options, Workload, check, check_until,
+    AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options, Workload, check, check_causal_lists,
+    check_until,
 };
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use std::collections::BTreeSet;
@@ -296,4 +298,57 @@ fn levels_show_only_anomalies_that_they_allow() {
         }
     }
     assert_eq!(seen[0], KindSet::EMPTY);
+}
+
+#[test]
+fn what_a_history_does_not_record_is_no_anomaly() {
+    // Successive operations, each as its name, input, outcome and output (`=` repeats the input).
+    let valid = |ops: &[[&str; 4]]| {
+        let events = ops.iter().enumerate().flat_map(|(process, &[f, input, outcome, output])| {
+            [("invoke", input.into()), (outcome, output.replace('=', input))].map(|(kind, of)| {
+                format!(r#"{{"process":{process},"type":"{kind}","f":"{f}","value":{of}}}"#) + "\n"
+            })
+        });
+        let history = jsonl::read(events.collect::<String>().as_bytes(), "test").unwrap();
+        check(&history, &Options::default()).valid
+    };
+    let ok = |ops| ["txn", ops, "ok", "="];
+    let (one, none) = (r#"[["r",1,1]]"#, r#"[["r",1,null]]"#);
+    let placeholder = ["txn", r#"[["r",2,0],["w",1,1]]"#, "info", "="];
+    assert_eq!(valid(&[placeholder, ok(one)]), Valid::True);
+    assert_eq!(valid(&[ok(r#"[["insert",1,1]]"#), ["txn", none, "ok", "null"]]), Valid::True);
+    assert_eq!(valid(&[["init", r#"{"1":1}"#, "fail", "="], ok(none)]), Valid::True);
+    assert_eq!(valid(&[["write", "[1,1]", "ok", "="], ok(one)]), Valid::Unknown);
+}
+
+#[test]
+fn repeated_values_neither_hide_nor_invent_anomalies() {
+    let valid = |model, text| {
+        let (models, if_order_unknown) = (vec![model], IfOrderUnknown::Search);
+        check(&history(text), &Options { models, if_order_unknown, ..Options::default() }).valid
+    };
+    let garbage = r#"0 ok ["w",1,1]
+        0 ok ["w",1,1]
+        0 ok ["r",1,9]"#;
+    assert_eq!(valid(Model::ReadUncommitted, garbage), Valid::False);
+    let retried = r#"0 ok ["w",2,1]
+        0 info ["r",2,1],["w",2,2],["w",1,1]
+        1 ok ["r",2,1],["w",2,3],["w",1,1]
+        1 ok ["r",1,1]"#;
+    assert_eq!(valid(Model::Serializable, retried), Valid::True);
+}
+
+#[test]
+fn a_second_read_must_see_the_own_write_too() {
+    let report = report(r#"0 ok ["w",1,1],["r",1,1],["r",1,null]"#, KeyRules::default());
+    assert_eq!(report.models["read-committed"], Valid::False);
+}
+
+#[test]
+fn causal_lists_have_an_order() {
+    let valid = |list: &str| {
+        let text = format!("0 ok [\"append\",1,1]\n0 ok [\"append\",1,2]\n1 ok [\"r\",1,{list}]");
+        check_causal_lists(&history(&text), &|| false).valid
+    };
+    assert_eq!(["[1,2]", "[2,1]", "[1,1]"].map(valid), [Valid::True, Valid::False, Valid::False]);
 }

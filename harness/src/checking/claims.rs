@@ -287,7 +287,7 @@ fn guess(history: &History, requested: &ModelOptions) -> Result<Request> {
     let is_transaction = history.ops().next().is_some_and(|op| op.f().as_str() == "txn");
     if !is_transaction || !isolation::is_registers(history) {
         return if transactions::is_transactional(history) {
-            guess_transactions(history, requested.options(IfOrderUnknown::Pass)?)
+            guess_transactions(history, requested.options(IfOrderUnknown::Search)?)
         } else {
             guess_single(history)
         };

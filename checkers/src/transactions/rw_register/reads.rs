@@ -24,7 +24,7 @@ pub(super) fn check(
                     report_internal(key, *access, value, before, own, registers);
                 }
                 check_read(key, *access, value, registers, scratch);
-                expected = Some((value, false));
+                expected = Some((value, expected == Some((value, true))));
             }
             Action::Write(value) => expected = Some((value, true)),
             _ => {}

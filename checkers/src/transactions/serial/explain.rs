@@ -46,9 +46,10 @@ pub(super) fn impossible(
     part: &ReadsFrom<'_>,
     rows: &[Node],
     model: Goal,
+    stop: &dyn Fn() -> bool,
 ) -> Anomaly {
     let mut problem = Problem::new(part, model);
-    let proof = prove(&mut problem, model, 0);
+    let proof = prove(&mut problem, model, 0, stop);
     let mut transactions: Vec<Node> = (1..part.len() as Node).collect();
     transactions.sort_unstable_by_key(|node| part.row(*node));
     let transactions: Vec<String> =
@@ -95,9 +96,14 @@ impl Proof {
 }
 
 /// Proves that a problem has no solution, by a cycle or by cases that each lead to one.
-fn prove(problem: &mut Problem<'_, '_>, model: Goal, depth: usize) -> Proof {
+fn prove(
+    problem: &mut Problem<'_, '_>,
+    model: Goal,
+    depth: usize,
+    stop: &dyn Fn() -> bool,
+) -> Proof {
     let beyond = || Proof::no_order("All orders were tried.".into());
-    match saturate(problem, &|| false) {
+    match saturate(problem, stop) {
         Saturation::Cycle(found) => {
             let links: Vec<Link> = found.0.iter().map(|at| problem.links[*at as usize]).collect();
             let cycle = cycle_steps(problem, &links);
@@ -116,18 +122,23 @@ fn prove(problem: &mut Problem<'_, '_>, model: Goal, depth: usize) -> Proof {
                 problem.registers.key_text(read.key)
             ))
         }
-        Saturation::Fixed | Saturation::Skipped if depth < DEPTH_MAX => {
-            split(problem, model, depth).unwrap_or_else(beyond)
+        Saturation::Acyclic if depth < DEPTH_MAX && !stop() => {
+            split(problem, model, depth, stop).unwrap_or_else(beyond)
         }
-        _ => beyond(),
+        Saturation::Acyclic => beyond(),
     }
 }
 
 /// Distinguishes two cases: either of two writers comes first.
-fn split(problem: &Problem<'_, '_>, model: Goal, depth: usize) -> Option<Proof> {
+fn split(
+    problem: &Problem<'_, '_>,
+    model: Goal,
+    depth: usize,
+    stop: &dyn Fn() -> bool,
+) -> Option<Proof> {
     let points = greedy::order(problem);
     let mut search = Search::new(problem, Order::new(points, &problem.links));
-    search.run(10_000, &|| false);
+    search.run(10_000, stop);
     let (first, second) = search.choices.all.iter().find_map(|choice| match choice {
         Choice::Pair(first, second) => Some((*first, *second)),
         Choice::Source { .. } => None,
@@ -140,7 +151,10 @@ fn split(problem: &Problem<'_, '_>, model: Goal, depth: usize) -> Option<Proof> 
         case.readers.clone_from(&problem.readers);
         assume(&mut case, first, second);
         let (a, b) = (problem.registers.name(first), problem.registers.name(second));
-        texts.push(format!("If {a} came before {b}: {}", prove(&mut case, model, depth + 1).text));
+        texts.push(format!(
+            "If {a} came before {b}: {}",
+            prove(&mut case, model, depth + 1, stop).text
+        ));
     }
     Some(Proof::no_order(texts.join(" ")))
 }

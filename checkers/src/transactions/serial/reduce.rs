@@ -14,10 +14,9 @@ use super::search::Search;
 use super::{Decision, Goal, Options, decide, explain};
 use crate::ddmin::ddmin;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
-use crate::transactions::{Action, Session, Table, ValueId};
+use crate::transactions::{Action, Table, ValueId};
 use crate::verdict::Anomaly;
-use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
+use std::collections::BTreeSet;
 
 /// The maximum number of search steps for one part.
 const STEPS_PER_PART: u64 = 20_000;
@@ -137,8 +136,8 @@ pub(super) fn explain_also(
 /// A part of a history.
 pub(super) struct Part(Vec<Item>);
 
-/// Returns a part without a valid order from which nothing more can be removed, according to the
-/// budget allows.
+/// Returns a part without a valid order from which nothing more can be removed, if the budget
+/// allows.
 pub(super) fn smallest(
     registers: &ReadsFrom<'_>,
     model: Goal,
@@ -164,7 +163,7 @@ impl Parts<'_, '_, '_> {
         let small = ReadsFrom::new(&table);
         let model = self.model.weaker().find(|model| self.has_no_order(&small, *model));
         let model = model.unwrap_or(self.model);
-        explain::impossible(self.registers, &small, &rows, model)
+        explain::impossible(self.registers, &small, &rows, model, &|| self.options.must_stop())
     }
 
     fn items(&self, nodes: &[Node]) -> Vec<Item> {
@@ -205,15 +204,10 @@ impl Parts<'_, '_, '_> {
     fn table(&self, items: &[Item]) -> (Table, Vec<Node>) {
         let source = self.registers.table();
         let mut table = Table::with_initial(source.value(ValueId::NIL));
-        let mut sessions: BTreeMap<u32, Session> = BTreeMap::new();
         let mut rows = Vec::new();
         for of_node in items.chunk_by(|a, b| a.node == b.node) {
             let node = of_node[0].node;
-            let txn = source.txn(self.registers.row(node));
-            let session = *sessions
-                .entry(txn.session.0)
-                .or_insert_with(|| table.add_session(source.process(txn.session)));
-            table.begin(session, txn.outcome, txn.invoke, txn.complete);
+            table.begin_like(source, self.registers.row(node));
             rows.push(node);
             for kept in of_node {
                 let (key, value) = if kept.write {
@@ -238,11 +232,15 @@ impl Parts<'_, '_, '_> {
     /// Returns whether a part has no valid order. Returns false if the budget runs out.
     fn impossible(&mut self, items: &[Item]) -> bool {
         self.checked += items.len();
-        if self.checked > WORK_MAX || self.options.stop.is_some_and(|stop| stop()) {
+        if self.is_exhausted() {
             return false;
         }
         let (table, _) = self.table(items);
         self.has_no_order(&ReadsFrom::new(&table), self.model)
+    }
+
+    fn is_exhausted(&self) -> bool {
+        self.checked > WORK_MAX || self.options.must_stop()
     }
 
     fn has_no_order(&self, part: &ReadsFrom<'_>, model: Goal) -> bool {
@@ -263,16 +261,16 @@ impl Parts<'_, '_, '_> {
             if fails {
                 *best = rest;
             }
-            Ok::<bool, Infallible>(fails)
+            if self.is_exhausted() { Err(()) } else { Ok(fails) }
         };
-        let Ok(()) = ddmin(&mut best, nodes, &mut attempt);
+        let (Ok(()) | Err(())) = ddmin(&mut best, nodes, &mut attempt);
         best
     }
 
     /// Removes single reads, and writes that nobody reads.
     fn fewer_items(&mut self, mut items: Vec<Item>) -> Vec<Item> {
         let mut at = items.len();
-        while at > 0 {
+        while at > 0 && !self.is_exhausted() {
             at -= 1;
             let mut rest = items.clone();
             let removed = rest.remove(at);

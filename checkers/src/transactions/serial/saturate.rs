@@ -11,20 +11,18 @@
 //! O(reads × sessions): in each session, only the last writer before a reader and the first one
 //! after a writer need a link.
 
-use super::clocks::{Clocks, Cycle};
+use super::clocks::{Clocks, Cycle, find_cycle};
 use super::problem::{Cause, Link, Point, Problem};
 use crate::transactions::registers::{INITIAL, Node};
 
 /// The result of saturation.
 pub(super) enum Saturation {
-    /// Nothing more follows.
-    Fixed,
+    /// The links have no cycle. More may follow from them if a limit was reached.
+    Acyclic,
     /// The links form a cycle.
     Cycle(Cycle),
     /// No transaction can have written the value that this read returned.
     NoWriter(usize),
-    /// Saturation was skipped or stopped: the clocks did not fit into memory, or the time was up.
-    Skipped,
 }
 
 /// The maximum number of rounds. More are not worth their time; the search does the rest.
@@ -32,16 +30,14 @@ const ROUNDS_MAX: usize = 100;
 
 /// Adds links to a problem until no more follow.
 pub(super) fn saturate(problem: &mut Problem<'_, '_>, stop: &dyn Fn() -> bool) -> Saturation {
-    if !Clocks::fit(problem) {
-        return Saturation::Skipped;
-    }
-    for _ in 0..ROUNDS_MAX {
+    let rounds = if Clocks::fit(problem) { ROUNDS_MAX } else { 0 };
+    for _ in 0..rounds {
         let clocks = match Clocks::new(problem) {
             Ok(clocks) => clocks,
             Err(cycle) => return Saturation::Cycle(cycle),
         };
         if stop() {
-            return Saturation::Skipped;
+            return Saturation::Acyclic;
         }
         let mut round = Round { problem, clocks: &clocks, new: Vec::new() };
         for key in 0..round.problem.registers.keys() as u32 {
@@ -55,11 +51,11 @@ pub(super) fn saturate(problem: &mut Problem<'_, '_>, stop: &dyn Fn() -> bool) -
         new.sort_unstable_by_key(|link| (link.from, link.to, link.cause));
         new.dedup_by_key(|link| (link.from, link.to));
         if new.is_empty() && !settled {
-            return Saturation::Fixed;
+            return Saturation::Acyclic;
         }
         problem.links.append(&mut new);
     }
-    Saturation::Fixed
+    find_cycle(problem).map_or(Saturation::Acyclic, Saturation::Cycle)
 }
 
 struct Round<'a, 'r, 't> {

@@ -1,10 +1,12 @@
 //! Explains in words why no order of versions satisfies a model.
 
+use super::Answer;
 use super::facts::Arc;
 use crate::history::OpIndex;
 use crate::models::Model;
 use crate::transactions::cycles::classify;
 use crate::transactions::graph::DependencyKind;
+use crate::transactions::kind::{AnomalyKind, KindSet};
 use crate::transactions::options::CHECKER;
 use crate::transactions::table::{KeyId, Table};
 use crate::verdict::Anomaly;
@@ -14,7 +16,7 @@ use serde_json::{Map, json};
 const REPORTED_MAX: usize = 4;
 
 /// Reports that every order has one of these cycles.
-pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Anomaly {
+pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Answer {
     let mut txns: Vec<u32> = proof.iter().flatten().flat_map(|arc| [arc.from, arc.to]).collect();
     txns.sort_unstable();
     txns.dedup();
@@ -42,18 +44,20 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ano
             cycles.join("; or ")
         )
     };
-    let kinds: Vec<DependencyKind> =
-        proof.first().into_iter().flatten().map(|arc| arc.kind).collect();
+    let kind = |cycle: &Vec<Arc>| classify(&cycle.iter().map(|arc| arc.kind).collect::<Vec<_>>());
+    let kinds: KindSet = proof.iter().map(kind).collect();
     let ops = txns.iter().filter_map(|txn| table.event(*txn)).map(OpIndex).collect();
     let mut evidence = Map::new();
     evidence.insert("cases".into(), json!(cycles));
-    Anomaly {
-        kind: classify(&kinds).name().into(),
+    let anomaly = Anomaly {
+        // No single cycle is certain, so the mildest one gives the name.
+        kind: kinds.iter().last().unwrap_or(AnomalyKind::G2).name().into(),
         checker: CHECKER.into(),
         explanation: format!("Let {}. {text}", transactions.join("; ")),
         ops,
         evidence: evidence.into(),
-    }
+    };
+    Answer::No(kinds, Box::new(anomaly))
 }
 
 /// Describes one dependency.
