@@ -14,9 +14,12 @@
 //! ```
 
 mod components;
+mod search;
 mod visit;
 
+pub(crate) use components::components_of;
 pub use components::{Components, components};
+pub(crate) use search::{Paths, topological};
 pub use visit::{Edges, Targets};
 
 use crate::grouped::Grouped;
@@ -94,6 +97,18 @@ pub(crate) fn precedence(intervals: &[(u32, u32)]) -> Vec<(u32, u32)> {
         }
     }
     edges
+}
+
+/// Raises the vector clock of `node` to that of `past`, and returns it. `clocks` has `width`
+/// numbers for each node.
+#[inline]
+pub(crate) fn join_clocks(clocks: &mut [u32], width: usize, node: u32, past: u32) -> &mut [u32] {
+    let of = |node: u32| node as usize * width..(node as usize + 1) * width;
+    let [target, source] = clocks.get_disjoint_mut([of(node), of(past)]).expect("two nodes");
+    for (target, source) in target.iter_mut().zip(source) {
+        *target = (*target).max(*source);
+    }
+    target
 }
 
 #[cfg(test)]

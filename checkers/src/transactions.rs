@@ -32,7 +32,6 @@ mod predicate;
 pub mod registers;
 mod report;
 mod rw_register;
-pub(crate) mod scc;
 mod scratch;
 pub mod serial;
 mod step;

@@ -21,18 +21,25 @@ pub fn components<G>(graph: G) -> Components
 where
     G: IntoNeighbors<NodeId = u32> + NodeIndexable,
 {
-    let nodes = graph.node_bound();
+    components_of(graph.node_bound(), |node| graph.neighbors(node))
+}
+
+/// Like [`components`], for a graph whose edges a function lists.
+pub(crate) fn components_of<I: Iterator<Item = u32>>(
+    nodes: usize,
+    targets: impl Fn(u32) -> I,
+) -> Components {
     // While a node is open, `low` is the earliest visit that it is known to reach.
     let mut low = vec![UNSEEN; nodes];
     let mut of = vec![UNSEEN; nodes];
     let mut open: Vec<u32> = Vec::new();
-    let mut path: Vec<(u32, u32, G::Neighbors)> = Vec::new();
+    let mut path: Vec<(u32, u32, I)> = Vec::new();
     let (mut visits, mut count) = (0_u32, 0_u32);
     for root in 0..nodes as u32 {
         if low[root as usize] != UNSEEN {
             continue;
         }
-        path.push((root, visits, graph.neighbors(root)));
+        path.push((root, visits, targets(root)));
         low[root as usize] = visits;
         visits += 1;
         open.push(root);
@@ -40,7 +47,7 @@ where
             let at = *node as usize;
             if let Some(target) = neighbors.next() {
                 if low[target as usize] == UNSEEN {
-                    path.push((target, visits, graph.neighbors(target)));
+                    path.push((target, visits, targets(target)));
                     low[target as usize] = visits;
                     visits += 1;
                     open.push(target);

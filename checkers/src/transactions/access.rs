@@ -49,6 +49,16 @@ impl Accesses {
         accesses.chunk_by(|a, b| a.txn == b.txn)
     }
 
+    /// Returns the value of a register that a transaction found, if it read first, and the value
+    /// that it left, if it wrote.
+    pub(super) fn found_and_left(run: &[Access]) -> (Option<ValueId>, Option<ValueId>) {
+        let left = run.iter().rev().find_map(|access| match access.action {
+            Action::Write(value) => Some(value),
+            _ => None,
+        });
+        (if let Action::Read(value) = run[0].action { Some(value) } else { None }, left)
+    }
+
     /// Records in `scratch` which access wrote or appended each value of a key. Returns for each
     /// access whether the same transaction wrote the key again later. Fails with the value if one
     /// value was written twice. A transaction that aborted does not count if another one, such as

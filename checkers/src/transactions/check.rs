@@ -69,7 +69,9 @@ fn try_check(
     fits(&table, workload)?;
     let ranks = options.transaction_order.as_ref().map(|field| ranks(history, &table, field));
     let ranks = ranks.transpose()?.unwrap_or_default();
-    let report = check_table(&table, workload, &options, ranks, stop);
+    let report = infer(&table, workload, &options, ranks, stop, |inference, edges| {
+        conclude(&table, &options, workload, inference, edges, stop)
+    });
     if shows(&report, AnomalyKind::GarbageRead)
         && let Some(at) = parse::skipped_write(history, workload)
     {
@@ -115,14 +117,16 @@ fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<i64
     })
 }
 
-/// Checks a table. `ranks` is either empty or has one position for each transaction.
-pub(super) fn check_table(
+/// Infers the dependencies of a table, and passes them on. `ranks` is either empty or has one
+/// position for each transaction.
+pub(super) fn infer<T>(
     table: &Table,
     workload: Workload,
     options: &Options,
     ranks: Vec<Option<i64>>,
     stop: &Stop<'_>,
-) -> CheckerReport {
+    then: impl FnOnce(&Inference<'_>, Edges) -> T,
+) -> T {
     let nothing = Edges::between(0);
     match workload {
         Workload::Append => {
@@ -140,7 +144,7 @@ pub(super) fn check_table(
                 },
                 facts: &|| facts.get_or_init(|| list_append::facts(table, &lists)),
             };
-            conclude(table, options, workload, &inference, edges, stop)
+            then(&inference, edges)
         }
         Workload::Register => {
             let mut registers = rw_register::infer(table, options, ranks, stop);
@@ -153,7 +157,7 @@ pub(super) fn check_table(
                 unknown_order: UnknownOrder::Nothing,
                 facts: &|| facts.get_or_init(|| ReadsFrom::new(table).facts()),
             };
-            conclude(table, options, workload, &inference, edges, stop)
+            then(&inference, edges)
         }
         Workload::ClosedPredicate => {
             let mut rows = closed_predicate::infer(table, options.keys.reads_before_writes, stop);
@@ -165,7 +169,7 @@ pub(super) fn check_table(
                 unknown_order: UnknownOrder::Reads,
                 facts: &|| &rows.facts,
             };
-            conclude(table, options, workload, &inference, edges, stop)
+            then(&inference, edges)
         }
     }
 }

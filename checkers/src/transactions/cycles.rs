@@ -1,36 +1,44 @@
 //! Finds a short cycle of dependencies for each kind of cycle anomaly.
 //!
-//! Nodes that cannot be removed in topological order ([`order::stuck`]) are split into strongly
-//! connected components, and each component is searched by itself: first for cycles of data
-//! dependencies alone, then with the order of sessions, then with real time. At each of these
-//! levels the search goes from `G0` to `G2`, first without predicate edges and then with them.
-//! Kinds that are implied by an anomaly already found are skipped (see `component`).
+//! An edge means that one transaction must come before another, which overwrote its write (`ww`),
+//! read its write (`wr`), or overwrote what it had read (`rw`). So no serial order has a cycle, and
+//! weaker isolation levels differ in the shapes that they allow (Adya, *Weak Consistency*, 1999):
 //!
-//! Everything is linear in the size of the component, with one exception: whether there is a
-//! cycle with *exactly one* read-write edge is a question of reachability between many pairs of
-//! nodes. These are answered 256 pairs at a time, within a budget (see `single`).
+//! | shape | edges | forbidden from |
+//! |---|---|---|
+//! | `G0` | only `ww` | read uncommitted |
+//! | `G1c` | `ww`, and at least one `wr` | read committed |
+//! | `G-single` | exactly one `rw` | consistent view |
+//! | `G-nonadjacent` | never two `rw` in a row | snapshot isolation |
+//! | `G2` | any number of `rw` | serializability |
+//!
+//! A graph can have exponentially many cycles, so they are not listed. Each shape has an edge that
+//! it needs, and edges that it allows. A needed edge lies on such a cycle if both its ends are in
+//! one strongly connected component of the allowed edges. A shortest path back completes it.
+//!
+//! All this takes linear time, except for `G-single`: its path back must not use the needed kind
+//! of edge, so it is a question of reachability between many pairs of nodes, and has a budget.
 
-mod component;
+mod part;
+mod shape;
 mod single;
 mod walk;
 
-use super::graph::{Arc, DependencyKind, Edges, Graph, Reasons};
+pub(super) use shape::{Level, classify};
+
+use super::graph::DependencyKind::{self, Link, Rw, Rwp, Wr, Wrp, Ww};
+use super::graph::{Arc, Edges, Graph, Reasons, components};
 use super::kind::{AnomalyKind, KindSet};
 use super::order::{self, Intervals};
-use super::scc::components;
 use super::stop::Stop;
+use crate::graph::components_of;
 use crate::history::OpIndex;
+use part::Part;
+use shape::Shape;
+use walk::Rules;
 
-/// The order that a cycle may use in addition to data dependencies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Level {
-    /// Data dependencies only.
-    Plain,
-    /// The order of transactions within each session.
-    Process,
-    /// Real time, which includes the order within each session.
-    Realtime,
-}
+/// All shapes, the most severe first.
+const SHAPES: [Shape; 5] = [Shape::G0, Shape::G1c, Shape::Single, Shape::Nonadjacent, Shape::G2];
 
 /// A cycle: `dependencies[i]` leads from `txns[i]` to the next transaction, or from the last one
 /// to the first.
@@ -59,7 +67,8 @@ pub(super) struct FoundCycles {
     pub(super) gave_up: bool,
 }
 
-/// Searches `graph`. Its first nodes are the transactions of `intervals`, all others are joints.
+/// Searches `graph`. Its first nodes are the transactions of `intervals`, all others are joints,
+/// which only bundle edges. `levels` say whether cycles may also follow sessions and real time.
 /// `steps` limits the parts of the search that are not linear; `stop` ends all of it.
 pub(super) fn search(
     graph: &Graph,
@@ -68,24 +77,97 @@ pub(super) fn search(
     steps: u64,
     stop: &Stop<'_>,
 ) -> FoundCycles {
-    let realtime = levels.contains(&Level::Realtime);
-    let stuck = order::stuck(graph, realtime.then_some(intervals));
-    let mut found = FoundCycles::default();
-    if stuck.is_empty() {
-        return found;
-    }
-    let all = Part::of(graph, &stuck, intervals.begin.len(), realtime.then_some(intervals));
-    let split = components(&all.graph, Reasons::ALL);
-    let mut local = vec![ELSEWHERE; all.graph.nodes()];
-    let mut budget = Budget { steps, stop };
-    for members in split.members().groups() {
-        if members.len() > 1 && !stop.now() {
-            let part = all.component(members, &mut local);
-            component::search_component(&part, levels, &mut budget, &mut found);
-        }
+    let real_time = levels.contains(&Level::Realtime).then_some(intervals);
+    // A topological sort leaves nothing of a history without cycles, which is the usual case.
+    let stuck = order::stuck(graph, real_time);
+    let (mut found, mut budget) = (FoundCycles::default(), Budget { steps, stop });
+    let parts = Part::all(graph, &stuck, intervals.begin.len(), real_time);
+    for part in parts.take_while(|_| !stop.now()) {
+        search_component(&part, levels, &mut budget, &mut found);
     }
     found.cycles.sort_by_key(|cycle| (cycle.kind, cycle.txns.len()));
     found
+}
+
+/// Adds a cycle of each kind in one strongly connected component. Severe kinds come first, so that
+/// those which they imply can be skipped: a `G0` cycle already violates all that `G1c` would.
+fn search_component(
+    part: &Part,
+    levels: &[Level],
+    budget: &mut Budget<'_>,
+    found: &mut FoundCycles,
+) {
+    let mut known = KindSet::EMPTY;
+    let has_predicates = part.graph.all_arcs().iter().any(|arc| arc.kind().is_predicate());
+    // Reads by predicate yield no `ww` edges, so they add nothing to `G0`.
+    let wider = SHAPES[1..].iter().filter(|_| has_predicates).map(|shape| (*shape, true));
+    let shapes = SHAPES.iter().map(|shape| (*shape, false)).chain(wider);
+    for &level in levels {
+        for (shape, predicates) in shapes.clone() {
+            if known.contains(shape.kind(level, predicates)) || budget.stop.now() {
+                continue;
+            }
+            let (needed, rules) = needed_edges(part, shape, level, predicates, budget);
+            found.gave_up |= needed.is_none();
+            let Some(needed) = needed.filter(|edges| !edges.is_empty()) else { continue };
+            match walk::shortest(part, &needed, rules, budget.stop) {
+                Some(cycle) if !known.contains(cycle.kind) => {
+                    known = known.or(cycle.kind.implies());
+                    found.cycles.push(cycle);
+                }
+                // A walk need not be a simple cycle: it may use a `G1c` cycle as a detour to
+                // separate two `rw` edges. That cycle has already been reported.
+                None if !known.contains(Shape::G1c.kind(level, false)) => {
+                    found.unshown = found.unshown.with(shape.unshown(level, predicates));
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+/// Returns edges that begin a cycle of this shape, or `None` if the budget runs out, and the rules
+/// for the path back.
+fn needed_edges(
+    part: &Part,
+    shape: Shape,
+    level: Level,
+    predicates: bool,
+    budget: &mut Budget<'_>,
+) -> (Option<Vec<(u32, Arc)>>, Rules) {
+    let of =
+        |item, predicate| Reasons::NONE.with(item).with(if predicates { predicate } else { item });
+    let (writes, reads, anti) = (Reasons::NONE.with(Ww), of(Wr, Wrp), of(Rw, Rwp));
+    let (needed, allowed) = match shape {
+        Shape::G0 => (writes, writes),
+        Shape::G1c => (reads, writes.or(reads)),
+        Shape::Single => (anti, writes.or(reads)),
+        Shape::Nonadjacent | Shape::G2 => (anti, writes.or(reads).or(anti)),
+    };
+    let allowed = allowed.or(level.reasons());
+    let edges = match shape {
+        Shape::Single => single::closing(part, allowed, needed, budget),
+        Shape::Nonadjacent => Some(nonadjacent(part, allowed, needed)),
+        Shape::G0 | Shape::G1c | Shape::G2 => {
+            let split = components(&part.graph, allowed);
+            Some(part.edges(needed).filter(|(from, arc)| split.same(*from, arc.target())).collect())
+        }
+    };
+    (edges, Rules { reasons: allowed, adjacent: shape != Shape::Nonadjacent })
+}
+
+/// Returns the `rw` edges on closed walks that never take two of them in a row. These are cycles in
+/// a graph with two copies of each node: `rw` edges arrive at the odd copy, and none leave it.
+fn nonadjacent(part: &Part, allowed: Reasons, anti: Reasons) -> Vec<(u32, Arc)> {
+    let split = components_of(2 * part.graph.nodes(), |copy| {
+        part.graph.arcs(copy / 2).iter().filter_map(move |arc| match arc.kind() {
+            kind if !allowed.contains(kind) => None,
+            Rw | Rwp => (copy % 2 == 0).then_some(2 * arc.target() + 1),
+            Link => Some(2 * arc.target() + copy % 2), // It continues the edge into a joint.
+            _ => Some(2 * arc.target()),
+        })
+    });
+    part.edges(anti).filter(|(from, arc)| split.same(2 * from, 2 * arc.target() + 1)).collect()
 }
 
 /// Finds cycles of operations that read from each other and of real time. `spans` has the first
@@ -100,168 +182,11 @@ pub(crate) fn cycles_of_reads(
     };
     let (begin, end): (Vec<u32>, Vec<u32>) = spans.map(span).unzip();
     let mut edges = Edges::between(begin.len());
-    reads.for_each(|(writer, reader)| edges.push(writer, reader, DependencyKind::Wr));
+    reads.for_each(|(writer, reader)| edges.push(writer, reader, Wr));
     let levels = [Level::Plain, Level::Realtime];
     let intervals = Intervals { begin, end };
     let found = search(&edges.into_graph(), &intervals, &levels, u64::MAX, &Stop::when(&|| false));
     found.cycles.into_iter().map(|cycle| (cycle.kind, cycle.txns, cycle.dependencies)).collect()
-}
-
-const ELSEWHERE: u32 = u32::MAX;
-/// The name of every joint.
-const JOINT: u32 = u32::MAX;
-
-/// A subgraph with its own node numbers.
-#[derive(Debug)]
-struct Part {
-    /// The transaction of each node, or [`JOINT`].
-    names: Vec<u32>,
-    graph: Graph,
-}
-
-impl Part {
-    /// Returns the subgraph of these nodes, with explicit edges for the real-time order of its
-    /// transactions.
-    fn of(graph: &Graph, nodes: &[u32], txns: usize, intervals: Option<&Intervals>) -> Part {
-        let mut local = vec![ELSEWHERE; graph.nodes()];
-        for (at, node) in nodes.iter().enumerate() {
-            local[*node as usize] = at as u32;
-        }
-        let name = |node: &u32| if (*node as usize) < txns { *node } else { JOINT };
-        let mut names: Vec<u32> = nodes.iter().map(name).collect();
-        let mut edges: Vec<(u32, Arc)> = Vec::new();
-        for (at, node) in nodes.iter().enumerate() {
-            for arc in graph.arcs(*node) {
-                let target = local[arc.target() as usize];
-                if target != ELSEWHERE {
-                    edges.push((at as u32, Arc::new(target, arc.kind())));
-                }
-            }
-        }
-        let mut count = nodes.len() as u32;
-        if let Some(intervals) = intervals {
-            let timed = names.iter().enumerate().filter(|(_, name)| **name != JOINT);
-            let timed = timed.map(|(at, name)| (at as u32, *name));
-            order::add_realtime(&mut edges, &mut count, timed, intervals);
-        }
-        names.resize(count as usize, JOINT);
-        Part { graph: Graph::new(count as usize, &edges), names }
-    }
-
-    /// Returns the component with these members. `local` must be filled with [`ELSEWHERE`], and
-    /// is again afterwards.
-    fn component(&self, members: &[u32], local: &mut [u32]) -> Part {
-        for (at, node) in members.iter().enumerate() {
-            local[*node as usize] = at as u32;
-        }
-        let mut edges: Vec<(u32, Arc)> = Vec::new();
-        for (at, node) in members.iter().enumerate() {
-            for arc in self.graph.arcs(*node) {
-                let target = local[arc.target() as usize];
-                if target != ELSEWHERE {
-                    edges.push((at as u32, Arc::new(target, arc.kind())));
-                }
-            }
-        }
-        for node in members {
-            local[*node as usize] = ELSEWHERE;
-        }
-        let names = members.iter().map(|node| self.names[*node as usize]).collect();
-        Part { graph: Graph::new(members.len(), &edges), names }
-    }
-
-    /// Returns all edges with one of these reasons except links, as pairs of source and arc.
-    fn edges(&self, whys: Reasons) -> impl Iterator<Item = (u32, Arc)> + '_ {
-        let of = |node: u32| self.graph.arcs(node).iter().map(move |arc| (node, *arc));
-        let wanted = move |why: DependencyKind| why != DependencyKind::Link && whys.contains(why);
-        (0..self.graph.nodes() as u32).flat_map(of).filter(move |(_, arc)| wanted(arc.kind()))
-    }
-}
-
-impl Level {
-    /// Returns the reason that this level adds to data dependencies.
-    pub(super) fn reasons(self) -> Reasons {
-        match self {
-            Level::Plain => Reasons::NONE,
-            Level::Process => Reasons::NONE.with(DependencyKind::Process),
-            Level::Realtime => Reasons::NONE.with(DependencyKind::Realtime),
-        }
-    }
-
-    fn of(whys: &[DependencyKind]) -> Level {
-        if whys.contains(&DependencyKind::Realtime) {
-            Level::Realtime
-        } else if whys.contains(&DependencyKind::Process) {
-            Level::Process
-        } else {
-            Level::Plain
-        }
-    }
-}
-
-/// The shape of a cycle, which its edges determine independently of the level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Shape {
-    G0,
-    G1c,
-    Single,
-    Nonadjacent,
-    G2,
-}
-
-impl Shape {
-    fn of(whys: &[DependencyKind]) -> Shape {
-        let rw = |why: &DependencyKind| why.is_anti();
-        let count = whys.iter().filter(|why| rw(why)).count();
-        let next = whys.iter().cycle().skip(1);
-        let adjacent = whys.iter().zip(next).any(|(a, b)| rw(a) && rw(b));
-        match count {
-            0 if whys.iter().any(|why| matches!(why, DependencyKind::Wr | DependencyKind::Wrp)) => {
-                Shape::G1c
-            }
-            0 => Shape::G0,
-            1 => Shape::Single,
-            _ if adjacent => Shape::G2,
-            _ => Shape::Nonadjacent,
-        }
-    }
-
-    /// Returns the kind of anomaly of such a cycle; `predicates` is whether it has predicate
-    /// edges.
-    fn kind(self, level: Level, predicates: bool) -> AnomalyKind {
-        use AnomalyKind as Kind;
-        match (self, level) {
-            (Shape::Single, Level::Plain) if predicates => Kind::GSingle,
-            (Shape::Single, Level::Process) if predicates => Kind::GSingleProcess,
-            (Shape::Single, Level::Realtime) if predicates => Kind::GSingleRealtime,
-            (Shape::Nonadjacent, Level::Plain) if predicates => Kind::GNonadjacent,
-            (Shape::Nonadjacent, Level::Process) if predicates => Kind::GNonadjacentProcess,
-            (Shape::Nonadjacent, Level::Realtime) if predicates => Kind::GNonadjacentRealtime,
-            (Shape::G2, Level::Plain) if predicates => Kind::G2,
-            (Shape::G2, Level::Process) if predicates => Kind::G2Process,
-            (Shape::G2, Level::Realtime) if predicates => Kind::G2Realtime,
-            (Shape::G0, Level::Plain) => Kind::G0,
-            (Shape::G0, Level::Process) => Kind::G0Process,
-            (Shape::G0, Level::Realtime) => Kind::G0Realtime,
-            (Shape::G1c, Level::Plain) => Kind::G1c,
-            (Shape::G1c, Level::Process) => Kind::G1cProcess,
-            (Shape::G1c, Level::Realtime) => Kind::G1cRealtime,
-            (Shape::Single, Level::Plain) => Kind::GSingleItem,
-            (Shape::Single, Level::Process) => Kind::GSingleItemProcess,
-            (Shape::Single, Level::Realtime) => Kind::GSingleItemRealtime,
-            (Shape::Nonadjacent, Level::Plain) => Kind::GNonadjacentItem,
-            (Shape::Nonadjacent, Level::Process) => Kind::GNonadjacentItemProcess,
-            (Shape::Nonadjacent, Level::Realtime) => Kind::GNonadjacentItemRealtime,
-            (Shape::G2, Level::Plain) => Kind::G2Item,
-            (Shape::G2, Level::Process) => Kind::G2ItemProcess,
-            (Shape::G2, Level::Realtime) => Kind::G2ItemRealtime,
-        }
-    }
-}
-
-/// Returns the kind of anomaly of a cycle with these edges.
-pub(super) fn classify(whys: &[DependencyKind]) -> AnomalyKind {
-    Shape::of(whys).kind(Level::of(whys), whys.iter().any(|why| why.is_predicate()))
 }
 
 #[cfg(test)]

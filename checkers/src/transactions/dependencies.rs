@@ -1,13 +1,13 @@
 //! Exports the dependencies between transactions as a graph that any graph algorithm can use.
 
-use super::check::fits;
+use super::check::{fits, infer};
 use super::graph::{DependencyKind, DirectEdge};
 use super::options::{KeyRules, MixedWorkloads, Options, Workload};
 use super::order::{self, Intervals};
 use super::parse::Malformed;
+use super::report::Inference;
 use super::stop::Stop;
 use super::table::{KeyId, Table};
-use super::{closed_predicate, list_append, rw_register};
 use crate::graph::{self, Graph};
 use crate::history::History;
 use crate::value::Value;
@@ -96,28 +96,13 @@ pub fn dependencies(
     fits(&table, workload).map_err(NoDependencies::Misfit)?;
     let real_time = history.has_real_time();
     let keys = KeyRules { linearizable: keys.linearizable && real_time, ..keys };
-    let never = Stop::when(&|| false);
-    let (mut edges, committed) = match workload {
-        Workload::Append => {
-            let lists = list_append::infer(&table, &never);
-            (lists.edges, lists.committed)
-        }
-        Workload::Register => {
-            let options = Options { keys, ..Options::default() };
-            let registers = rw_register::infer(&table, &options, Vec::new(), &never);
-            (registers.edges, registers.committed)
-        }
-        Workload::ClosedPredicate => {
-            let rows = closed_predicate::infer(&table, keys.reads_before_writes, &never);
-            (rows.edges, rows.committed)
-        }
-    };
+    let (options, never) = (Options { keys, ..Options::default() }, Stop::when(&|| false));
+    let keep = |inference: &Inference<'_>, edges| (edges, inference.committed.clone());
+    let (mut edges, committed) = infer(&table, workload, &options, Vec::new(), &never, keep);
     let part = |txn: usize| committed.contains(txn as u32);
-    order::add_sessions(&mut edges, &table, part);
+    order::sessions(&table, part).for_each(|(a, b)| edges.push(a, b, DependencyKind::Process));
     let direct = edges.direct(table.len(), DEPENDENCIES_MAX).ok_or(NoDependencies::TooMany)?;
-    let intervals = Intervals::of(&table, |txn| real_time && part(txn));
-    let intervals: Vec<(u32, u32)> = intervals.end.into_iter().zip(intervals.begin).collect();
-    let in_time = graph::precedence(&intervals);
+    let in_time = Intervals::of(&table, |txn| real_time && part(txn)).precedence();
     let in_time = in_time.into_iter().map(|(from, to)| (from, to, DependencyKind::Realtime, None));
     let node = |txn: u32| {
         let operation = table.txns()[txn as usize].invoke.and_then(|at| history.op_at(at))?;

@@ -129,6 +129,20 @@ impl Findings {
         }
     }
 
+    /// Records that a key could not be checked, because a value was `written` to it twice.
+    pub(super) fn record_twice(
+        &mut self,
+        table: &Table,
+        key: KeyId,
+        value: ValueId,
+        written: &str,
+    ) {
+        let (key, value) = (table.key_text(key), table.value_text(value));
+        self.record_unchecked(|| {
+            format!("{value} was {written} to {key} twice, so its reads are ambiguous")
+        });
+    }
+
     /// Records that a key could not be checked.
     pub(super) fn record_unchecked(&mut self, why: impl FnOnce() -> String) {
         self.unchecked_keys += 1;

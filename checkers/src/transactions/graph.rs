@@ -264,9 +264,22 @@ impl Edges {
 /// Dependencies, grouped by the transaction or joint that they start from.
 pub(super) type Graph = graph::Graph<Arc>;
 
+/// Returns the strongly connected components of the edges with these reasons.
+pub(super) fn components(graph: &Graph, reasons: Reasons) -> graph::Components {
+    graph::components_of(graph.nodes(), |node| {
+        graph
+            .arcs(node)
+            .iter()
+            .filter(move |arc| reasons.contains(arc.kind()))
+            .map(|arc| arc.target())
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rand::{RngExt, SeedableRng};
+    use rand_chacha::ChaCha8Rng;
 
     /// Returns the transactions that `source` reaches through joints.
     fn reached(graph: &Graph, source: u32, transactions: u32) -> Vec<u32> {
@@ -338,5 +351,59 @@ mod tests {
             assert_eq!((arc.target(), arc.kind()), (NODES_MAX as u32 - 1, why));
         }
         assert!(Reasons::NONE.with(DependencyKind::Rw).contains(DependencyKind::Link));
+    }
+
+    fn check(graph: &Graph, reasons: Reasons) {
+        let nodes = graph.nodes();
+        let found = components(graph, reasons);
+        let mut reach = vec![vec![false; nodes]; nodes];
+        for (from, row) in reach.iter_mut().enumerate() {
+            row[from] = true;
+            for arc in graph.arcs(from as u32).iter().filter(|arc| reasons.contains(arc.kind())) {
+                row[arc.target() as usize] = true;
+            }
+        }
+        for via in 0..nodes {
+            for from in 0..nodes {
+                for to in 0..nodes {
+                    reach[from][to] |= reach[from][via] && reach[via][to];
+                }
+            }
+        }
+        let leads = |a: usize, b: usize| reach[a][b];
+        for a in 0..nodes {
+            for b in 0..nodes {
+                assert_eq!(found.of[a] == found.of[b], leads(a, b) && leads(b, a), "{a} {b}");
+                assert!(!leads(a, b) || found.of[a] >= found.of[b], "{a} leads to {b}");
+            }
+        }
+        let members = found.members();
+        assert_eq!((members.items().len(), members.count()), (nodes, found.count));
+    }
+
+    #[test]
+    fn components_agree_with_reachability() {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        for _ in 0..500 {
+            let nodes = rng.random_range(1..12_u32);
+            let edges: Vec<(u32, Arc)> = (0..rng.random_range(0..30))
+                .map(|_| {
+                    let why = [DependencyKind::Ww, DependencyKind::Rw, DependencyKind::Link]
+                        [rng.random_range(0..3)];
+                    (rng.random_range(0..nodes), Arc::new(rng.random_range(0..nodes), why))
+                })
+                .collect();
+            let graph = Graph::new(nodes as usize, &edges);
+            check(&graph, Reasons::ALL);
+            check(&graph, Reasons::NONE.with(DependencyKind::Ww));
+        }
+    }
+
+    #[test]
+    fn long_chain_does_not_overflow_the_stack() {
+        let nodes = 200_000_u32;
+        let edges: Vec<(u32, Arc)> =
+            (0..nodes).map(|at| (at, Arc::new((at + 1) % nodes, DependencyKind::Ww))).collect();
+        assert_eq!(components(&Graph::new(nodes as usize, &edges), Reasons::ALL).count, 1);
     }
 }

@@ -106,12 +106,8 @@ pub struct MixedWorkloads;
 impl Options {
     /// Returns the kinds of anomalies that make a history invalid.
     pub fn forbidden(&self) -> KindSet {
-        let models = self.models.iter().fold(KindSet::EMPTY, |all, m| all.or(m.contradicted_by()));
-        let named = models.or(self.named_kinds());
-        if self.models.is_empty() && self.anomalies.is_empty() {
-            return Model::StrictSerializable.forbids();
-        }
-        named
+        let models = self.requested_models().into_iter();
+        models.map(Model::contradicted_by).fold(self.named_kinds(), KindSet::or)
     }
 
     /// Returns the requested anomalies, with all kinds that imply them.

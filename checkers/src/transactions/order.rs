@@ -9,7 +9,7 @@
 //! Explicit real-time edges are added only for these: to and from joints along the time axis,
 //! three for each transaction.
 
-use super::graph::{Arc, DependencyKind, Edges, Graph, NODES_MAX};
+use super::graph::{Arc, DependencyKind, Graph, NODES_MAX};
 use super::table::{Outcome, Table};
 
 /// The begin and end of each transaction, as positions in the history.
@@ -39,122 +39,64 @@ impl Intervals {
         Intervals { begin, end }
     }
 
+    /// Returns the pairs in which one ended before the other began, without implied ones.
+    pub(super) fn precedence(self) -> Vec<(u32, u32)> {
+        crate::graph::precedence(&self.end.into_iter().zip(self.begin).collect::<Vec<_>>())
+    }
+
     /// Returns whether `a` ended before `b` began.
     pub(super) fn precedes(&self, a: u32, b: u32) -> bool {
         self.end[a as usize] < self.begin[b as usize]
     }
 }
 
-/// Adds an edge from each transaction to the next one of its session, among those that take part.
-pub(super) fn add_sessions(edges: &mut Edges, table: &Table, takes_part: impl Fn(usize) -> bool) {
+/// Returns each transaction with the next one of its session, among those that take part.
+pub(super) fn sessions(
+    table: &Table,
+    takes_part: impl Fn(usize) -> bool,
+) -> impl Iterator<Item = (u32, u32)> {
     let mut last: Vec<Option<u32>> = vec![None; table.sessions()];
-    for (at, txn) in table.txns().iter().enumerate() {
-        if !takes_part(at) {
-            continue;
-        }
-        let last = &mut last[txn.session.0 as usize];
-        if let Some(before) = last.replace(at as u32) {
-            edges.push(before, at as u32, DependencyKind::Process);
-        }
-    }
+    let txns = (0..).zip(table.txns()).filter(move |(at, _)| takes_part(*at as usize));
+    txns.filter_map(move |(at, txn)| Some((last[txn.session.0 as usize].replace(at)?, at)))
 }
 
 /// Returns the nodes that are on a cycle or reachable from one, in ascending order. Takes real
 /// time into account if there are intervals. Takes O(nodes + edges), besides sorting the ends.
 pub(super) fn stuck(graph: &Graph, intervals: Option<&Intervals>) -> Vec<u32> {
-    let nodes = graph.nodes();
-    let mut before = vec![0_u32; nodes];
+    let (begin, end) = intervals.map_or((&[][..], &[][..]), |all| (&all.begin, &all.end));
+    let sorted = |times: &[u32]| {
+        let mut txns: Vec<u32> = (0..times.len() as u32).collect();
+        txns.sort_by_key(|txn| times[*txn as usize]);
+        txns.into_iter().map(|txn| txn as usize).peekable()
+    };
+    let (mut by_begin, mut by_end) = (sorted(begin), sorted(end));
+    // The number of remaining predecessors of each node. Real time counts as one.
+    let mut before = vec![0_u32; graph.nodes()];
+    before[..begin.len()].fill(1);
     for arc in graph.all_arcs() {
         before[arc.target() as usize] += 1;
     }
-    let mut line = Line::new(intervals, nodes);
-    let mut done = vec![false; nodes];
-    let mut free: Vec<u32> = Vec::new();
-    line.advance(&done, |node| {
-        if before[node as usize] == 0 {
+    let mut free: Vec<usize> = (0..graph.nodes()).filter(|node| before[*node] == 0).collect();
+    let mut release = |node: usize, free: &mut Vec<usize>| {
+        before[node] -= 1;
+        if before[node] == 0 {
             free.push(node);
         }
-    });
-    let mut left = nodes;
-    while let Some(node) = free.pop() {
-        done[node as usize] = true;
-        left -= 1;
-        for arc in graph.arcs(node) {
-            let target = arc.target();
-            before[target as usize] -= 1;
-            if before[target as usize] == 0 && line.is_open(target) {
-                free.push(target);
-            }
+    };
+    let mut done = vec![false; graph.nodes()];
+    loop {
+        while by_end.next_if(|txn| done[*txn]).is_some() {}
+        let earliest_end = by_end.peek().map_or(Intervals::NEVER, |txn| end[*txn]);
+        while let Some(txn) = by_begin.next_if(|txn| begin[*txn] < earliest_end) {
+            release(txn, &mut free);
         }
-        line.advance(&done, |node| {
-            if before[node as usize] == 0 {
-                free.push(node);
-            }
-        });
-    }
-    if left == 0 {
-        return Vec::new();
-    }
-    (0..nodes as u32).filter(|node| !done[*node as usize]).collect()
-}
-
-/// The progress on the time axis: transactions that began before the earliest remaining end are
-/// open, which means that real time does not prevent their removal.
-struct Line<'a> {
-    intervals: Option<&'a Intervals>,
-    nodes: u32,
-    /// Transactions by their end; the first `ended` have been removed.
-    by_end: Vec<u32>,
-    ended: usize,
-    /// Transactions by their begin; the first `begun` have been opened.
-    by_begin: Vec<u32>,
-    begun: usize,
-    /// Transactions that began before this position are open.
-    limit: u32,
-    started: bool,
-}
-
-impl<'a> Line<'a> {
-    fn new(intervals: Option<&'a Intervals>, nodes: usize) -> Line<'a> {
-        let (mut by_end, mut by_begin) = (Vec::new(), Vec::new());
-        if let Some(intervals) = intervals {
-            by_end.extend(0..intervals.end.len() as u32);
-            by_end.retain(|at| intervals.end[*at as usize] != Intervals::NEVER);
-            by_end.sort_by_key(|at| intervals.end[*at as usize]);
-            by_begin.extend(0..intervals.begin.len() as u32);
-            if !intervals.begin.is_sorted() {
-                by_begin.sort_by_key(|at| intervals.begin[*at as usize]);
-            }
-        }
-        let nodes = nodes as u32;
-        Line { intervals, nodes, by_end, ended: 0, by_begin, begun: 0, limit: 0, started: false }
-    }
-
-    fn is_open(&self, node: u32) -> bool {
-        let began = self.intervals.and_then(|intervals| intervals.begin.get(node as usize));
-        began.is_none_or(|began| *began < self.limit)
-    }
-
-    /// Skips removed transactions and calls `add` for each node that becomes open.
-    fn advance(&mut self, done: &[bool], mut add: impl FnMut(u32)) {
-        if !self.started {
-            self.started = true;
-            let timed = self.intervals.map_or(0, |intervals| intervals.begin.len());
-            (timed as u32..self.nodes).for_each(&mut add);
-        }
-        let Some(intervals) = self.intervals else { return };
-        while self.by_end.get(self.ended).is_some_and(|at| done[*at as usize]) {
-            self.ended += 1;
-        }
-        let first = self.by_end.get(self.ended);
-        self.limit = first.map_or(u32::MAX, |at| intervals.end[*at as usize]);
-        while let Some(at) = self.by_begin.get(self.begun)
-            && intervals.begin[*at as usize] < self.limit
-        {
-            add(*at);
-            self.begun += 1;
+        let Some(node) = free.pop() else { break };
+        done[node] = true;
+        for arc in graph.arcs(node as u32) {
+            release(arc.target() as usize, &mut free);
         }
     }
+    (0..graph.nodes() as u32).filter(|node| !done[*node as usize]).collect()
 }
 
 /// Adds real-time edges between `members`, which are pairs of a node and its transaction. Each
@@ -200,8 +142,7 @@ pub(super) fn add_realtime(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transactions::graph::Reasons;
-    use crate::transactions::scc::components;
+    use crate::transactions::graph::{Reasons, components};
     use rand::{RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;
 

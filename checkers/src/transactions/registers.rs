@@ -19,9 +19,10 @@ mod build;
 mod open;
 mod text;
 
+pub(super) use text::anomaly;
 pub use text::{CHECKER, CycleStep};
 
-use super::{KeyId, Table, TxnId, ValueId};
+use super::{Table, TxnId, ValueId};
 use crate::grouped::Grouped;
 use crate::verdict::Anomaly;
 use std::sync::OnceLock;
@@ -194,6 +195,11 @@ impl<'t> ReadsFrom<'t> {
         &self.candidates
     }
 
+    /// Returns the nodes that can have written what a read returned.
+    pub(super) fn sources<'a>(&'a self, read: &'a Read) -> &'a [Node] {
+        read.choice().map_or(std::slice::from_ref(&read.source), |at| &self.candidates[at])
+    }
+
     /// Returns the anomalies that exist in every order. Their number is limited.
     pub fn flaws(&self) -> &[Flaw] {
         &self.flaws
@@ -215,31 +221,10 @@ impl<'t> ReadsFrom<'t> {
         &self.by_row
     }
 
-    /// Returns all reads, grouped by key.
-    pub(super) fn reads_by_key(&self) -> KeyedReads {
-        let keyed = |reader, read: &Read| (read.key, KeyedRead { reader, source: read.source });
-        let of = |reader| self.reads(reader).iter().map(move |read| keyed(reader, read));
+    /// Returns the reader and the writer of each unambiguous read, by key and sorted by reader.
+    pub(super) fn reads_by_key(&self) -> Grouped<(Node, Node)> {
+        let keyed = |reader, read: &Read| Some((read.key, (reader, read.writer()?)));
+        let of = |reader| self.reads(reader).iter().filter_map(move |read| keyed(reader, read));
         Grouped::new(self.keys(), || (0..self.len() as Node).flat_map(of))
     }
-
-    pub(super) fn key_id(key: u32) -> KeyId {
-        KeyId(key)
-    }
 }
-
-/// A read of a known key, with its reader.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct KeyedRead {
-    pub(super) reader: Node,
-    source: u32,
-}
-
-impl KeyedRead {
-    /// Returns the transaction that was read from, if only one is possible.
-    pub(super) fn writer(self) -> Option<Node> {
-        (self.source & AMBIGUOUS == 0).then_some(self.source)
-    }
-}
-
-/// All reads, grouped by key and sorted by reader.
-pub(super) type KeyedReads = Grouped<KeyedRead>;

@@ -17,7 +17,6 @@ use super::table::Table;
 use super::verdicts::{self, ModelVerdicts};
 use super::version_order::{VersionFacts, VersionOrderSearch, needs_order};
 use crate::evidence::{self, Evidence};
-use crate::history::OpIndex;
 use crate::models::{Boundary, Family, Model};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
@@ -54,13 +53,13 @@ pub(super) struct Inference<'a> {
 }
 
 /// Searches for cycles and builds the report.
-pub(super) fn conclude<'a>(
-    table: &'a Table,
-    options: &'a Options,
+pub(super) fn conclude(
+    table: &Table,
+    options: &Options,
     workload: Workload,
-    inference: &'a Inference<'a>,
+    inference: &Inference<'_>,
     edges: Edges,
-    stop: &'a Stop<'a>,
+    stop: &Stop<'_>,
 ) -> CheckerReport {
     let data = edges.len();
     let found = search(table, inference.committed, edges, options, stop);
@@ -79,7 +78,7 @@ fn search(
     let levels = options.levels();
     let part = |txn: usize| committed.contains(txn as u32);
     if levels.contains(&Level::Process) {
-        order::add_sessions(&mut edges, table, part);
+        order::sessions(table, part).for_each(|(a, b)| edges.push(a, b, DependencyKind::Process));
     }
     let timed = levels.contains(&Level::Realtime);
     let intervals = Intervals::of(table, |txn| timed && part(txn));
@@ -88,11 +87,11 @@ fn search(
 }
 
 /// The data for a report.
-struct Report<'a> {
+struct Report<'a, 'i> {
     table: &'a Table,
     options: &'a Options,
     workload: Workload,
-    inference: &'a Inference<'a>,
+    inference: &'a Inference<'i>,
     /// The number of data dependencies.
     data: usize,
     found: FoundCycles,
@@ -101,7 +100,7 @@ struct Report<'a> {
     stop: &'a Stop<'a>,
 }
 
-impl Report<'_> {
+impl Report<'_, '_> {
     /// Builds the report. If no anomaly was found, a model may still be violated by something
     /// that the reads do not show. For registers, [`IfOrderUnknown`] determines what happens
     /// then; for lists and rows, [`VersionOrderSearch`] decides.
@@ -314,14 +313,9 @@ impl Report<'_> {
             *counts.entry(cycle.kind.name()).or_default() += 1;
         }
         let mut details = Map::new();
-        let requested: Vec<String> = if self.options.models.is_empty()
-            && self.options.anomalies.is_empty()
-        {
-            vec![Model::StrictSerializable.name().to_owned()]
-        } else {
-            let models = self.options.models.iter().map(ToString::to_string);
-            models.chain(self.options.anomalies.iter().map(|kind| format!("no {kind}"))).collect()
-        };
+        let models = self.options.requested_models().into_iter().map(|model| model.to_string());
+        let anomalies = self.options.anomalies.iter().map(|kind| format!("no {kind}"));
+        let requested: Vec<String> = models.chain(anomalies).collect();
         details.insert("workload".into(), json!(self.workload.name()));
         details.insert("asked".into(), json!(requested));
         details.insert("transactions".into(), json!(self.table.len()));
@@ -343,7 +337,7 @@ impl Report<'_> {
         txns: &[u32],
         evidence: Evidence,
     ) -> Anomaly {
-        let ops = txns.iter().filter_map(|txn| self.table.event(*txn)).map(OpIndex).collect();
+        let ops = self.table.events(txns.iter().copied());
         Anomaly { kind: kind.name().into(), checker: CHECKER.into(), explanation, ops, evidence }
     }
 

@@ -96,16 +96,7 @@ fn check_key(
     scratch.entry(ValueId::NIL).place = 0;
     let intermediate = match Accesses::find_writers(table, accesses, scratch) {
         Ok(intermediate) => intermediate,
-        Err(twice) => {
-            registers.findings.record_unchecked(|| {
-                format!(
-                    "{} was written to {} twice, so its reads are ambiguous",
-                    table.value_text(twice),
-                    table.key_text(id)
-                )
-            });
-            return;
-        }
+        Err(twice) => return registers.findings.record_twice(table, id, twice, "written"),
     };
     let mut key = Key {
         table,

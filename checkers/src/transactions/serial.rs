@@ -151,11 +151,7 @@ impl Goal {
 
     /// Returns this goal and the weaker ones of its kind, weakest first.
     fn weaker(self) -> impl Iterator<Item = Goal> {
-        const SPLIT: &[Goal] = &[Goal::SnapshotIsolation, Goal::SessionSnapshotIsolation];
-        const WHOLE: &[Goal] =
-            &[Goal::Serializable, Goal::SessionSerializable, Goal::StrictSerializable];
-        let kind = if self.split() { SPLIT } else { WHOLE };
-        kind.iter().copied().filter(move |model| *model <= self)
+        Goal::ALL.into_iter().filter(move |goal| goal.split() == self.split() && *goal <= self)
     }
 
     /// Returns the same goal with the order of sessions, if it does not include it already.
@@ -273,7 +269,7 @@ fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Deci
         return (Decision::Impossible(blamed), effort);
     }
     let points = greedy::order(&problem);
-    let mut search = Search::new(&problem, Order::new(points, &problem.links));
+    let mut search = Search::new(&problem, Order::new(&points, &problem.links));
     let outcome = search.run(options.steps, stop);
     (effort.decisions, effort.conflicts) = (search.decisions, search.conflicts);
     let decided = match outcome {

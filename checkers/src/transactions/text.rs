@@ -1,6 +1,7 @@
 //! Formats transactions, keys and values for messages.
 
 use super::table::{Action, KeyId, ListId, RowsId, Table, TxnId, ValueId};
+use crate::history::OpIndex;
 use crate::value::Value;
 use serde_json::{Value as Json, json};
 
@@ -116,6 +117,15 @@ impl Table {
     pub(super) fn event(&self, txn: u32) -> Option<u32> {
         let row = self.txn(TxnId(txn));
         row.complete.or(row.invoke).map(|index| index.0)
+    }
+
+    pub(super) fn events(&self, txns: impl Iterator<Item = u32>) -> Vec<OpIndex> {
+        txns.filter_map(|txn| self.event(txn)).map(OpIndex).collect()
+    }
+
+    /// Returns a short name for a transaction: `T12` is the one of event 12.
+    pub(super) fn name(&self, id: TxnId) -> String {
+        format!("T{}", self.event(id.0).unwrap_or(id.0))
     }
 
     /// Identifies a transaction, such as `(r x [1]) by client 3, event 12`.

@@ -13,10 +13,9 @@
 //!
 //! The cost is that of sorting the timestamps, plus one step for each read and write.
 
-use super::registers::CHECKER;
+use super::registers::anomaly;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId};
-use crate::evidence::Evidence;
-use crate::history::{Event, EventType, History, OpIndex};
+use crate::history::{Event, EventType, History};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -177,8 +176,10 @@ impl<'t> Replay<'t> {
     fn commit(&mut self, id: TxnId, times: &Times) {
         let Some((start, Some(commit))) = times.of[id.0 as usize] else { return };
         if commit < start {
-            let text =
-                format!("{} committed at {commit}, before its snapshot of {start}", self.name(id));
+            let text = format!(
+                "{} committed at {commit}, before its snapshot of {start}",
+                self.table.name(id)
+            );
             self.anomaly("time-goes-back", text, &[id]);
         }
         for op in self.table.ops(id) {
@@ -189,9 +190,9 @@ impl<'t> Replay<'t> {
                 let text = format!(
                     "{} (snapshot of {start}, committed at {commit}) overwrites {}, which {} \
                      changed at {changed}, in between",
-                    self.name(id),
+                    self.table.name(id),
                     self.table.key(op.key),
-                    self.name(other)
+                    self.table.name(other)
                 );
                 self.anomaly("write-conflict", text, &[other, id]);
             }
@@ -209,8 +210,8 @@ impl<'t> Replay<'t> {
                 let text = format!(
                     "{} has a snapshot of {start}, although {} of the same client had ended at \
                      {before}",
-                    self.name(id),
-                    self.name(other)
+                    self.table.name(id),
+                    self.table.name(other)
                 );
                 self.anomaly("stale-snapshot", text, &[other, id]);
             }
@@ -226,28 +227,15 @@ impl<'t> Replay<'t> {
         } else {
             ("stale-snapshot-read", "its snapshot contains")
         };
-        let text = format!("{} reads {key} = {value}, but {place} {there}", self.name(id));
+        let text = format!("{} reads {key} = {value}, but {place} {there}", self.table.name(id));
         self.anomaly(kind, text, &[id]);
-    }
-
-    fn name(&self, id: TxnId) -> String {
-        self.event(id).map_or_else(|| format!("T{}", id.0), |event| format!("T{event}"))
-    }
-
-    fn event(&self, id: TxnId) -> Option<OpIndex> {
-        self.table.txn(id).complete
     }
 
     fn anomaly(&mut self, kind: &str, explanation: String, ids: &[TxnId]) {
         self.count += 1;
         if self.anomalies.len() < REPORTED_MAX {
-            self.anomalies.push(Anomaly {
-                kind: kind.to_owned(),
-                checker: CHECKER.to_owned(),
-                explanation,
-                ops: ids.iter().filter_map(|id| self.event(*id)).collect(),
-                evidence: Evidence::default(),
-            });
+            let ops = self.table.events(ids.iter().map(|id| id.0));
+            self.anomalies.push(anomaly(kind, explanation, ops));
         }
     }
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::models::Family;
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::{Options, Session, Workload, check::check_table};
+use crate::transactions::{Options, Session, Workload, check, report::conclude};
 use crate::value::Value;
 use crate::verdict::Valid;
 use rand::{RngExt, SeedableRng};
@@ -262,7 +262,10 @@ fn checked(table: &Table, model: &str) -> crate::verdict::CheckerReport {
         models: vec![Family::Transactions.find(model).unwrap()],
         ..Options::default()
     };
-    check_table(table, Workload::ClosedPredicate, &options, Vec::new(), &Stop::when(&|| false))
+    let (rows, never) = (Workload::ClosedPredicate, Stop::when(&|| false));
+    check::infer(table, rows, &options, Vec::new(), &never, |inference, edges| {
+        conclude(table, &options, rows, inference, edges, &never)
+    })
 }
 
 /// If each row changes only once and all outcomes are known, the inference is complete.

@@ -8,34 +8,22 @@
 //! short.
 
 use super::{Budget, Part};
-use crate::transactions::graph::{Arc, Reasons};
-use crate::transactions::scc::components;
+use crate::transactions::graph::{Arc, Reasons, components};
 
 /// The number of edges that one sweep decides.
 const SWEEP: usize = 256;
 
 type Bits = [u64; SWEEP / 64];
 
-/// The result of the search for closing edges.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum ClosingEdges {
-    /// These edges lie on such a cycle; others may as well.
-    Some(Vec<(u32, Arc)>),
-    /// No edge lies on such a cycle.
-    None,
-    /// The budget ran out.
-    GaveUp,
-}
-
-/// Returns the read-write edges (those with a reason in `anti`) that edges with a reason in
+/// Returns some read-write edges (those with a reason in `anti`) that edges with a reason in
 /// `reasons` close to a cycle. Charges the edges that it visits to `budget`: at worst nodes times
-/// edges, divided by 256.
+/// edges, divided by 256. Returns `None` if the budget runs out.
 pub(super) fn closing(
     part: &Part,
     reasons: Reasons,
     anti: Reasons,
     budget: &mut Budget<'_>,
-) -> ClosingEdges {
+) -> Option<Vec<(u32, Arc)>> {
     let split = components(&part.graph, reasons);
     let of = |node: u32| split.of[node as usize];
     let (mut inside, mut across) = (Vec::new(), Vec::new());
@@ -47,7 +35,7 @@ pub(super) fn closing(
         }
     }
     if !inside.is_empty() {
-        return ClosingEdges::Some(inside);
+        return Some(inside);
     }
     across.sort_by_key(|(_, arc)| std::cmp::Reverse(of(arc.target())));
     let members = split.members();
@@ -82,14 +70,14 @@ pub(super) fn closing(
             .map(|(_, edge)| *edge)
             .collect();
         if !hits.is_empty() {
-            return ClosingEdges::Some(hits);
+            return Some(hits);
         }
         if budget.steps == 0 || budget.stop.now() {
-            return ClosingEdges::GaveUp;
+            return None;
         }
         // Bits that were propagated below the window were never read, but must not leak into the
         // next sweep.
         bits[..=highest].fill([0; SWEEP / 64]);
     }
-    ClosingEdges::None
+    Some(Vec::new())
 }

@@ -3,9 +3,16 @@
 //! If a path may not take two read-write edges in a row, each node has two states: whether the
 //! last edge was such an edge or not. Links do not change the state.
 
-use super::{JOINT, Part};
+use super::Cycle;
+use super::part::{JOINT, Part};
+use super::shape::{Shape, classify};
 use crate::transactions::graph::{Arc, DependencyKind, Reasons};
+use crate::transactions::stop::Stop;
 use std::collections::VecDeque;
+
+/// The number of edges that may be visited to find a shorter cycle, in addition to a multiple of
+/// the component's size.
+const SHORTENING_STEPS: u64 = 100_000;
 
 /// The rules that a path must follow.
 #[derive(Clone, Copy, Debug)]
@@ -18,7 +25,7 @@ pub(super) struct Rules {
 
 /// A breadth-first search that can be repeated cheaply, because it never clears its arrays.
 #[derive(Debug)]
-pub(super) struct Walker<'a> {
+struct Walker<'a> {
     part: &'a Part,
     rules: Rules,
     round: u32,
@@ -27,11 +34,11 @@ pub(super) struct Walker<'a> {
     seen: Vec<(u32, u32, u32, DependencyKind)>,
     queue: VecDeque<(u32, u32)>,
     /// The number of edges visited so far.
-    pub(super) steps: u64,
+    steps: u64,
 }
 
 impl<'a> Walker<'a> {
-    pub(super) fn new(part: &'a Part, rules: Rules) -> Walker<'a> {
+    fn new(part: &'a Part, rules: Rules) -> Walker<'a> {
         let states = 2 * part.graph.nodes();
         Walker {
             part,
@@ -44,13 +51,8 @@ impl<'a> Walker<'a> {
     }
 
     /// Returns the shortest cycle that begins with the edge `arc` from `source` and has at most
-    /// `edges_max` further edges, as its transactions and reasons.
-    pub(super) fn close(
-        &mut self,
-        source: u32,
-        arc: Arc,
-        edges_max: u32,
-    ) -> Option<(Vec<u32>, Vec<DependencyKind>)> {
+    /// `edges_max` further edges.
+    fn close(&mut self, source: u32, arc: Arc, edges_max: u32) -> Option<Cycle> {
         self.round += 1;
         self.queue.clear();
         let after = |state: u32, why: DependencyKind| match why {
@@ -67,7 +69,7 @@ impl<'a> Walker<'a> {
             }
             let (node, last) = (state / 2, state % 2);
             if node == source && last == 0 {
-                return Some(self.trace(source, state));
+                return self.trace(source, state);
             }
             for arc in self.part.graph.arcs(node) {
                 self.steps += 1;
@@ -94,7 +96,7 @@ impl<'a> Walker<'a> {
     }
 
     /// Follows the path back from `state` to the start and removes joints.
-    fn trace(&self, source: u32, mut state: u32) -> (Vec<u32>, Vec<DependencyKind>) {
+    fn trace(&self, source: u32, mut state: u32) -> Option<Cycle> {
         let mut steps: Vec<(DependencyKind, u32)> = Vec::new();
         loop {
             let (_, _, before, why) = self.seen[state as usize];
@@ -116,6 +118,73 @@ impl<'a> Walker<'a> {
             }
         }
         txns.pop(); // The path ends at the source again.
-        (txns, whys)
+        let (txns, whys) = if self.rules.adjacent { (txns, whys) } else { simple(txns, whys)? };
+        Some(Cycle { kind: classify(&whys), txns, dependencies: whys })
     }
+}
+
+/// Returns the shortest cycle found that begins with one of `edges`. All of them are tried with
+/// paths back of one edge, then two, then three, within a budget. If that finds no cycle, a few are
+/// tried without a limit on the length, always including the first one.
+pub(super) fn shortest(
+    part: &Part,
+    edges: &[(u32, Arc)],
+    rules: Rules,
+    stop: &Stop<'_>,
+) -> Option<Cycle> {
+    let mut walker = Walker::new(part, rules);
+    let size = (part.graph.nodes() + part.graph.all_arcs().len()) as u64;
+    for edges_max in 1..=3 {
+        let limit = walker.steps + SHORTENING_STEPS + size;
+        for (source, arc) in edges {
+            if let Some(cycle) = walker.close(*source, *arc, edges_max) {
+                return Some(cycle);
+            }
+            if walker.steps > limit || stop.now() {
+                break;
+            }
+        }
+    }
+    let limit = walker.steps + SHORTENING_STEPS + 3 * size;
+    let mut best: Option<Cycle> = None;
+    for (source, arc) in edges {
+        let edges_max = best.as_ref().map_or(u32::MAX - 1, |best| best.txns.len() as u32 - 2);
+        if let Some(cycle) = walker.close(*source, *arc, edges_max)
+            && best.as_ref().is_none_or(|best| cycle.txns.len() < best.txns.len())
+        {
+            best = Some(cycle);
+        }
+        if walker.steps > limit && best.is_some() || walker.steps > 10 * limit || stop.now() {
+            break;
+        }
+    }
+    best
+}
+
+/// Reduces a closed walk to a cycle that visits no transaction twice. Where the walk crosses
+/// itself, it keeps one of the two halves: one that has read-write edges, but no two of them in a
+/// row.
+fn simple(
+    mut txns: Vec<u32>,
+    mut whys: Vec<DependencyKind>,
+) -> Option<(Vec<u32>, Vec<DependencyKind>)> {
+    while let Some((from, to)) = repeated(&txns) {
+        let inner = (txns[from..to].to_vec(), whys[from..to].to_vec());
+        txns.drain(from..to);
+        whys.drain(from..to);
+        let good =
+            |whys: &[DependencyKind]| matches!(Shape::of(whys), Shape::Single | Shape::Nonadjacent);
+        if good(&inner.1) {
+            (txns, whys) = inner;
+        } else if !good(&whys) {
+            return None;
+        }
+    }
+    Some((txns, whys))
+}
+
+fn repeated(txns: &[u32]) -> Option<(usize, usize)> {
+    let mut sorted: Vec<(u32, usize)> = txns.iter().copied().zip(0..).collect();
+    sorted.sort_unstable();
+    sorted.windows(2).find(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[0].1, pair[1].1))
 }

@@ -1,6 +1,7 @@
 //! Explains why one transaction precedes another, by the elements that show it.
 
-use super::{Lists, by_others, order_of};
+use super::Lists;
+use super::open::{by_others, order_of};
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::step::Step;
 use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};

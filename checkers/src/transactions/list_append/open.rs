@@ -1,10 +1,10 @@
 //! Collects the known facts about the versions of lists. Only the order of appends that nobody
 //! read is open.
 
-use super::{Lists, by_others, order_of};
+use super::Lists;
 use crate::transactions::access::Accesses;
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, KeyId, Table, ValueId};
+use crate::transactions::table::{Action, KeyId, ListId, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind, VersionFacts};
 
 /// Returns everything that the reads of lists show about versions. Takes linear time, like the
@@ -33,7 +33,8 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
             known.extend((writer != NONE && note(writer)).then_some(writer));
             left_by.push(known.last().copied().unwrap_or(NO_WRITER));
         }
-        for element in elements(accesses) {
+        for access in accesses {
+            let Action::Append(element) = access.action else { continue };
             let writer = scratch.entry(element).writer;
             unread.extend((writer != NONE && note(writer)).then_some(writer));
         }
@@ -60,9 +61,18 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
     facts.arrange(table)
 }
 
-fn elements(accesses: &[crate::transactions::access::Access]) -> impl Iterator<Item = ValueId> {
-    accesses.iter().filter_map(|access| match access.action {
-        Action::Append(element) => Some(element),
-        _ => None,
-    })
+/// Returns the known order of a key's elements.
+pub(super) fn order_of<'t>(table: &'t Table, lists: &Lists, key: KeyId) -> &'t [ValueId] {
+    lists.longest[key.0 as usize].map_or(&[], |longest| longest.elements(table))
+}
+
+/// Returns the elements of a read without the reader's own appends at the end.
+pub(super) fn by_others(table: &Table, reader: u32, key: KeyId, list: ListId) -> &[ValueId] {
+    let is_own = |element: &&ValueId| {
+        let append = Action::Append(**element);
+        table.ops(TxnId(reader)).iter().any(|op| op.key == key && op.action == append)
+    };
+    let elements = table.list(list);
+    let own = elements.iter().rev().take_while(is_own).count();
+    &elements[..elements.len() - own]
 }

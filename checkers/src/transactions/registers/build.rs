@@ -10,22 +10,11 @@
 
 use super::{AMBIGUOUS, INITIAL, Node, Read, ReadsFrom, Write};
 use crate::grouped::Grouped;
-use crate::transactions::{Action, MicroOp, Outcome, Table, TxnId, ValueId};
+use crate::transactions::access::Accesses;
+use crate::transactions::{Action, KeyId, MicroOp, Outcome, Table, TxnId, ValueId};
 use std::sync::OnceLock;
 
 const NONE: u32 = u32::MAX;
-
-/// A write as other transactions may see it.
-#[derive(Clone, Copy)]
-struct Version {
-    value: ValueId,
-    /// The node, or [`NONE`] for an aborted transaction.
-    node: Node,
-    /// The table row of the transaction.
-    row: TxnId,
-    /// Whether it is the transaction's last write to the key.
-    last: bool,
-}
 
 /// The result of the pass over all transactions, besides their reads and writes.
 struct WalkResult {
@@ -53,10 +42,7 @@ impl<'t> ReadsFrom<'t> {
                 }
                 registers.remove_unobserved(&[], &observed);
             }
-            None => {
-                let versions = registers.versions();
-                registers.resolve(&Grouped::new(table.keys(), || versions.iter().copied()));
-            }
+            None => registers.resolve(),
         }
         registers
     }
@@ -142,28 +128,6 @@ impl<'t> ReadsFrom<'t> {
         WalkResult { writers: unique.then_some(writers), committed: all_committed }
     }
 
-    /// Returns all writes as others may see them, with their keys, beginning with those of
-    /// aborted transactions.
-    fn versions(&self) -> Vec<(u32, Version)> {
-        let mut versions: Vec<(u32, Version)> = Vec::new();
-        for id in self.table.ids().filter(|id| self.table.txn(*id).outcome == Outcome::Fail) {
-            each_write(self.table.ops(id), |key, value, _| {
-                versions.push((key, Version { value, node: NONE, row: id, last: true }));
-            });
-        }
-        let mut last = vec![NONE; self.table.keys()];
-        for node in 1..self.rows.len() as Node {
-            let row = self.row(node);
-            let ops = self.table.ops(row);
-            each_write(ops, |key, _, position| last[key as usize] = position);
-            each_write(ops, |key, value, position| {
-                let last = last[key as usize] == position;
-                versions.push((key, Version { value, node, row, last }));
-            });
-        }
-        versions
-    }
-
     /// Collects the reads of values that others wrote, and reports reads that contradict their
     /// own transaction. For each key, `seen` has the last node that accessed it, the value, and
     /// whether that node wrote it.
@@ -187,13 +151,7 @@ impl<'t> ReadsFrom<'t> {
                     // `source` holds the number of the value until the writer is known.
                     self.reads.push(Read { key: key.0, source: value.0, op: op as u32 });
                 }
-                Action::ReadList(_)
-                | Action::ReadUnknown
-                | Action::Append(_)
-                | Action::Init(_)
-                | Action::Insert(_)
-                | Action::Delete
-                | Action::ReadWhere(_) => {}
+                _ => {}
             }
         }
     }
@@ -231,19 +189,24 @@ impl<'t> ReadsFrom<'t> {
     }
 
     /// Finds the writer of each read, key by key.
-    fn resolve(&mut self, versions: &Grouped<Version>) {
+    fn resolve(&mut self) {
         let positions = || self.reads.iter().zip(0_u32..).map(|(read, at)| (read.key, at));
-        let reads = Grouped::new(self.table.keys(), positions);
-        let reader = self.readers();
+        let reads = Grouped::new(self.keys(), positions);
+        let of = |node| self.writes(node).iter().map(move |write| (write.key, (write.value, node)));
+        let versions = Grouped::new(self.keys(), || (1..self.len() as Node).flat_map(of));
+        let (reader, mut accesses) = (self.readers(), None);
         let mut observed = vec![false; self.rows.len()];
         // For each value the last key that it was recorded for, and a node that wrote it as its
         // final value.
         let mut first = vec![(NONE, NONE); self.table.values()];
         let mut dead: Vec<bool> = vec![false; self.reads.len()];
         for key in 0..self.table.keys() as u32 {
-            let of_key = versions.of(key);
-            let several = note_writers(key, of_key, &mut first);
-            let finals = if several { finals(of_key) } else { Vec::new() };
+            let mut several = false;
+            for (value, node) in versions.of(key) {
+                several |= std::mem::replace(&mut first[value.0 as usize], (key, *node)).0 == key;
+            }
+            let mut finals = if several { versions.of(key).to_vec() } else { Vec::new() };
+            finals.sort_unstable();
             for at in reads.of(key) {
                 let read = self.reads[*at as usize];
                 let (value, node) = (ValueId(read.source), reader[*at as usize]);
@@ -255,16 +218,15 @@ impl<'t> ReadsFrom<'t> {
                 };
                 if let Some(source) = source {
                     self.reads[*at as usize].source = source;
-                    self.observe(source, &mut observed);
+                    for writer in self.sources(&Read { source, ..read }) {
+                        observed[*writer as usize] = true;
+                    }
                 } else {
                     dead[*at as usize] = true;
-                    self.flaw_source(
-                        node,
-                        read.op as usize,
-                        of_key.iter().filter_map(|v| {
-                            (v.value == value).then_some((v.node != NONE, v.row, v.last))
-                        }),
-                    );
+                    let accesses = accesses.get_or_insert_with(|| Accesses::of(self.table));
+                    let of_key = accesses.of_key(KeyId(key)).iter();
+                    let writes = of_key.filter(|access| access.action == Action::Write(value));
+                    self.flaw_source(node, read.op as usize, writes.map(|write| TxnId(write.txn)));
                 }
             }
         }
@@ -293,16 +255,6 @@ impl<'t> ReadsFrom<'t> {
                 self.candidates.push(found);
                 Some(AMBIGUOUS | (self.candidates.len() - 1) as u32)
             }
-        }
-    }
-
-    fn observe(&self, source: u32, observed: &mut [bool]) {
-        if source & AMBIGUOUS == 0 {
-            observed[source as usize] = true;
-            return;
-        }
-        for node in &self.candidates[(source & !AMBIGUOUS) as usize] {
-            observed[*node as usize] = true;
         }
     }
 
@@ -357,27 +309,6 @@ fn sort_by_node<T: Copy>(by_row: &[Node], starts: &mut [u32], items: &mut Vec<T>
         rest = others;
     }
     *items = sorted;
-}
-
-/// Records the writer of each value of a key. Returns whether any value has more than one.
-fn note_writers(key: u32, versions: &[Version], first: &mut [(u32, Node)]) -> bool {
-    let mut several = false;
-    for version in versions.iter().filter(|version| version.last && version.node != NONE) {
-        let slot = &mut first[version.value.0 as usize];
-        several |= slot.0 == key;
-        *slot = (key, version.node);
-    }
-    several
-}
-
-/// Returns the final writes to a key by transactions that may have committed, sorted by value and
-/// node.
-fn finals(versions: &[Version]) -> Vec<(ValueId, Node)> {
-    let visible = versions.iter().filter(|version| version.last && version.node != NONE);
-    let mut finals: Vec<(ValueId, Node)> = visible.map(|v| (v.value, v.node)).collect();
-    finals.sort_unstable();
-    finals.dedup();
-    finals
 }
 
 /// Calls `take` with the key, the value and the position of each write.

@@ -2,6 +2,7 @@
 //! so is the source of each ambiguous read.
 
 use super::{INITIAL, Node, ReadsFrom};
+use crate::transactions::KeyId;
 use crate::transactions::version_order::{NO_WRITER, ObservationKind, VersionFacts};
 
 impl ReadsFrom<'_> {
@@ -11,26 +12,19 @@ impl ReadsFrom<'_> {
         let row = |node: &Node| if *node == INITIAL { NO_WRITER } else { self.row(*node).0 };
         for key in 0..self.keys() as u32 {
             let writers: Vec<u32> = self.writers(key).iter().map(row).collect();
-            facts.add_writers(Self::key_id(key), &[], &writers);
+            facts.add_writers(KeyId(key), &[], &writers);
         }
         // The sets of versions added so far, by the index of the write or of the candidates.
         let mut known = vec![NO_WRITER; self.slots() + self.candidates().len()];
         for reader in 1..self.len() as Node {
             for read in self.reads(reader) {
-                let writer = read.writer();
-                let slot = match (writer, read.choice()) {
-                    (Some(writer), _) => self.slot(writer, read.key),
-                    (None, choice) => choice.map(|choice| self.slots() + choice),
+                let ambiguous = read.choice().map(|choice| self.slots() + choice);
+                let Some(slot) = ambiguous.or_else(|| self.slot(read.source, read.key)) else {
+                    continue;
                 };
-                let Some(slot) = slot else { continue };
                 if known[slot] == NO_WRITER {
-                    let key = Self::key_id(read.key);
-                    known[slot] = match (writer, read.choice()) {
-                        (None, Some(choice)) => {
-                            facts.add_versions(key, self.candidates()[choice].iter().map(row))
-                        }
-                        (writer, _) => facts.add_versions(key, writer.iter().map(row)),
-                    };
+                    known[slot] =
+                        facts.add_versions(KeyId(read.key), self.sources(read).iter().map(row));
                 }
                 facts.add_observation(row(&reader), known[slot], ObservationKind::Read);
             }

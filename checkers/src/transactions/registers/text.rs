@@ -3,7 +3,7 @@
 use super::{Flaw, INITIAL, Node, ReadsFrom};
 use crate::evidence::{self, Cycle, Evidence};
 use crate::history::OpIndex;
-use crate::transactions::{Action, MicroOp, TxnId};
+use crate::transactions::{Action, KeyId, MicroOp, Outcome, TxnId, ValueId};
 use crate::verdict::Anomaly;
 use std::fmt::Write as _;
 
@@ -31,28 +31,14 @@ impl ReadsFrom<'_> {
     pub fn name(&self, node: Node) -> String {
         match node {
             INITIAL => "the initial state".to_owned(),
-            _ => self.row_name(self.row(node)),
+            _ => self.table.name(self.row(node)),
         }
-    }
-
-    fn row_name(&self, id: TxnId) -> String {
-        match self.event(id) {
-            Some(event) => format!("T{event}"),
-            None => format!("T{}", id.0),
-        }
-    }
-
-    /// Returns the event that represents a transaction: its completion, if there is one.
-    fn event(&self, id: TxnId) -> Option<OpIndex> {
-        let txn = self.table.txn(id);
-        txn.complete.or(txn.invoke)
     }
 
     /// Returns the events of transactions, for an anomaly.
     pub fn events(&self, nodes: impl IntoIterator<Item = Node>) -> Vec<OpIndex> {
         let nodes = nodes.into_iter().filter(|node| *node != INITIAL);
-        let mut events: Vec<OpIndex> =
-            nodes.filter_map(|node| self.event(self.row(node))).collect();
+        let mut events = self.table.events(nodes.map(|node| self.row(node).0));
         events.sort_unstable();
         events.dedup();
         events
@@ -63,7 +49,7 @@ impl ReadsFrom<'_> {
     pub fn cycle_evidence(&self, steps: &[CycleStep]) -> Evidence {
         let event = |step: &CycleStep| match step.from {
             INITIAL => None,
-            node => self.event(self.row(node)).map(|event| event.0),
+            node => self.table.event(self.row(node).0),
         };
         let shown = |step: &CycleStep| evidence::Step {
             kind: step.kind.to_owned(),
@@ -130,7 +116,7 @@ impl ReadsFrom<'_> {
 
     /// Returns a key as it is written in the history.
     pub fn key_text(&self, key: u32) -> String {
-        self.table.key(Self::key_id(key)).to_string()
+        self.table.key(KeyId(key)).to_string()
     }
 
     /// Returns the last value that a transaction wrote to a key.
@@ -158,24 +144,13 @@ impl ReadsFrom<'_> {
         if !room && !first_of_kind() {
             return;
         }
-        let ops = rows.iter().filter_map(|row| self.event(*row)).collect();
-        let anomaly = Anomaly {
-            kind: kind.to_owned(),
-            checker: CHECKER.to_owned(),
-            explanation,
-            ops,
-            evidence: Evidence::default(),
-        };
+        let ops = self.table.events(rows.iter().map(|row| row.0));
+        let anomaly = anomaly(kind, explanation, ops);
         self.flaws.push(Flaw { anomaly, read_committed_allows: weak });
     }
 
     /// Reports a read that does not return what its own transaction wrote before.
-    pub(super) fn flaw_internal(
-        &mut self,
-        node: Node,
-        op: usize,
-        known: crate::transactions::ValueId,
-    ) {
+    pub(super) fn flaw_internal(&mut self, node: Node, op: usize, known: ValueId) {
         let micro = self.table.all_ops()[op];
         let (name, known) = (self.name(node), self.table.value(known));
         let explanation = format!(
@@ -187,12 +162,7 @@ impl ReadsFrom<'_> {
     }
 
     /// Reports two reads of one key that differ.
-    pub(super) fn flaw_not_repeatable(
-        &mut self,
-        node: Node,
-        op: usize,
-        known: crate::transactions::ValueId,
-    ) {
+    pub(super) fn flaw_not_repeatable(&mut self, node: Node, op: usize, known: ValueId) {
         let micro = self.table.all_ops()[op];
         let explanation = format!(
             "{} reads {} = {} and later, without writing it, something else: {}",
@@ -204,48 +174,36 @@ impl ReadsFrom<'_> {
         self.flaw("non-repeatable-read", explanation, &[self.row(node)], true);
     }
 
-    /// Reports a read of a value that no transaction left. `versions` are the writes of this
-    /// value: whether the writer may have committed, its row, and whether it was the writer's
-    /// last write to the key.
+    /// Reports a read of a value that no other transaction left, although `writers` wrote it.
     pub(super) fn flaw_source(
         &mut self,
         node: Node,
         op: usize,
-        versions: impl Iterator<Item = (bool, TxnId, bool)>,
+        writers: impl Iterator<Item = TxnId>,
     ) {
-        let micro = self.table.all_ops()[op];
-        let (id, name, saw) = (self.row(node), self.name(node), self.op_text(micro));
-        let mut versions: Vec<(bool, TxnId, bool)> = versions.collect();
-        versions.sort_by_key(|(committed, row, _)| (!committed, *row != id));
-        let (kind, explanation, writer) = match versions[..] {
-            [] => (
-                "garbage-read",
-                format!("{name} reads a value that was never written: {saw}"),
-                None,
-            ),
-            [(true, row, _), ..] if row == id => (
-                "future-read",
-                format!("{name} reads a value that it writes only later: {saw}"),
-                None,
-            ),
-            [(true, row, _), ..] => {
-                let writer = self.row_name(row);
-                let text = format!(
-                    "{name} reads a value that {writer} wrote and overwrote before it committed: \
-                     {saw}"
-                );
-                ("G1b", text, Some(row))
-            }
-            [(false, row, _), ..] => {
-                let writer = self.row_name(row);
-                (
-                    "G1a",
-                    format!("{name} reads a value written by {writer}, which failed: {saw}"),
-                    Some(row),
-                )
+        let id = self.row(node);
+        let failed = |row: TxnId| self.table.txn(row).outcome == Outcome::Fail;
+        let writer = writers.min_by_key(|row| (failed(*row), *row != id));
+        let (kind, which) = match writer.map(|row| (row, self.table.name(row))) {
+            None => ("garbage-read", "that was never written".to_owned()),
+            Some((row, _)) if row == id => ("future-read", "that it writes only later".to_owned()),
+            Some((row, name)) if failed(row) => ("G1a", format!("written by {name}, which failed")),
+            Some((_, name)) => {
+                ("G1b", format!("that {name} wrote and overwrote before it committed"))
             }
         };
-        let rows: Vec<TxnId> = writer.into_iter().chain([id]).collect();
-        self.flaw(kind, explanation, &rows, false);
+        let (name, saw) = (self.name(node), self.op_text(self.table.all_ops()[op]));
+        let rows: Vec<TxnId> = writer.filter(|row| *row != id).into_iter().chain([id]).collect();
+        self.flaw(kind, format!("{name} reads a value {which}: {saw}"), &rows, false);
     }
+}
+
+/// Returns an anomaly of this checker, without further evidence.
+pub(in crate::transactions) fn anomaly(
+    kind: &str,
+    explanation: String,
+    ops: Vec<OpIndex>,
+) -> Anomaly {
+    let (kind, checker) = (kind.to_owned(), CHECKER.to_owned());
+    Anomaly { kind, checker, explanation, ops, evidence: Evidence::default() }
 }

@@ -128,19 +128,7 @@ type FoundAndLeft = (Option<ValueId>, Option<ValueId>);
 fn visits(registers: &Registers, key: KeyId) -> Vec<(u32, FoundAndLeft)> {
     let runs = Accesses::runs(registers.accesses.of_key(key));
     let counting = runs.filter(|run| registers.committed.contains(run[0].txn));
-    counting
-        .map(|run| {
-            let found = match run[0].action {
-                Action::Read(value) => Some(value),
-                _ => None,
-            };
-            let left = run.iter().rev().find_map(|access| match access.action {
-                Action::Write(value) => Some(value),
-                _ => None,
-            });
-            (run[0].txn, (found, left))
-        })
-        .collect()
+    counting.map(|run| (run[0].txn, Accesses::found_and_left(run))).collect()
 }
 
 fn holds(versions: &FoundAndLeft, value: ValueId) -> bool {

@@ -1,7 +1,7 @@
 //! Collects the versions of one key, with their writers and readers.
 
 use super::Registers;
-use crate::transactions::access::Access;
+use crate::transactions::access::{Access, Accesses};
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::scratch::{NONE, Scratch};
 use crate::transactions::table::{Action, KeyId, Table, ValueId};
@@ -46,14 +46,8 @@ impl Key<'_> {
         scratch: &mut Scratch,
     ) {
         let txn = run[0].txn;
-        let found = match run[0].action {
-            Action::Read(value) => Some(self.version(value, scratch)),
-            _ => None,
-        };
-        let left = run.iter().rev().find_map(|access| match access.action {
-            Action::Write(value) => Some(value),
-            _ => None,
-        });
+        let (found, left) = Accesses::found_and_left(run);
+        let found = found.map(|value| self.version(value, scratch));
         let left = left.map(|value| {
             let version = self.version(value, scratch);
             self.versions[version as usize].writer = txn;

@@ -14,10 +14,9 @@
 use super::Registers;
 use super::key::{Key, Version};
 use crate::transactions::finding::Finding;
-use crate::transactions::graph::{DependencyKind, Edges, RangeTree, Reasons};
+use crate::transactions::graph::{DependencyKind, Edges, RangeTree, Reasons, components};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::order::Intervals;
-use crate::transactions::scc::components;
 use crate::transactions::scratch::NONE;
 use serde_json::{Map, json};
 

@@ -6,6 +6,7 @@
 //! would take points × points.
 
 use super::problem::{Point, Problem};
+use crate::graph::{self, Paths};
 use crate::grouped::Grouped;
 
 /// The maximum number of clock entries. Larger problems get no clocks.
@@ -41,16 +42,7 @@ impl Clocks {
     }
 
     fn join(&mut self, problem: &Problem<'_, '_>, point: Point, past: Point) {
-        let (to, from) = (point as usize * self.chains, past as usize * self.chains);
-        let (low, high) = self.counts.split_at_mut(to.max(from));
-        let (target, source) = if to < from {
-            (&mut low[to..to + self.chains], &high[..self.chains])
-        } else {
-            (&mut high[..self.chains], &low[from..from + self.chains])
-        };
-        for (target, source) in target.iter_mut().zip(source) {
-            *target = (*target).max(*source);
-        }
+        let target = graph::join_clocks(&mut self.counts, self.chains, point, past);
         let (chain, place) = problem.chain(past);
         target[chain] = target[chain].max(place + 1);
     }
@@ -62,86 +54,18 @@ impl Clocks {
     }
 }
 
-/// Finds a cycle of links. Used for problems whose clocks do not fit into memory.
+/// Finds a cycle of links, without computing the clocks.
 pub(super) fn find_cycle(problem: &Problem<'_, '_>) -> Option<Cycle> {
     topological(problem, &problem.incoming()).err()
 }
 
-/// Sorts all points topologically.
+/// Sorts all points topologically, or fails with a shortest cycle through one of them.
 fn topological(problem: &Problem<'_, '_>, incoming: &Grouped<u32>) -> Result<Vec<Point>, Cycle> {
-    const DONE: u32 = u32::MAX;
-    let mut order = Vec::with_capacity(problem.points());
-    // For each point the number of followed links plus one, or 0 before the first visit.
-    let mut followed = vec![0_u32; problem.points()];
-    let mut stack: Vec<Point> = Vec::new();
-    for root in 0..problem.points() as Point {
-        if followed[root as usize] != 0 {
-            continue;
-        }
-        stack.push(root);
-        followed[root as usize] = 1;
-        while let Some(point) = stack.last().copied() {
-            let number = followed[point as usize] as usize - 1;
-            let Some(at) = incoming.of(point).get(number) else {
-                followed[point as usize] = DONE;
-                order.push(point);
-                stack.pop();
-                continue;
-            };
-            followed[point as usize] += 1;
-            let from = problem.links[*at as usize].from;
-            match followed[from as usize] {
-                DONE => {}
-                0 => {
-                    followed[from as usize] = 1;
-                    stack.push(from);
-                }
-                _ => return Err(shortest(problem, incoming, from)),
-            }
-        }
-    }
-    Ok(order)
-}
-
-/// Returns a shortest cycle through a point that is on one.
-fn shortest(problem: &Problem<'_, '_>, incoming: &Grouped<u32>, through: Point) -> Cycle {
-    path(problem, |point| incoming.of(point).to_vec(), through, through)
-        .map_or_else(|| Cycle(Vec::new()), Cycle)
-}
-
-/// Returns a shortest path from `from` to `to`, as positions of links.
-pub(super) fn path(
-    problem: &Problem<'_, '_>,
-    incoming: impl Fn(Point) -> Vec<u32>,
-    from: Point,
-    to: Point,
-) -> Option<Vec<u32>> {
-    const UNSEEN: u32 = u32::MAX;
-    let mut next = vec![UNSEEN; problem.points()];
-    let mut layer = vec![to];
-    while !layer.is_empty() {
-        let mut reached = Vec::new();
-        for point in layer {
-            for at in incoming(point) {
-                let before = problem.links[at as usize].from;
-                if next[before as usize] != UNSEEN {
-                    continue;
-                }
-                next[before as usize] = at;
-                if before == from {
-                    let mut path = vec![at];
-                    let mut here = problem.links[at as usize].to;
-                    while here != to {
-                        let at = next[here as usize];
-                        path.push(at);
-                        here = problem.links[at as usize].to;
-                    }
-                    return Some(path);
-                }
-                reached.push(before);
-            }
-        }
-        layer = reached;
-    }
-    None
+    let points = problem.points();
+    let edges = |point| incoming.of(point).iter().map(|at| (problem.links[*at as usize].from, *at));
+    let before = |point| edges(point).map(|(from, _)| from);
+    graph::topological(points, 0..points as Point, before).map_err(|cycle| {
+        let through = cycle[cycle.len() - 1];
+        Cycle(Paths::new(points).shortest((through, through), points, edges).unwrap_or_default())
+    })
 }

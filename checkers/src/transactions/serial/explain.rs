@@ -7,8 +7,7 @@ use super::order::Order;
 use super::problem::{Cause, Link, Problem};
 use super::saturate::{Saturation, saturate};
 use super::search::Search;
-use crate::evidence::Evidence;
-use crate::transactions::registers::{CHECKER, CycleStep, INITIAL, Node, ReadsFrom};
+use crate::transactions::registers::{CycleStep, INITIAL, Node, ReadsFrom, anomaly};
 use crate::verdict::Anomaly;
 
 /// The maximum depth of nested cases in an explanation.
@@ -30,13 +29,7 @@ pub(super) fn lost_update(
         registers.describe(first),
         registers.describe(second),
     );
-    Anomaly {
-        kind: "lost-update".to_owned(),
-        checker: CHECKER.to_owned(),
-        explanation,
-        ops: registers.events([first, second]),
-        evidence: Evidence::default(),
-    }
+    anomaly("lost-update", explanation, registers.events([first, second]))
 }
 
 /// Reports that `part` has no order. Its rows are the nodes `rows` of `whole`, and `model` is the
@@ -72,13 +65,7 @@ pub(super) fn impossible(
     let shown = (!proof.cycle.is_empty()).then(|| part.cycle_evidence(&proof.cycle));
     let mut evidence = shown.unwrap_or_default();
     evidence.more.insert("transactions".into(), rows.len().into());
-    Anomaly {
-        kind: proof.kind,
-        checker: CHECKER.to_owned(),
-        explanation,
-        ops: whole.events(rows.iter().copied()),
-        evidence,
-    }
+    Anomaly { evidence, ..anomaly(&proof.kind, explanation, whole.events(rows.iter().copied())) }
 }
 
 struct Proof {
@@ -137,7 +124,7 @@ fn split(
     stop: &dyn Fn() -> bool,
 ) -> Option<Proof> {
     let points = greedy::order(problem);
-    let mut search = Search::new(problem, Order::new(points, &problem.links));
+    let mut search = Search::new(problem, Order::new(&points, &problem.links));
     search.run(10_000, stop);
     let (first, second) = search.choices.all.iter().find_map(|choice| match choice {
         Choice::Pair(first, second) => Some((*first, *second)),

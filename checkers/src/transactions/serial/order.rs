@@ -6,6 +6,7 @@
 //! because it agrees with fewer links as well.
 
 use super::problem::{Link, Point};
+use crate::graph::Paths;
 
 /// The choices of the search that a link depends on, as literals; `NONE` if there are fewer.
 pub(super) type Grounds = [u32; 2];
@@ -23,23 +24,21 @@ pub(super) struct Edge {
 /// A topological order, and its links.
 pub(super) struct Order {
     edges: Vec<Edge>,
-    out: Vec<Vec<u32>>,
-    into: Vec<Vec<u32>>,
-    /// The place of each point, and the point at each place.
+    /// The links from and to each point: their other end, and their position in `edges`.
+    out: Vec<Vec<(Point, u32)>>,
+    into: Vec<Vec<(Point, u32)>>,
+    /// The place of each point in the order.
     places: Vec<u32>,
-    points: Vec<Point>,
-    /// For each point the last traversal that visited it, and the edge by which it was reached.
-    visited: Vec<(u32, u32)>,
-    visit: u32,
-    ahead: Vec<Point>,
-    behind: Vec<Point>,
+    /// The searches forwards from the end of a new link, and backwards from its start.
+    ahead: Paths,
+    behind: Paths,
     /// Points that were moved since the caller last cleared this list.
     pub(super) moved: Vec<Point>,
 }
 
 impl Order {
     /// Starts with the given order of all points, which must agree with `links`.
-    pub(super) fn new(points: Vec<Point>, links: &[Link]) -> Order {
+    pub(super) fn new(points: &[Point], links: &[Link]) -> Order {
         let mut places = vec![0; points.len()];
         for (place, point) in points.iter().enumerate() {
             places[*point as usize] = place as u32;
@@ -50,11 +49,8 @@ impl Order {
             out: vec![Vec::new(); count],
             into: vec![Vec::new(); count],
             places,
-            points,
-            visited: vec![(0, NONE); count],
-            visit: 0,
-            ahead: Vec::new(),
-            behind: Vec::new(),
+            ahead: Paths::new(count),
+            behind: Paths::new(count),
             moved: Vec::new(),
         };
         for link in links {
@@ -84,8 +80,8 @@ impl Order {
 
     fn push(&mut self, edge: Edge) {
         let at = self.edges.len() as u32;
-        self.out[edge.link.from as usize].push(at);
-        self.into[edge.link.to as usize].push(at);
+        self.out[edge.link.from as usize].push((edge.link.to, at));
+        self.into[edge.link.to as usize].push((edge.link.from, at));
         self.edges.push(edge);
     }
 
@@ -103,85 +99,35 @@ impl Order {
         }
         let (low, high) = (self.place(to), self.place(from));
         if low < high {
-            self.forward(edge, high)?;
-            self.backward(from, low);
+            // Only points between the two places can lie on a cycle, or have to move.
+            let Order { out, into, places, ahead, behind, .. } = self;
+            let places = &places[..];
+            let is_early = |next: &(Point, u32)| places[next.0 as usize] <= high;
+            let is_late = |next: &(Point, u32)| places[next.0 as usize] > low;
+            let forwards = |point: Point| out[point as usize].iter().copied().filter(is_early);
+            let backwards = |point: Point| into[point as usize].iter().copied().filter(is_late);
+            if let Some(cycle) = ahead.shortest((to, from), usize::MAX, forwards) {
+                return Err(cycle);
+            }
+            behind.shortest((from, to), usize::MAX, backwards);
             self.rearrange();
         }
         self.push(edge);
         Ok(())
     }
 
-    /// Collects the points after the end of `edge` that are placed before its start, or fails
-    /// with a cycle.
-    fn forward(&mut self, edge: Edge, high: u32) -> Result<(), Vec<u32>> {
-        let Link { from, to, .. } = edge.link;
-        self.visit += 1;
-        self.ahead.clear();
-        self.ahead.push(to);
-        self.visited[to as usize] = (self.visit, NONE);
-        let mut done = 0;
-        while done < self.ahead.len() {
-            let point = self.ahead[done];
-            done += 1;
-            for at in &self.out[point as usize] {
-                let next = self.edges[*at as usize].link.to;
-                if next == from {
-                    return Err(self.cycle(edge, *at));
-                }
-                if self.places[next as usize] < high && self.visited[next as usize].0 != self.visit
-                {
-                    self.visited[next as usize] = (self.visit, *at);
-                    self.ahead.push(next);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn backward(&mut self, from: Point, low: u32) {
-        self.visit += 1;
-        self.behind.clear();
-        self.behind.push(from);
-        self.visited[from as usize] = (self.visit, NONE);
-        let mut done = 0;
-        while done < self.behind.len() {
-            let point = self.behind[done];
-            done += 1;
-            for at in &self.into[point as usize] {
-                let next = self.edges[*at as usize].link.from;
-                if self.places[next as usize] > low && self.visited[next as usize].0 != self.visit {
-                    self.visited[next as usize] = (self.visit, *at);
-                    self.behind.push(next);
-                }
-            }
-        }
-    }
-
     /// Moves the points in `behind` before those in `ahead`, using only the places of both.
     fn rearrange(&mut self) {
-        let places = &self.places;
-        self.ahead.sort_unstable_by_key(|point| places[*point as usize]);
-        self.behind.sort_unstable_by_key(|point| places[*point as usize]);
-        let mut free: Vec<u32> =
-            self.behind.iter().chain(&self.ahead).map(|p| self.places[*p as usize]).collect();
+        let first = self.moved.len();
+        let place = |point: &Point| self.places[*point as usize];
+        for points in [&mut self.behind.reached, &mut self.ahead.reached] {
+            points.sort_unstable_by_key(place);
+            self.moved.extend_from_slice(points);
+        }
+        let mut free: Vec<u32> = self.moved[first..].iter().map(place).collect();
         free.sort_unstable();
-        for (point, place) in self.behind.iter().chain(&self.ahead).zip(free) {
+        for (point, place) in self.moved[first..].iter().zip(free) {
             self.places[*point as usize] = place;
-            self.points[place as usize] = *point;
-            self.moved.push(*point);
         }
-    }
-
-    /// Returns the path found from the end of `edge` back to its start, whose last link is
-    /// `last`.
-    fn cycle(&self, edge: Edge, last: u32) -> Vec<u32> {
-        let mut cycle = vec![last];
-        let mut point = self.edges[last as usize].link.from;
-        while point != edge.link.to {
-            let at = self.visited[point as usize].1;
-            cycle.push(at);
-            point = self.edges[at as usize].link.from;
-        }
-        cycle
     }
 }

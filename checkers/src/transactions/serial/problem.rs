@@ -192,12 +192,7 @@ impl<'r, 't> Problem<'r, 't> {
                 if std::mem::replace(&mut read_by[read.key as usize], node) == node {
                     continue;
                 }
-                let writers = match (read.writer(), read.choice()) {
-                    (Some(writer), _) => vec![writer],
-                    (None, choice) => {
-                        choice.map(|at| self.registers.candidates()[at].clone()).unwrap_or_default()
-                    }
-                };
+                let writers = self.registers.sources(read).to_vec();
                 let site = self.pending_reads.len();
                 self.pending_reads_of[read.key as usize].push(site as u32);
                 self.pending_reads.push(PendingRead { reader: node, key: read.key, writers });

@@ -8,13 +8,13 @@
 //! well. Other reads, and writes that nobody reads any more, can be removed, because that only
 //! makes more orders possible.
 
-use super::clocks::path;
 use super::problem::{Cause, Link, Point, Problem};
 use super::search::Search;
 use super::{Decision, Goal, Options, decide, explain};
 use crate::ddmin::ddmin;
+use crate::graph::Paths;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
-use crate::transactions::{Action, Table, ValueId};
+use crate::transactions::{Action, KeyId, Table, ValueId};
 use crate::verdict::Anomaly;
 use std::collections::BTreeSet;
 
@@ -37,6 +37,7 @@ struct Item {
 pub(super) fn transactions_behind(problem: &Problem<'_, '_>, links: &[u32]) -> Vec<Node> {
     let mut nodes = BTreeSet::new();
     let incoming = problem.incoming();
+    let mut paths = Paths::new(problem.points());
     let mut open: Vec<u32> = links.to_vec();
     let mut done: BTreeSet<u32> = open.iter().copied().collect();
     while let Some(at) = open.pop() {
@@ -45,10 +46,10 @@ pub(super) fn transactions_behind(problem: &Problem<'_, '_>, links: &[u32]) -> V
         let Some((from, to)) = premise(problem, link) else { continue };
         // A link is derived only from links before it.
         let earlier = |point: Point| {
-            let all = incoming.of(point);
-            all.iter().copied().filter(|other| *other < at).collect()
+            let links = incoming.of(point).iter().filter(|other| **other < at);
+            links.map(|other| (problem.links[*other as usize].from, *other))
         };
-        let path = path(problem, earlier, from, to).unwrap_or_default();
+        let path = paths.shortest((to, from), usize::MAX, earlier).unwrap_or_default();
         open.extend(path.into_iter().filter(|other| done.insert(*other)));
     }
     nodes.into_iter().filter(|node| *node != INITIAL).collect()
@@ -189,13 +190,7 @@ impl Parts<'_, '_, '_> {
                 return true;
             }
             let read = self.registers.reads(kept.node)[kept.at as usize];
-            match (read.writer(), read.choice()) {
-                (Some(writer), _) => there(writer, read.key),
-                (None, Some(choice)) => {
-                    self.registers.candidates()[choice].iter().all(|w| there(*w, read.key))
-                }
-                (None, None) => false,
-            }
+            self.registers.sources(&read).iter().all(|writer| there(*writer, read.key))
         };
         items.iter().filter(keep).copied().collect()
     }
@@ -220,7 +215,7 @@ impl Parts<'_, '_, '_> {
                         _ => continue,
                     }
                 };
-                let key = table.key_id(source.key(ReadsFrom::key_id(key)));
+                let key = table.key_id(source.key(KeyId(key)));
                 let value = table.value_id(source.value(value));
                 table
                     .push(key, if kept.write { Action::Write(value) } else { Action::Read(value) });

@@ -6,9 +6,8 @@
 
 use super::facts::Arc;
 use super::rule::{Rule, Scope};
+use crate::graph::{Paths, components_of};
 use crate::grouped::Grouped;
-use crate::transactions::scc::{Components, components_of};
-use std::collections::VecDeque;
 
 /// The maximum number of nodes of a component from which the search for a short cycle starts.
 const STARTS_MAX: usize = 16;
@@ -38,16 +37,6 @@ impl<'a> Graph<'a> {
     fn of(&self, node: u32) -> &[u32] {
         self.out.of(node)
     }
-
-    /// Returns the components of a graph with `1 << bits` states for each node. `step` returns
-    /// the state in which an arc arrives, if it may be taken.
-    fn components(&self, bits: u32, step: impl Fn(u32, &Arc) -> Option<u32>) -> Components {
-        components_of(self.nodes() << bits, |state, number| {
-            let at = *self.of(state >> bits).get(number as usize)?;
-            let arc = &self.arcs[at as usize];
-            Some(step(state & ((1 << bits) - 1), arc).map(|state| (arc.to << bits) + state))
-        })
-    }
 }
 
 /// Returns cycles that the rule forbids; the list is empty if there are none. `writes` marks the
@@ -68,7 +57,7 @@ pub(super) fn forbidden(
     };
     let all = Graph::new(nodes, arcs, |arc| relevant.contains(arc.kind));
     take(steps, all.out.items().len())?;
-    let whole = all.components(0, |_, _| Some(0));
+    let whole = components_of(nodes, |node| all.of(node).iter().map(|at| arcs[*at as usize].to));
     if whole.count == nodes {
         return Some(Vec::new());
     }
@@ -88,26 +77,35 @@ pub(super) fn forbidden(
 }
 
 fn take(steps: &mut u64, count: usize) -> Option<()> {
-    *steps = steps.checked_sub(count as u64 + 1)?;
+    *steps = steps.checked_sub(count as u64)?;
     Some(())
 }
 
 /// Finds closed walks that the rule forbids as a whole: a few for each component, the shortest
 /// first.
 fn walks(graph: &Graph<'_>, rule: Rule, steps: &mut u64) -> Option<Vec<Cycle>> {
-    let step = |state: u32, arc: &Arc| rule.step(state == 1, arc.kind).map(u32::from);
+    // Each node has two states: the odd one means that the walk arrived by seeing a transaction.
+    let edges = |state: u32| {
+        graph.of(state / 2).iter().filter_map(move |at| {
+            let arc = &graph.arcs[*at as usize];
+            Some((2 * arc.to + u32::from(rule.step(state % 2 == 1, arc.kind)?), *at))
+        })
+    };
     take(steps, 2 * graph.out.items().len())?;
-    let split = graph.components(1, step);
+    let split = components_of(2 * graph.nodes(), |state| edges(state).map(|(next, _)| next));
     let mut found = Vec::new();
-    let mut seen = vec![NEVER; 2 * graph.nodes()];
+    let mut paths = Paths::new(2 * graph.nodes());
     for members in split.members().groups().filter(|members| members.len() > 1) {
         let mut cycles: Vec<Cycle> = Vec::new();
         for start in members.iter().step_by(members.len().div_ceil(STARTS_MAX)) {
-            let inside = |state: u32, arc: &Arc| {
-                let next = (arc.to << 1) + step(state & 1, arc)?;
-                split.same(next, *start).then_some(next)
+            let mut visited = 0;
+            let inside = |state: u32| {
+                visited += graph.of(state / 2).len() + 1;
+                edges(state).filter(|(next, _)| split.same(*next, *start))
             };
-            let cycle = shortest(graph, 1, *start, *start, u32::MAX, &mut seen, inside, steps)?;
+            let mut cycle = paths.shortest((*start, *start), usize::MAX, inside)?;
+            take(steps, visited)?;
+            cycle.reverse();
             // From another start, the same cycle begins with another arc.
             let is_same = |known: &Cycle| known.len() == cycle.len() && known.contains(&cycle[0]);
             if !cycles.iter().any(is_same) {
@@ -129,77 +127,28 @@ fn missed(all: &Graph<'_>, graph: &Graph<'_>, rule: Rule, steps: &mut u64) -> Op
     let misses = all.out.items().iter().copied();
     let misses = misses.filter(|at| rule.anti_dependencies.contains(graph.arcs[*at as usize].kind));
     let direct = matches!(rule.scope, Scope::Seen | Scope::Key);
-    let limit = if direct { 1 } else { u32::MAX };
-    let mut seen = vec![NEVER; graph.nodes()];
+    let limit = if direct { 1 } else { usize::MAX };
+    let mut paths = Paths::new(graph.nodes());
     let mut found = Vec::new();
     for at in misses {
         let miss = &graph.arcs[at as usize];
-        let by_sight = |_: u32, arc: &Arc| {
+        let by_sight = |at: &u32| {
+            let arc = &graph.arcs[*at as usize];
             let counts = rule.scope != Scope::Key || arc.key == miss.key;
-            (counts && rule.visibility.contains(arc.kind)).then_some(arc.to)
+            (counts && rule.visibility.contains(arc.kind)).then_some((arc.to, *at))
         };
-        let mut path = shortest(graph, 0, miss.to, miss.from, limit, &mut seen, by_sight, steps)?;
-        if !path.is_empty() {
-            path.insert(0, at);
-            found.push(path);
+        let mut visited = 0;
+        let back = paths.shortest((miss.to, miss.from), limit, |node| {
+            visited += graph.of(node).len() + 1;
+            graph.of(node).iter().filter_map(by_sight)
+        });
+        take(steps, visited)?;
+        if let Some(back) = back {
+            found.push(back.into_iter().chain([at]).rev().collect());
             if found.len() == CYCLES_MAX {
                 break;
             }
         }
-    }
-    Some(found)
-}
-
-/// Marks a state that the search has not visited.
-const NEVER: (u32, u32) = (u32::MAX, u32::MAX);
-
-/// Returns the shortest path between two states, with at least one and at most `limit` steps, or
-/// an empty path if there is none. `seen` must be filled with [`NEVER`], and is again afterwards.
-#[expect(clippy::too_many_arguments, reason = "a breadth-first search for both kinds of graph")]
-fn shortest(
-    graph: &Graph<'_>,
-    bits: u32,
-    start: u32,
-    end: u32,
-    limit: u32,
-    seen: &mut [(u32, u32)],
-    next: impl Fn(u32, &Arc) -> Option<u32>,
-    steps: &mut u64,
-) -> Option<Cycle> {
-    let mut queue = VecDeque::from([(start, 0)]);
-    let mut touched = Vec::new();
-    let mut found = Vec::new();
-    'search: while let Some((state, length)) = queue.pop_front() {
-        let out = graph.of(state >> bits);
-        take(steps, out.len())?;
-        if length == limit {
-            continue;
-        }
-        for at in out {
-            let Some(target) = next(state, &graph.arcs[*at as usize]) else { continue };
-            if seen[target as usize] != NEVER {
-                continue;
-            }
-            seen[target as usize] = (state, *at);
-            touched.push(target);
-            if target == end {
-                let mut state = end;
-                loop {
-                    let (before, arc) = seen[state as usize];
-                    found.push(arc);
-                    state = before;
-                    if state == start {
-                        break;
-                    }
-                }
-                found.reverse();
-                break 'search;
-            }
-            queue.push_back((target, length + 1));
-        }
-    }
-    for state in touched {
-        seen[state as usize] = NEVER;
     }
     Some(found)
 }

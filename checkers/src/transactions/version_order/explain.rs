@@ -2,7 +2,6 @@
 
 use super::Answer;
 use super::facts::Arc;
-use crate::history::OpIndex;
 use crate::models::Model;
 use crate::transactions::cycles::classify;
 use crate::transactions::graph::DependencyKind;
@@ -46,7 +45,7 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ans
     };
     let kind = |cycle: &Vec<Arc>| classify(&cycle.iter().map(|arc| arc.kind).collect::<Vec<_>>());
     let kinds: KindSet = proof.iter().map(kind).collect();
-    let ops = txns.iter().filter_map(|txn| table.event(*txn)).map(OpIndex).collect();
+    let ops = table.events(txns.iter().copied());
     let mut evidence = Map::new();
     evidence.insert("cases".into(), json!(cycles));
     let anomaly = Anomaly {

@@ -4,6 +4,7 @@ mod replay;
 
 use crate::transactions::cycles::Level;
 use crate::transactions::graph::DependencyKind;
+use crate::transactions::order::{self, Intervals};
 use crate::transactions::table::{KeyId, Outcome, Table};
 use replay::replay;
 
@@ -298,52 +299,12 @@ impl VersionFacts {
 /// Returns the dependencies by the order of sessions or by real time, without those that others
 /// imply.
 pub(super) fn order_of_time(table: &Table, kept: Level) -> Vec<Arc> {
-    let arc = |from: u32, to: u32, why: DependencyKind| Arc {
-        from,
-        to,
-        kind: why,
-        key: 0,
-        observation: NO_WRITER,
+    let counts = |txn: usize| table.txns()[txn].outcome != Outcome::Fail;
+    let (pairs, kind) = match kept {
+        Level::Plain => return Vec::new(),
+        Level::Process => (order::sessions(table, counts).collect(), DependencyKind::Process),
+        Level::Realtime => (Intervals::of(table, counts).precedence(), DependencyKind::Realtime),
     };
-    let mut arcs = Vec::new();
-    let counts = |outcome: Outcome| outcome != Outcome::Fail;
-    let txns = || (0..).zip(table.txns()).filter(|(_, txn)| counts(txn.outcome));
-    match kept {
-        Level::Plain => {}
-        Level::Process => {
-            let mut last = vec![NO_WRITER; table.sessions()];
-            for (at, txn) in txns() {
-                let last = &mut last[txn.session.0 as usize];
-                if *last != NO_WRITER {
-                    arcs.push(arc(*last, at, DependencyKind::Process));
-                }
-                // Nothing is known to come after a transaction that may never have taken effect.
-                *last = if txn.outcome == Outcome::Ok { at } else { *last };
-            }
-        }
-        Level::Realtime => {
-            let mut events: Vec<(u32, bool, u32)> = Vec::new();
-            for (at, txn) in txns() {
-                events.extend(txn.invoke.map(|event| (event.0, false, at)));
-                let ended = txn.complete.filter(|_| txn.outcome == Outcome::Ok);
-                events.extend(ended.map(|event| (event.0, true, at)));
-            }
-            events.sort_unstable();
-            // Transactions that ended, except for those that are implied by a later one.
-            let mut ended: Vec<u32> = Vec::new();
-            let begin = |txn: u32| table.txns()[txn as usize].invoke.map_or(0, |event| event.0);
-            let end = |txn: u32| table.txns()[txn as usize].complete.map_or(0, |event| event.0);
-            for (_, is_end, at) in events {
-                if is_end {
-                    ended.retain(|earlier| end(*earlier) > begin(at));
-                    ended.push(at);
-                } else {
-                    arcs.extend(
-                        ended.iter().map(|earlier| arc(*earlier, at, DependencyKind::Realtime)),
-                    );
-                }
-            }
-        }
-    }
-    arcs
+    let arc = |(from, to)| Arc { from, to, kind, key: 0, observation: NO_WRITER };
+    pairs.into_iter().map(arc).collect()
 }

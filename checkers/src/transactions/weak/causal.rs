@@ -12,7 +12,8 @@
 //! omitted; in most histories, few others remain.
 
 use super::Edge;
-use crate::transactions::registers::{INITIAL, KeyedReads, Node, ReadsFrom};
+use crate::graph::join_clocks;
+use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
 
 /// The number of sessions whose clocks are computed at once.
 pub(crate) const BLOCK: usize = 64;
@@ -59,16 +60,7 @@ impl Clocks {
         if past == INITIAL {
             return;
         }
-        let (to, from) = (node as usize * self.width, past as usize * self.width);
-        let (low, high) = self.counts.split_at_mut(to.max(from));
-        let (target, source) = if to < from {
-            (&mut low[to..to + self.width], &high[..self.width])
-        } else {
-            (&mut high[..self.width], &low[from..from + self.width])
-        };
-        for (target, source) in target.iter_mut().zip(source) {
-            *target = (*target).max(*source);
-        }
+        let target = join_clocks(&mut self.counts, self.width, node, past);
         let session = registers.session(past) as usize;
         if let Some(slot) = session.checked_sub(self.first).and_then(|slot| target.get_mut(slot)) {
             *slot = (*slot).max(registers.position(past) + 1);
@@ -97,7 +89,7 @@ pub(super) fn infer(registers: &ReadsFrom<'_>, order: &[Node], add: &mut impl Fn
                 continue;
             }
             cut(registers, key, &clocks, &mut ranges);
-            of_key(registers, key, &reads, &clocks, &mut ranges, add);
+            of_key(registers, key, reads.of(key), &clocks, &mut ranges, add);
         }
     }
 }
@@ -124,15 +116,14 @@ fn cut(registers: &ReadsFrom<'_>, key: u32, clocks: &Clocks, ranges: &mut Vec<Wr
 fn of_key(
     registers: &ReadsFrom<'_>,
     key: u32,
-    reads: &KeyedReads,
+    reads: &[(Node, Node)],
     clocks: &Clocks,
     ranges: &mut [WriterRange],
     add: &mut impl FnMut(Edge),
 ) {
     let writers = registers.writers(key);
     let mut session_end = 0;
-    for read in reads.of(key) {
-        let (reader, Some(to)) = (read.reader, read.writer()) else { continue };
+    for &(reader, to) in reads {
         if reader >= session_end {
             session_end = registers.session_nodes(registers.session(reader)).end;
             for range in ranges.iter_mut() {

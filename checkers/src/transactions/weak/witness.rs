@@ -2,7 +2,7 @@
 
 use super::infer;
 use super::{Edge, Graph, Level};
-use crate::transactions::registers::{CHECKER, CycleStep, INITIAL, Node, ReadsFrom};
+use crate::transactions::registers::{CycleStep, INITIAL, Node, ReadsFrom, anomaly};
 use crate::verdict::Anomaly;
 
 /// The reason why one transaction of the cycle precedes the next.
@@ -59,17 +59,10 @@ pub(super) fn explain(
         text: sentence(registers, level, *from, *to, why),
     };
     let cycle: Vec<CycleStep> = edges.iter().map(step).collect();
-    Anomaly {
-        kind: kind.to_owned(),
-        checker: CHECKER.to_owned(),
-        explanation: format!(
-            "{}. But {}: a cycle.",
-            who.join("; "),
-            registers.reasons(&cycle).join(", and ")
-        ),
-        ops: registers.events(nodes),
-        evidence: registers.cycle_evidence(&cycle),
-    }
+    let reasons = registers.reasons(&cycle).join(", and ");
+    let explanation = format!("{}. But {reasons}: a cycle.", who.join("; "));
+    let evidence = registers.cycle_evidence(&cycle);
+    Anomaly { evidence, ..anomaly(kind, explanation, registers.events(nodes)) }
 }
 
 fn edges(

@@ -1,127 +1,29 @@
-//! Infers the version order and the dependencies of one key, and reports its wrong reads.
+//! Reports the reads of one list that are wrong in any order of transactions.
 
-mod within;
-
-use super::{Lists, LongestRead};
+use super::{Key, Lists, within};
 use crate::transactions::access::{Access, Accesses};
 use crate::transactions::finding::{Finding, WrongRead, evidence};
-use crate::transactions::graph::{DependencyKind, RangeTree};
 use crate::transactions::kind::{AnomalyKind, KindSet};
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, KeyId, Outcome, Table, ValueId};
+use crate::transactions::table::{Action, Outcome, ValueId};
 use serde_json::{Map, json};
 
-/// A key that is being checked.
-pub(super) struct Key<'a> {
-    pub(super) table: &'a Table,
-    pub(super) id: KeyId,
-    pub(super) accesses: &'a [Access],
-    /// The elements in version order, without repetitions.
-    pub(super) order: Vec<ValueId>,
-    /// For each element the index of the access that appended it, or `NONE` if nobody did.
-    writers: Vec<u32>,
-    /// The transaction with the longest read, and that read.
-    longest: Option<(u32, LongestRead)>,
-    /// For each access whether it is an append that the same transaction followed by another one.
-    intermediate: Vec<bool>,
-    /// The position of the first element in `order` whose writer aborted.
-    aborted: usize,
-}
-
-/// Checks a key and adds its dependencies to `lists`.
-pub(super) fn check(
-    table: &Table,
-    id: KeyId,
-    accesses: &[Access],
-    lists: &mut Lists,
-    scratch: &mut Scratch,
-) {
-    scratch.next_key();
-    let intermediate = match Accesses::find_writers(table, accesses, scratch) {
-        Ok(intermediate) => intermediate,
-        Err(twice) => {
-            lists.findings.record_unchecked(|| {
-                format!(
-                    "{} was appended to {} twice, so its reads are ambiguous",
-                    table.value_text(twice),
-                    table.key_text(id)
-                )
-            });
-            return;
-        }
-    };
-    let mut key = Key {
-        table,
-        id,
-        accesses,
-        order: Vec::new(),
-        writers: Vec::new(),
-        longest: None,
-        intermediate,
-        aborted: usize::MAX,
-    };
-    key.find_order(lists, scratch);
-    lists.longest[id.0 as usize] = key.longest.map(|(_, longest)| longest);
-    key.check_order(lists);
-    let mut beyond = None;
-    for run in Accesses::runs(accesses) {
-        if lists.committed.contains(run[0].txn) {
-            for access in run {
-                key.check_read(*access, &mut beyond, lists, scratch);
-            }
-            within::check(&key, run, &mut lists.findings, scratch);
-        }
-    }
-    key.lost_updates(lists);
-    key.connect(beyond.map(|access: Access| access.txn), lists, scratch);
-}
-
 impl Key<'_> {
-    /// Returns the elements of a read without the reader's own appends at the end.
-    pub(super) fn by_others<'e>(
-        &self,
-        reader: u32,
-        elements: &'e [ValueId],
-        scratch: &mut Scratch,
-    ) -> &'e [ValueId] {
-        let is_own = |element: &&ValueId| {
-            self.writer(scratch.entry(**element).writer).is_some_and(|writer| writer == reader)
-        };
-        let own = elements.iter().rev().take_while(is_own).count();
-        &elements[..elements.len() - own]
-    }
-
-    fn find_order(&mut self, lists: &Lists, scratch: &mut Scratch) {
-        let mut longest: Option<(u32, LongestRead)> = None;
-        for access in self.accesses {
-            let Action::ReadList(list) = access.action else { continue };
-            let most = longest.map_or(0, |(_, longest)| longest.len);
-            let elements = self.table.list(list);
-            if elements.len() > most && lists.committed.contains(access.txn) {
-                let len = self.by_others(access.txn, elements, scratch).len();
-                if len > most {
-                    longest = Some((access.txn, LongestRead { list, len }));
+    /// Checks all reads. Returns the transaction that first read the whole order followed by its
+    /// own appends.
+    pub(super) fn check_reads(&mut self, lists: &mut Lists, scratch: &mut Scratch) -> Option<u32> {
+        self.check_order(lists);
+        let mut beyond = None;
+        for run in Accesses::runs(self.accesses) {
+            if lists.committed.contains(run[0].txn) {
+                for access in run {
+                    self.check_read(*access, &mut beyond, lists, scratch);
                 }
+                within::check(self, run, &mut lists.findings, scratch);
             }
         }
-        self.longest = longest;
-        let Some((_, longest)) = self.longest else { return };
-        for element in longest.elements(self.table) {
-            let entry = scratch.entry(*element);
-            if entry.place == NONE {
-                entry.place = self.order.len() as u32;
-                self.order.push(*element);
-                self.writers.push(entry.writer);
-            }
-        }
-    }
-
-    pub(super) fn list(&self, action: Action) -> Option<&[ValueId]> {
-        match action {
-            Action::ReadList(list) => Some(self.table.list(list)),
-            Action::Read(ValueId::NIL) => Some(&[]),
-            _ => None,
-        }
+        self.lost_updates(lists);
+        beyond.map(|access| access.txn)
     }
 
     /// Returns the transaction with the longest read.
@@ -133,17 +35,8 @@ impl Key<'_> {
         self.reader().map_or_else(|| "nobody".to_owned(), |reader| self.table.describe(reader))
     }
 
-    /// Returns whether a read is a prefix of the version order.
-    pub(super) fn is_prefix(&self, elements: &[ValueId]) -> bool {
-        self.order.starts_with(elements)
-    }
-
     fn outcome(&self, access: u32) -> Outcome {
         self.table.txns()[self.accesses[access as usize].txn as usize].outcome
-    }
-
-    fn writer(&self, access: u32) -> Option<u32> {
-        self.accesses.get(access as usize).map(|access| access.txn)
     }
 
     /// Reports a committed write that builds on an aborted one.
@@ -373,102 +266,6 @@ impl Key<'_> {
             let version = &self.order[..version as usize];
             (table.elements_text(version), table.elements_json(version))
         });
-    }
-
-    /// Adds the dependencies of this key. `beyond` is the transaction that first read the whole
-    /// order followed by its own appends.
-    fn connect(&self, beyond: Option<u32>, lists: &mut Lists, scratch: &mut Scratch) {
-        // For each position, the writer of the next committed element at or after it.
-        let mut next: Vec<u32> = vec![NONE; self.order.len() + 1];
-        for at in (0..self.order.len()).rev() {
-            let committed = |txn: &u32| lists.committed.contains(*txn);
-            next[at] = self.writer(self.writers[at]).filter(committed).unwrap_or(next[at + 1]);
-        }
-        let mut last: Option<u32> = None;
-        for (writer, next) in self.writers.iter().zip(&next) {
-            let Some(txn) = self.writer(*writer).filter(|txn| next == txn) else { continue };
-            if let Some(before) = last.replace(txn) {
-                lists.edges.push(before, txn, DependencyKind::Ww);
-            }
-        }
-        let unread = self.unread(lists, scratch);
-        lists.has_unknown_order |= unread.len() > 1;
-        let mut tree = RangeTree::over(&unread);
-        if let Some(last) = last {
-            let own = unread.binary_search(&last).ok();
-            lists.edges.push_range(last, &mut tree, 0..unread.len(), own, DependencyKind::Ww);
-        }
-        for run in Accesses::runs(self.accesses) {
-            let reader = run[0].txn;
-            if !lists.committed.contains(reader) {
-                continue;
-            }
-            let mut before: Option<usize> = None;
-            for access in run {
-                let Some(whole) = self.list(access.action) else { continue };
-                let elements = self.by_others(reader, whole, scratch);
-                if let Some(element) = elements.last()
-                    && let Some(writer) = self.writer(scratch.entry(*element).writer)
-                    && lists.committed.contains(writer)
-                    && before != Some(elements.len())
-                {
-                    lists.edges.push(writer, reader, DependencyKind::Wr);
-                }
-                // Other elements lie between what it read and what it appended. That has already
-                // been reported.
-                let lost = whole.len() > elements.len()
-                    && !self.is_prefix(whole)
-                    && (beyond != Some(reader) || !whole.starts_with(&self.order));
-                if lost || before == Some(elements.len()) || !self.is_prefix(elements) {
-                    continue;
-                }
-                before = Some(elements.len());
-                match next[elements.len()] {
-                    NONE => {
-                        let own = unread.binary_search(&reader).ok();
-                        let all = 0..unread.len();
-                        lists.edges.push_range(reader, &mut tree, all, own, DependencyKind::Rw);
-                    }
-                    writer => lists.edges.push(reader, writer, DependencyKind::Rw),
-                }
-            }
-        }
-    }
-
-    /// Returns the committed transactions whose appends no read shows, in ascending order.
-    fn unread(&self, lists: &Lists, scratch: &mut Scratch) -> Vec<u32> {
-        let mut unread: Vec<u32> = Vec::new();
-        for access in self.accesses {
-            let Action::Append(element) = access.action else { continue };
-            if lists.committed.contains(access.txn)
-                && scratch.entry(element).place == NONE
-                && unread.last() != Some(&access.txn)
-            {
-                unread.push(access.txn);
-            }
-        }
-        if unread.is_empty() {
-            return unread;
-        }
-        // Reads that contradict the version order may show some of them.
-        let mut shown: Vec<u32> = Vec::new();
-        for access in self.accesses {
-            if let Action::ReadList(list) = access.action
-                && lists.committed.contains(access.txn)
-                && let elements = self.by_others(access.txn, self.table.list(list), scratch)
-                && !self.is_prefix(elements)
-            {
-                for element in elements {
-                    let entry = *scratch.entry(*element);
-                    if entry.place == NONE && entry.writer != NONE {
-                        shown.push(self.accesses[entry.writer as usize].txn);
-                    }
-                }
-            }
-        }
-        shown.sort_unstable();
-        unread.retain(|txn| shown.binary_search(txn).is_err());
-        unread
     }
 }
 
