@@ -34,6 +34,7 @@ mod report;
 mod rw_register;
 mod scratch;
 pub mod serial;
+mod solver;
 mod step;
 mod stop;
 mod table;

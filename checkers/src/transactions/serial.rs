@@ -12,7 +12,7 @@
 //! 3. Saturation (`saturate`) derives more of the order from what is already known, until nothing
 //!    new follows.
 //! 4. A greedy algorithm (`greedy`) orders the rest, and often succeeds.
-//! 5. If it does not, a search (`search`) with a budget decides.
+//! 5. If it does not, the solver decides within a budget (`search`).
 //!
 //! If step 3 or 5 refutes a history, it is reduced to a few reads and writes that are impossible
 //! by themselves (`reduce`), and explained by a cycle among them (`explain`).
@@ -21,7 +21,6 @@
 //! writer must be derived or found by the search as well. Sequential consistency of single
 //! operations is the serializability of transactions with one operation each.
 
-mod choices;
 mod clocks;
 mod explain;
 mod greedy;
@@ -30,16 +29,15 @@ mod problem;
 mod reduce;
 mod saturate;
 mod search;
-mod violations;
 
 use super::registers::{INITIAL, Node, ReadsFrom};
+use super::solver::{Solution, Solver};
 use super::weak::{self, Conclusion, Level};
 use crate::models::Model;
 use crate::verdict::Anomaly;
-use order::Order;
 use problem::Problem;
 use saturate::Saturation;
-use search::{Outcome, Search};
+use search::Search;
 
 /// The budget of the first attempt, in addition to one step for each transaction. Most orders are
 /// found within it. If one is not, a stronger model is tried before the rest of the budget is
@@ -268,14 +266,15 @@ fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Deci
     if let Some(blamed) = blamed {
         return (Decision::Impossible(blamed), effort);
     }
-    let points = greedy::order(&problem);
-    let mut search = Search::new(&problem, Order::new(&points, &problem.links));
-    let outcome = search.run(options.steps, stop);
-    (effort.decisions, effort.conflicts) = (search.decisions, search.conflicts);
+    let (mut solver, mut search) = (Solver::default(), Search::new(&problem, *options));
+    let outcome = solver.solve(&mut search);
+    (effort.decisions, effort.conflicts) = (solver.decisions, solver.conflicts);
     let decided = match outcome {
-        Outcome::Order => Decision::Order,
-        Outcome::Impossible => Decision::Impossible(reduce::transactions_behind_search(&search)),
-        Outcome::Budget => Decision::Open(format!(
+        Solution::Possible => Decision::Order,
+        Solution::Impossible(_) => {
+            Decision::Impossible(reduce::transactions_behind_search(&search))
+        }
+        Solution::Open => Decision::Open(format!(
             "the search for an order was given up after {} choices and {} conflicts",
             effort.decisions, effort.conflicts
         )),

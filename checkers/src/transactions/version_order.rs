@@ -7,7 +7,7 @@
 //! model forbids ([`rule`]).
 //!
 //! The search starts with the order that a replay finds ([`facts`]) and looks for forbidden
-//! cycles ([`cycle`]). Each cycle depends on choices that cannot be combined. The search changes
+//! cycles ([`cycle`]). Each cycle depends on choices that cannot be combined. The solver changes
 //! one of them, until no cycle or no choice is left ([`search`]). For most valid histories, the
 //! first order has no forbidden cycle. For an invalid one, the search ends with the cycles that
 //! rule out every choice ([`explain`]).
@@ -22,13 +22,14 @@ pub(super) use facts::{NO_WRITER, ObservationKind, VersionFacts};
 pub(super) use rule::needs_order;
 
 use super::kind::KindSet;
+use super::solver::Solution;
 use super::stop::Stop;
 use super::table::Table;
 use crate::models::Model;
 use crate::verdict::Anomaly;
 use facts::order_of_time;
 use rule::{Interpretations, Rule, rules};
-use search::{Outcome, search};
+use search::search;
 use std::cell::OnceCell;
 
 /// Decides whether models hold, based on what the reads of a history leave open.
@@ -71,23 +72,23 @@ impl VersionOrderSearch<'_> {
         let inserts = self.facts.inserted_over || self.facts.has(ObservationKind::Insert);
         if !self.facts.inserted_over {
             match search_order(strong, true) {
-                Outcome::Possible => return Some(Answer::Yes),
-                Outcome::Open => return Some(gave_up()),
-                Outcome::Impossible(proof) if !inserts && strong == weak => {
+                Solution::Possible => return Some(Answer::Yes),
+                Solution::Open => return Some(gave_up()),
+                Solution::Impossible(proof) if !inserts && strong == weak => {
                     return Some(no(&proof));
                 }
-                Outcome::Impossible(_) => {}
+                Solution::Impossible(_) => {}
             }
         }
         Some(match search_order(weak, false) {
-            Outcome::Possible => {
+            Solution::Possible => {
                 let inserts = inserts.then_some("an insertion may replace an existing row");
                 let doubts: Vec<&str> = inserts.into_iter().chain(doubt).collect();
                 let doubts = doubts.join(", or on whether ");
                 Answer::Open(format!("Whether the history is {model} depends on whether {doubts}."))
             }
-            Outcome::Open => gave_up(),
-            Outcome::Impossible(proof) => no(&proof),
+            Solution::Open => gave_up(),
+            Solution::Impossible(proof) => no(&proof),
         })
     }
 }

@@ -45,11 +45,10 @@ impl Universe {
             }
         }
         for (reader, key, kind, writer) in self.facts.unambiguous() {
-            let (read, miss) = match kind {
-                ObservationKind::Read => (DependencyKind::Wr, DependencyKind::Rw),
-                ObservationKind::Predicate => (DependencyKind::Wrp, DependencyKind::Rwp),
-                ObservationKind::Insert => continue,
-            };
+            if kind == ObservationKind::Insert {
+                continue;
+            }
+            let (read, miss) = kind.dependencies();
             let Some(writer) = writer else {
                 let at = key.0 as usize;
                 let own = writers[at].binary_search(&reader).ok();

@@ -1,13 +1,11 @@
 //! Explains in words why no order exists.
 
-use super::Goal;
-use super::choices::{Choice, common_keys};
-use super::greedy;
-use super::order::Order;
 use super::problem::{Cause, Link, Problem};
 use super::saturate::{Saturation, saturate};
 use super::search::Search;
+use super::{Goal, Options};
 use crate::transactions::registers::{CycleStep, INITIAL, Node, ReadsFrom, anomaly};
+use crate::transactions::solver::{Choice, Solver};
 use crate::verdict::Anomaly;
 
 /// The maximum depth of nested cases in an explanation.
@@ -123,20 +121,20 @@ fn split(
     depth: usize,
     stop: &dyn Fn() -> bool,
 ) -> Option<Proof> {
-    let points = greedy::order(problem);
-    let mut search = Search::new(problem, Order::new(&points, &problem.links));
-    search.run(10_000, stop);
-    let (first, second) = search.choices.all.iter().find_map(|choice| match choice {
-        Choice::Pair(first, second) => Some((*first, *second)),
-        Choice::Source { .. } => None,
+    let mut solver = Solver::default();
+    solver.solve(&mut Search::new(problem, Options { steps: 10_000, stop: Some(stop) }));
+    let (first, second) = solver.choices.iter().find_map(|choice| match choice {
+        Choice::Before(first, second) => Some((*first, *second)),
+        _ => None,
     })?;
     let mut texts = Vec::new();
     for (first, second) in [(first, second), (second, first)] {
-        let mut case = Problem::new(problem.registers, model);
-        case.links.clone_from(&problem.links);
-        case.pending_reads.clone_from(&problem.pending_reads);
-        case.readers.clone_from(&problem.readers);
-        assume(&mut case, first, second);
+        let mut case = problem.clone();
+        case.links.push(problem.tried(first, second));
+        for (key, slot) in problem.overwritten(first, second) {
+            let readers = problem.readers[slot].iter().filter(|reader| **reader != second);
+            case.links.extend(readers.map(|reader| problem.anti(*reader, key, first, second)));
+        }
         let (a, b) = (problem.registers.name(first), problem.registers.name(second));
         texts.push(format!(
             "If {a} came before {b}: {}",
@@ -144,19 +142,6 @@ fn split(
         ));
     }
     Some(Proof::no_order(texts.join(" ")))
-}
-
-/// Adds the links that follow if `first` comes before `second`.
-fn assume(problem: &mut Problem<'_, '_>, first: Node, second: Node) {
-    problem.link(problem.end(first), problem.begin(second), Cause::Tried);
-    for key in common_keys(problem, first, second) {
-        let slot = problem.registers.slot(first, key);
-        let readers = slot.map(|slot| problem.readers[slot].clone()).unwrap_or_default();
-        for reader in readers.into_iter().filter(|reader| *reader != second) {
-            let cause = Cause::Anti { key, writer: first };
-            problem.link(problem.begin(reader), problem.end(second), cause);
-        }
-    }
 }
 
 /// Returns the established name for a cycle of these links, which depends on the number of its

@@ -79,7 +79,7 @@ impl PendingRead {
 }
 
 /// The problem of ordering a history.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Problem<'r, 't> {
     pub(super) registers: &'r ReadsFrom<'t>,
     /// Whether the begin and the end of a transaction are separate points.
@@ -174,6 +174,36 @@ impl<'r, 't> Problem<'r, 't> {
 
     pub(super) fn link(&mut self, from: Point, to: Point, cause: Cause) {
         self.links.push(Link { from, to, cause });
+    }
+
+    /// Returns the link for the choice that one writer comes before another.
+    pub(super) fn tried(&self, first: Node, second: Node) -> Link {
+        Link { from: self.end(first), to: self.begin(second), cause: Cause::Tried }
+    }
+
+    /// Returns the link from a transaction that read `key` from `writer` to a `later` writer.
+    pub(super) fn anti(&self, reader: Node, key: u32, writer: Node, later: Node) -> Link {
+        Link { from: self.begin(reader), to: self.end(later), cause: Cause::Anti { key, writer } }
+    }
+
+    /// Returns the key and the slot of each write of `first` that `second` would overwrite.
+    pub(super) fn overwritten(
+        &self,
+        first: Node,
+        second: Node,
+    ) -> impl Iterator<Item = (u32, usize)> {
+        let keys = self.registers.writes(second).iter().map(|write| write.key);
+        keys.filter_map(move |key| Some((key, self.registers.slot(first, key)?)))
+    }
+
+    /// Returns the transactions that a link mentions.
+    pub(super) fn mentioned(&self, link: Link) -> impl Iterator<Item = Node> {
+        let third = match link.cause {
+            Cause::Overwritten { reader, .. } => Some(reader),
+            Cause::Anti { writer, .. } => Some(writer),
+            _ => None,
+        };
+        [self.node(link.from), self.node(link.to), third].into_iter().flatten()
     }
 
     fn add_transactions(&mut self) {

@@ -42,7 +42,7 @@ pub(super) fn transactions_behind(problem: &Problem<'_, '_>, links: &[u32]) -> V
     let mut done: BTreeSet<u32> = open.iter().copied().collect();
     while let Some(at) = open.pop() {
         let link = problem.links[at as usize];
-        nodes.extend(mentioned(problem, link));
+        nodes.extend(problem.mentioned(link));
         let Some((from, to)) = premise(problem, link) else { continue };
         // A link is derived only from links before it.
         let earlier = |point: Point| {
@@ -53,16 +53,6 @@ pub(super) fn transactions_behind(problem: &Problem<'_, '_>, links: &[u32]) -> V
         open.extend(path.into_iter().filter(|other| done.insert(*other)));
     }
     nodes.into_iter().filter(|node| *node != INITIAL).collect()
-}
-
-/// Returns the transactions that a link mentions.
-fn mentioned(problem: &Problem<'_, '_>, link: Link) -> impl Iterator<Item = Node> {
-    let third = match link.cause {
-        Cause::Overwritten { reader, .. } => Some(reader),
-        Cause::Anti { writer, .. } => Some(writer),
-        _ => None,
-    };
-    [problem.node(link.from), problem.node(link.to), third].into_iter().flatten()
 }
 
 /// Returns the premise from which a link was derived: that one point precedes another.

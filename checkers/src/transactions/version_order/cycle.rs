@@ -39,16 +39,16 @@ impl<'a> Graph<'a> {
     }
 }
 
-/// Returns cycles that the rule forbids; the list is empty if there are none. `writes` marks the
-/// transactions that write. Subtracts the arcs that it visits from `steps`, and returns `None` if
+/// Returns cycles that the rule forbids; the list is empty if there are none. `written` has the
+/// versions of each writer. Subtracts the arcs that it visits from `steps`, and returns `None` if
 /// these run out.
 pub(super) fn forbidden(
-    writes: &[bool],
+    written: &Grouped<(u32, u32)>,
     arcs: &[Arc],
     rule: Rule,
     steps: &mut u64,
 ) -> Option<Vec<Cycle>> {
-    let nodes = writes.len();
+    let nodes = written.count();
     let relevant = rule.order.or(rule.visibility);
     let relevant = if rule.looks_for_anti_dependencies() {
         relevant.or(rule.anti_dependencies)
@@ -67,7 +67,9 @@ pub(super) fn forbidden(
     // transaction. So the search follows no arcs that leave read-only transactions, except for
     // the first arc of a cycle in `missed`.
     let updates = rule.updates.then(|| {
-        Graph::new(nodes, arcs, |arc| whole.same(arc.from, arc.to) && writes[arc.from as usize])
+        Graph::new(nodes, arcs, |arc| {
+            whole.same(arc.from, arc.to) && !written.of(arc.from).is_empty()
+        })
     });
     let found = walks(updates.as_ref().unwrap_or(&graph), rule, steps)?;
     if !found.is_empty() || matches!(rule.scope, Scope::Nothing | Scope::Prefix) {

@@ -2,6 +2,7 @@
 
 mod replay;
 
+use crate::grouped::Grouped;
 use crate::transactions::cycles::Level;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::order::{self, Intervals};
@@ -23,6 +24,17 @@ pub(in crate::transactions) enum ObservationKind {
     Predicate,
     /// It inserted the key, which must have been absent.
     Insert,
+}
+
+impl ObservationKind {
+    /// Returns the dependencies from the writer that was observed, and to later writers.
+    #[inline]
+    pub(in crate::transactions) fn dependencies(self) -> (DependencyKind, DependencyKind) {
+        match self {
+            ObservationKind::Predicate => (DependencyKind::Wrp, DependencyKind::Rwp),
+            _ => (DependencyKind::Wr, DependencyKind::Rw),
+        }
+    }
 }
 
 /// One transaction's observation of one key.
@@ -232,23 +244,20 @@ impl VersionFacts {
 
     /// Returns the index of the likeliest of these versions: the last one that was present when
     /// the reader read.
-    pub(super) fn default_version(&self, observation: &Observation) -> u32 {
+    pub(super) fn default_version(&self, observation: &Observation) -> usize {
         let (key, places) = self.seen(observation);
         let moment = self.read_positions[observation.reader as usize];
         let before = |place: &u32| match self.writer(key, *place) {
             Some(writer) => self.ranks[writer as usize] < moment,
             None => true,
         };
-        places.iter().rposition(before).unwrap_or(0) as u32
+        places.iter().rposition(before).unwrap_or(0)
     }
 
-    /// Returns for each transaction whether it writes.
-    pub(super) fn writer_flags(&self) -> Vec<bool> {
-        let mut writes = vec![false; self.ranks.len()];
-        for txn in self.writers.iter().flatten() {
-            writes[*txn as usize] = true;
-        }
-        writes
+    /// Returns the key and the place of the versions that each transaction left, sorted by key.
+    pub(super) fn written(&self) -> Grouped<(u32, u32)> {
+        let of = |key| self.writers(key).iter().zip(1..).map(move |(txn, at)| (*txn, (key, at)));
+        Grouped::new(self.ranks.len(), || (0..self.keys()).flat_map(of))
     }
 
     pub(super) fn keys(&self) -> u32 {
@@ -271,15 +280,12 @@ impl VersionFacts {
         Some(self.writers[key as usize][at as usize])
     }
 
-    /// Returns the place of the version that a transaction left.
-    pub(super) fn place(&self, key: u32, txn: u32) -> Option<u32> {
-        let at = self.writers[key as usize].iter().position(|writer| *writer == txn)?;
-        Some(at as u32 + 1)
-    }
-
-    /// Returns whether the order of two versions is open.
-    pub(super) fn is_open(&self, key: u32, a: u32, b: u32) -> bool {
-        a.min(b) > self.ordered_writers[key as usize]
+    /// Returns the writers of two versions in the likeliest order, if their order is open.
+    #[inline]
+    pub(super) fn open_writers(&self, key: u32, a: u32, b: u32) -> Option<(u32, u32)> {
+        let writer = |place: u32| self.writers[key as usize][place as usize - 1];
+        (a.min(b) > self.ordered_writers[key as usize])
+            .then(|| (writer(a.min(b)), writer(a.max(b))))
     }
 
     /// Returns the observations that can have seen only one version: the reader, the key, the way

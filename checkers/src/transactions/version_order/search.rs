@@ -1,166 +1,151 @@
 //! Searches for an order of versions, and for the version that each read saw, without a forbidden
 //! cycle.
 //!
-//! A choice follows the order of time until a cycle depends on it. The choices behind a cycle
-//! cannot be combined: the latest of them is changed, and the reason is kept. If no option is
-//! left for a choice, the reasons against all its options combine into a reason against earlier
-//! choices. If there is no earlier choice either, no order exists. Changing a choice discards
-//! only the conclusions that depended on it, so that independent parts of a history are not
-//! searched again. (Ginsberg, *Dynamic Backtracking*, JAIR 1993, with a fixed order.)
+//! This is a theory of the solver. Every question has the answer that the replay suggests, until a
+//! cycle depends on it; only then does the solver hear of it. When the solver has answered all its
+//! questions, the whole graph is searched, and each forbidden cycle becomes a clause. Answers stay
+//! as they were wherever the clauses allow it, so that independent parts of a history are not
+//! searched again.
 
 use super::cycle::{Cycle, forbidden};
 use super::facts::{Arc, NO_WRITER, ObservationKind, VersionFacts};
 use super::rule::Rule;
+use crate::grouped::Grouped;
 use crate::transactions::graph::DependencyKind;
+use crate::transactions::solver::{
+    Clause, Literal, Proposal, Solution, Solver, Theory, distinct, not,
+};
 use crate::transactions::stop::Stop;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// The result of a search.
-pub(super) enum Outcome {
-    /// Some order has no forbidden cycle.
-    Possible,
-    /// Every order has one of these cycles.
-    Impossible(Vec<Vec<Arc>>),
-    /// The search gave up.
-    Open,
-}
+/// The maximum number of dependencies, which take more than a gigabyte.
+const ARCS_MAX: u64 = 60_000_000;
 
-/// An open question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum OpenChoice {
-    /// The order of two versions of a key: 0 means that the lower one comes first.
-    Pair { key: u32, low: u32, high: u32 },
+enum Subject {
+    /// The order of two writers: 0 means that it is the one of the replay.
+    Pair(u32, u32),
     /// The version that an observation saw, as an index into the versions that it can have seen.
     Seen(u32),
 }
 
-/// Choices with their options, in ascending order, and the cycles that show that they cannot be
-/// combined.
-#[derive(Clone, Debug, Default)]
-struct Reason {
-    choices: Vec<(u32, u32)>,
-    cycles: Vec<u32>,
-}
-
-struct Choice {
-    subject: OpenChoice,
-    /// The option that follows from the order of time.
-    default: u32,
-    chosen: u32,
-    /// The number of options.
-    options: u32,
-    /// The options that are ruled out, with the earlier choices that rule them out.
-    ruled_out: Vec<(u32, Reason)>,
+/// A question that some cycle depends on.
+struct Question {
+    subject: Subject,
+    /// The literal of each possible answer.
+    answers: Vec<Literal>,
+    /// The answer that the replay suggests, and the current one.
+    default: usize,
+    chosen: usize,
 }
 
 struct Search<'a> {
     facts: &'a VersionFacts,
+    time: &'a [Arc],
     rule: Rule,
     /// Whether an insertion requires that the row was absent.
     inserts: bool,
-    /// The choices that some cycle depends on, in the order in which they were found.
-    choices: Vec<Choice>,
-    known: HashMap<OpenChoice, u32, FxBuildHasher>,
-    /// The cycles found, and the choices that each of them depends on.
+    /// The key and the place of the versions that each transaction left.
+    written: Grouped<(u32, u32)>,
+    /// The questions in the order in which they were found, and how many the solver has answered.
+    questions: Vec<Question>,
+    answered: usize,
+    known: HashMap<Subject, usize, FxBuildHasher>,
     cycles: Vec<Vec<Arc>>,
-    reasons: Vec<Reason>,
+    steps: u64,
+    stop: &'a Stop<'a>,
 }
 
-/// Searches for an order that satisfies a rule and respects the dependencies in `time`.
+/// Searches for an order that satisfies a rule and respects the dependencies in `time`. If there is
+/// none, every order has one of the cycles of the proof.
 pub(super) fn search(
     facts: &VersionFacts,
     time: &[Arc],
     rule: Rule,
     inserts: bool,
-    mut steps: u64,
+    steps: u64,
     stop: &Stop<'_>,
-) -> Outcome {
+) -> Solution<Vec<Vec<Arc>>> {
+    let (questions, answered, known, cycles) = Default::default();
+    let written = facts.written();
     let mut search = Search {
         facts,
+        time,
         rule,
         inserts,
-        choices: Vec::new(),
-        known: HashMap::default(),
-        cycles: Vec::new(),
-        reasons: Vec::new(),
+        written,
+        questions,
+        answered,
+        known,
+        cycles,
+        steps,
+        stop,
     };
-    let writes = facts.writer_flags();
-    loop {
-        if let Some(reason) = search.reasons.iter().find(|reason| search.applies(reason)) {
-            let reason = reason.clone();
-            steps = steps.saturating_sub(search.reasons.len() as u64);
-            if let Err(cycles) = search.change_last_choice(reason) {
-                let cycles = cycles.into_iter().map(|at| search.cycles[at as usize].clone());
-                return Outcome::Impossible(cycles.collect());
+    let solution = Solver::default().solve(&mut search);
+    let cycle = |at: u32| search.cycles[at as usize].clone();
+    match solution {
+        Solution::Possible => Solution::Possible,
+        Solution::Impossible(proof) => Solution::Impossible(proof.into_iter().map(cycle).collect()),
+        Solution::Open => Solution::Open,
+    }
+}
+
+impl Theory for Search<'_> {
+    fn propose(&mut self, solver: &mut Solver) -> Proposal {
+        if self.answered == 0 && (self.steps == 0 || self.stop.now()) {
+            return Proposal::GiveUp;
+        }
+        while let Some(Question { answers, default, chosen, .. }) =
+            self.questions.get_mut(self.answered)
+        {
+            self.answered += 1;
+            self.steps = self.steps.saturating_sub(1);
+            let mut preferred =
+                [*chosen].into_iter().chain(*default..answers.len()).chain(0..*default);
+            let possible = preferred.find(|at| solver.value(answers[*at]) != Some(false));
+            *chosen = possible.expect("without a conflict, some answer is left");
+            if solver.value(answers[*chosen]).is_none() {
+                return Proposal::Try(answers[*chosen]);
             }
-            continue;
         }
-        let arcs = search.arcs(time);
-        let found = if stop.now() { None } else { forbidden(&writes, &arcs, rule, &mut steps) };
-        match found {
-            None => return Outcome::Open,
-            Some(cycles) if cycles.is_empty() => return Outcome::Possible,
-            Some(cycles) => cycles.into_iter().for_each(|cycle| search.note(&arcs, &cycle)),
+        let Some(arcs) = self.arcs() else { return Proposal::GiveUp };
+        self.answered = 0;
+        match forbidden(&self.written, &arcs, self.rule, &mut self.steps) {
+            None => Proposal::GiveUp,
+            Some(cycles) if cycles.is_empty() => Proposal::Accept,
+            Some(cycles) => {
+                Proposal::Require(cycles.iter().map(|of| self.clause(solver, &arcs, of)).collect())
+            }
         }
+    }
+
+    fn retract(&mut self, _level: usize) {
+        self.answered = 0;
     }
 }
 
 impl Search<'_> {
-    fn applies(&self, reason: &Reason) -> bool {
-        reason.choices.iter().all(|(at, option)| self.choices[*at as usize].chosen == *option)
+    /// Returns the current answer to a question, if some cycle depends on it.
+    fn chosen(&self, subject: Subject) -> Option<usize> {
+        self.known.get(&subject).map(|at| self.questions[*at].chosen)
     }
 
-    /// Changes the last choice of a reason. If no option is left, fails with the cycles that
-    /// prove that no order exists.
-    fn change_last_choice(&mut self, mut reason: Reason) -> Result<(), Vec<u32>> {
-        loop {
-            let Some((last, option)) = reason.choices.pop() else { return Err(reason.cycles) };
-            let choice = &mut self.choices[last as usize];
-            choice.ruled_out.push((option, reason));
-            let ruled_out =
-                |option: &u32| choice.ruled_out.iter().any(|(other, _)| other == option);
-            let others = (0..choice.options).map(|step| (choice.default + step) % choice.options);
-            if let Some(other) = others.clone().find(|option| !ruled_out(option)) {
-                self.choose(last, other);
-                return Ok(());
-            }
-            let mut all = Reason::default();
-            for (_, reason) in std::mem::take(&mut choice.ruled_out) {
-                all.choices.extend(reason.choices);
-                all.cycles.extend(reason.cycles);
-            }
-            all.choices.sort_unstable();
-            all.choices.dedup();
-            all.cycles.sort_unstable();
-            all.cycles.dedup();
-            let default = choice.default;
-            self.choose(last, default);
-            reason = all;
-        }
+    /// Returns the place of the version that a transaction left.
+    fn place(&self, key: u32, txn: u32) -> Option<u32> {
+        let written = self.written.of(txn);
+        Some(written[written.binary_search_by_key(&key, |(key, _)| *key).ok()?].1)
     }
 
-    /// Makes a choice, and discards conclusions that depended on its previous option.
-    fn choose(&mut self, at: u32, option: u32) {
-        self.choices[at as usize].chosen = option;
-        let still_holds =
-            |reason: &Reason| reason.choices.binary_search_by_key(&at, |choice| choice.0).is_err();
-        for later in &mut self.choices[at as usize + 1..] {
-            later.ruled_out.retain(|(_, reason)| still_holds(reason));
-        }
-    }
-
-    /// Returns the current option of a choice.
-    fn chosen(&self, subject: OpenChoice) -> Option<u32> {
-        self.known.get(&subject).map(|at| self.choices[*at as usize].chosen)
+    /// Returns the question that orders two versions of a key, if their order is open.
+    fn pair(&self, key: u32, a: u32, b: u32) -> Option<Subject> {
+        self.facts.open_writers(key, a, b).map(|(first, second)| Subject::Pair(first, second))
     }
 
     /// Returns whether version `a` of a key currently comes before version `b`. No version comes
     /// before itself.
     fn comes_first(&self, key: u32, a: u32, b: u32) -> bool {
-        let (low, high) = (a.min(b), a.max(b));
-        let open = self.facts.is_open(key, a, b);
-        let turned = open && self.chosen(OpenChoice::Pair { key, low, high }) == Some(1);
+        let turned = self.pair(key, a, b).and_then(|pair| self.chosen(pair)) == Some(1);
         a != b && (a < b) != turned
     }
 
@@ -168,29 +153,33 @@ impl Search<'_> {
     fn seen(&self, observation: u32) -> (u32, u32) {
         let of = &self.facts.observations[observation as usize];
         let (key, places) = self.facts.seen(of);
-        let at = match places {
-            [_] => 0,
-            _ => self
-                .chosen(OpenChoice::Seen(observation))
-                .unwrap_or_else(|| self.facts.default_version(of)),
-        };
-        (key, places[at as usize])
+        if let [only] = places {
+            return (key, *only);
+        }
+        let chosen = self.chosen(Subject::Seen(observation));
+        (key, places[chosen.unwrap_or_else(|| self.facts.default_version(of))])
     }
 
     /// Returns all dependencies under the current choices. If the versions of a key follow the
     /// order of time, edges between adjacent versions suffice, unless the rule needs more.
-    fn arcs(&self, time: &[Arc]) -> Vec<Arc> {
+    /// Returns `None` if there are too many.
+    fn arcs(&self) -> Option<Vec<Arc>> {
         let facts = self.facts;
         let mut all_pairs = vec![self.rule.needs_all_pairs(); facts.keys() as usize];
-        for choice in self.choices.iter().filter(|choice| choice.chosen == 1) {
-            if let OpenChoice::Pair { key, .. } = choice.subject {
-                all_pairs[key as usize] = true;
+        for question in self.questions.iter().filter(|question| question.chosen == 1) {
+            let Subject::Pair(first, second) = question.subject else { continue };
+            for (key, _) in self.written.of(first) {
+                all_pairs[*key as usize] |= self.place(*key, second).is_some();
             }
         }
-        let mut arcs = time.to_vec();
+        let (mut arcs, limit) = (self.time.to_vec(), self.steps.min(ARCS_MAX) as usize);
         for key in 0..facts.keys() {
             let writers = facts.writers(key);
             let count = writers.len() as u32;
+            let pairs = usize::from(all_pairs[key as usize]) * writers.len().pow(2) / 2;
+            if arcs.len() + pairs > limit {
+                return None;
+            }
             let mut push = |a: u32, b: u32| {
                 let (from, to) = (writers[a as usize - 1], writers[b as usize - 1]);
                 arcs.push(Arc { from, to, kind: DependencyKind::Ww, key, observation: NO_WRITER });
@@ -211,12 +200,7 @@ impl Search<'_> {
                 continue;
             }
             let (key, place) = self.seen(at);
-            let (read, miss) = match observation.kind {
-                ObservationKind::Predicate => (DependencyKind::Wrp, DependencyKind::Rwp),
-                ObservationKind::Read | ObservationKind::Insert => {
-                    (DependencyKind::Wr, DependencyKind::Rw)
-                }
-            };
+            let (read, miss) = observation.kind.dependencies();
             let arc = |from, to, why| Arc { from, to, kind: why, key, observation: at };
             let from = facts.writer(key, place).filter(|from| *from != observation.reader);
             arcs.extend(from.map(|from| arc(from, observation.reader, read)));
@@ -232,7 +216,7 @@ impl Search<'_> {
             }
             // Transactions after the reader's own write replaced that write, not the version that
             // it saw.
-            let own = facts.place(key, observation.reader);
+            let own = self.place(key, observation.reader);
             let own = own.filter(|own| self.comes_first(key, place, *own));
             let replaces = |(other, to): &(u32, u32)| {
                 *to != observation.reader
@@ -242,68 +226,49 @@ impl Search<'_> {
             arcs.extend(
                 writers().filter(replaces).map(|(_, to)| arc(observation.reader, to, miss)),
             );
+            if arcs.len() > limit {
+                return None;
+            }
         }
-        arcs
+        Some(arcs)
     }
 
-    /// Records a cycle and the choices that it depends on.
-    fn note(&mut self, arcs: &[Arc], cycle: &Cycle) {
+    /// Records a cycle, and returns the clause that one of the answers behind it must change.
+    fn clause(&mut self, solver: &mut Solver, arcs: &[Arc], cycle: &Cycle) -> Clause {
         let cycle: Vec<Arc> = cycle.iter().map(|at| arcs[*at as usize]).collect();
-        let mut choices = Vec::new();
+        let mut subjects = Vec::new();
         for arc in &cycle {
-            let to = self.facts.place(arc.key, arc.to);
-            // The pairs of versions whose order matters.
-            let pairs = match arc.kind {
-                DependencyKind::Ww => [(self.facts.place(arc.key, arc.from), to), (None, None)],
-                DependencyKind::Rw | DependencyKind::Rwp => {
-                    let own = self.facts.place(arc.key, arc.from);
-                    [(Some(self.seen(arc.observation).1), to), (own, to)]
-                }
-                _ => [(None, None); 2],
-            };
-            if arc.observation != NO_WRITER {
-                choices.extend(self.choice(OpenChoice::Seen(arc.observation)));
+            let precedes = |place| self.pair(arc.key, place, self.place(arc.key, arc.to)?);
+            let observation = self.facts.observations.get(arc.observation as usize);
+            if observation.is_some_and(|of| self.facts.seen(of).1.len() > 1) {
+                subjects.push(Subject::Seen(arc.observation));
             }
-            for pair in pairs {
-                let (Some(a), Some(b)) = pair else { continue };
-                if self.facts.is_open(arc.key, a, b) {
-                    let (low, high) = (a.min(b), a.max(b));
-                    choices.extend(self.choice(OpenChoice::Pair { key: arc.key, low, high }));
-                }
+            if arc.kind.is_anti() {
+                subjects.extend(precedes(self.seen(arc.observation).1));
+            }
+            if arc.kind.is_anti() || arc.kind == DependencyKind::Ww {
+                subjects.extend(self.place(arc.key, arc.from).and_then(precedes));
             }
         }
-        choices.sort_unstable();
-        choices.dedup();
-        self.reasons.push(Reason { choices, cycles: vec![self.cycles.len() as u32] });
+        let literals = subjects.into_iter().map(|of| not(self.answer(solver, of))).collect();
         self.cycles.push(cycle);
+        Clause { literals: distinct(literals), proof: vec![self.cycles.len() as u32 - 1] }
     }
 
-    /// Returns a choice with its current option, or `None` if there is only one option.
-    fn choice(&mut self, subject: OpenChoice) -> Option<(u32, u32)> {
-        let (default, options) = match subject {
-            OpenChoice::Pair { .. } => (0, 2),
-            OpenChoice::Seen(observation) => {
-                let observation = &self.facts.observations[observation as usize];
-                (
-                    self.facts.default_version(observation),
-                    self.facts.seen(observation).1.len() as u32,
-                )
-            }
-        };
-        if options < 2 {
-            return None;
+    /// Returns the literal of the current answer to a question, and adds the question if it is new.
+    fn answer(&mut self, solver: &mut Solver, subject: Subject) -> Literal {
+        let at = *self.known.entry(subject).or_insert(self.questions.len());
+        if at == self.questions.len() {
+            let (answers, default) = match subject {
+                Subject::Pair(a, b) => (vec![solver.before(a, b), solver.before(b, a)], 0),
+                Subject::Seen(read) => {
+                    let of = &self.facts.observations[read as usize];
+                    let sources = solver.add_sources(read, self.facts.seen(of).1.len());
+                    (sources, self.facts.default_version(of))
+                }
+            };
+            self.questions.push(Question { subject, answers, default, chosen: default });
         }
-        let next = self.choices.len() as u32;
-        let at = *self.known.entry(subject).or_insert(next);
-        if at == next {
-            self.choices.push(Choice {
-                subject,
-                default,
-                chosen: default,
-                options,
-                ruled_out: Vec::new(),
-            });
-        }
-        Some((at, self.choices[at as usize].chosen))
+        self.questions[at].answers[self.questions[at].chosen]
     }
 }
