@@ -2,7 +2,7 @@
 
 use super::graph::Edges;
 use super::kind::AnomalyKind;
-use super::options::{KeyRules, MixedWorkloads, Options, Workload};
+use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, UnknownOrder, conclude};
 use super::stop::Stop;
@@ -69,9 +69,21 @@ fn try_check(
     fits(&table, workload)?;
     let ranks = options.transaction_order.as_ref().map(|field| ranks(history, &table, field));
     let ranks = ranks.transpose()?.unwrap_or_default();
-    let report = infer(&table, workload, &options, ranks, stop, |inference, edges| {
-        conclude(&table, &options, workload, inference, edges, stop)
-    });
+    let check = |table: &Table, options: &Options, ranks| {
+        infer(table, workload, options, ranks, stop, |inference, edges| {
+            conclude(table, options, workload, inference, edges, stop)
+        })
+    };
+    let mut report = check(&table, &options, ranks);
+    // Lists show their order without a rule, so a rule is a further claim. Linearizability is
+    // local: it holds for all keys if their parts of the transactions are strictly serializable.
+    let is_claimed = keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
+    if workload == Workload::Append && is_claimed && report.valid == Valid::True {
+        let strict = Options { everything: false, ..Options::default() };
+        let CheckerReport { valid, why, anomalies, .. } =
+            check(&table.split_by_key(), &strict, Vec::new());
+        report = CheckerReport { valid, why, anomalies, ..report };
+    }
     if shows(&report, AnomalyKind::GarbageRead)
         && let Some(at) = parse::skipped_write(history, workload)
     {

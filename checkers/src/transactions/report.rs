@@ -276,11 +276,11 @@ impl Report<'_, '_> {
         }
         against.extend(holds.decide_open(&possible, others.into_iter(), whole));
         let named = self.options.named_kinds();
-        let counts = |(model, kinds, _): &(Model, KindSet, Anomaly)| {
+        let counts = |(model, anomaly): &(Model, Anomaly)| {
             requested.iter().any(|requested| requested.implies(*model))
-                || named.and(*kinds) == *kinds
+                || AnomalyKind::of(anomaly).is_some_and(|kind| named.contains(kind))
         };
-        let against = against.into_iter().filter(counts).map(|(.., anomaly)| anomaly);
+        let against = against.into_iter().filter(counts).map(|(_, anomaly)| anomaly);
         by_rows.into_iter().chain(against).collect()
     }
 

@@ -325,6 +325,20 @@ impl Table {
         self.row_starts.extend(other.row_starts[1..].iter().map(|at| at + end));
     }
 
+    /// Splits each transaction into one for each key that it accesses.
+    pub(super) fn split_by_key(mut self) -> Table {
+        let mut txns = Vec::new();
+        for id in self.ids() {
+            let (mut txn, range) = (*self.txn(id), self.op_range(id));
+            self.ops[range].sort_by_key(|op| op.key);
+            for of_key in self.ops(id).chunk_by(|a, b| a.key == b.key) {
+                txns.push(txn);
+                txn.start += of_key.len() as u32;
+            }
+        }
+        Table { txns, ..self }
+    }
+
     /// Returns whether the content of another table fits into this one.
     pub(super) fn has_room_for(&self, other: &Table) -> bool {
         !self.is_full(other.sizes().into_iter().max().unwrap_or_default())

@@ -55,14 +55,13 @@ impl ModelVerdicts {
 
     /// Decides those of the given models that are still open, by whether any order of versions
     /// that the reads allow satisfies them. A positive answer counts only if `whole`, that is, if
-    /// nothing was left out. Returns the violations found, each with its model and the kinds of its
-    /// cycles.
+    /// nothing was left out. Returns the violations found, each with its model.
     pub(super) fn decide_open(
         &mut self,
         possible: &VersionOrderSearch<'_>,
         models: impl Iterator<Item = Model>,
         whole: bool,
-    ) -> Vec<(Model, KindSet, Anomaly)> {
+    ) -> Vec<(Model, Anomaly)> {
         let mut against = Vec::new();
         for model in models {
             if self.of(model) != Valid::Unknown || self.open.contains_key(&model) {
@@ -72,9 +71,9 @@ impl ModelVerdicts {
                 Some(Answer::Yes) if whole => {
                     self.note(model, Valid::True, Model::implies);
                 }
-                Some(Answer::No(kinds, anomaly)) => {
+                Some(Answer::No(anomaly)) => {
                     self.note(model, Valid::False, Model::implies);
-                    against.push((model, kinds, *anomaly));
+                    against.push((model, *anomaly));
                 }
                 Some(Answer::Open(why)) => {
                     self.open.insert(model, why);

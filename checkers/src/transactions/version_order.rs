@@ -21,7 +21,6 @@ mod search;
 pub(super) use facts::{NO_WRITER, ObservationKind, VersionFacts};
 pub(super) use rule::needs_order;
 
-use super::kind::KindSet;
 use super::solver::Solution;
 use super::stop::Stop;
 use super::table::Table;
@@ -46,8 +45,8 @@ pub(super) struct VersionOrderSearch<'a> {
 /// The answer to whether a model holds.
 pub(super) enum Answer {
     Yes,
-    /// The model does not hold: every order has a cycle of one of these kinds, as the anomaly shows.
-    No(KindSet, Box<Anomaly>),
+    /// The model does not hold, with the anomaly that proves it.
+    No(Box<Anomaly>),
     /// The model could not be decided, with the reason.
     Open(String),
 }
@@ -68,7 +67,7 @@ impl VersionOrderSearch<'_> {
         let search_order =
             |rule: Rule, inserts: bool| search(facts, &time, rule, inserts, self.steps, self.stop);
         let gave_up = || Answer::Open(format!("The search for a {model} order gave up."));
-        let no = |proof: &[_]| explain::impossible(self.table, model, proof);
+        let no = |proof: &[_]| Answer::No(Box::new(explain::impossible(self.table, model, proof)));
         let inserts = self.facts.inserted_over || self.facts.has(ObservationKind::Insert);
         if !self.facts.inserted_over {
             match search_order(strong, true) {

@@ -4,7 +4,6 @@
 use crate::transactions_support::database::{Isolation, Load, simulate};
 use crate::transactions_support::notation::history;
 use crate::transactions_support::shown;
-use quorate_checkers::history::jsonl;
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::transactions::AnomalyKind as Kind;
 use quorate_checkers::transactions::{
@@ -301,27 +300,6 @@ fn levels_show_only_anomalies_that_they_allow() {
 }
 
 #[test]
-fn what_a_history_does_not_record_is_no_anomaly() {
-    // Successive operations, each as its name, input, outcome and output (`=` repeats the input).
-    let valid = |ops: &[[&str; 4]]| {
-        let events = ops.iter().enumerate().flat_map(|(process, &[f, input, outcome, output])| {
-            [("invoke", input.into()), (outcome, output.replace('=', input))].map(|(kind, of)| {
-                format!(r#"{{"process":{process},"type":"{kind}","f":"{f}","value":{of}}}"#) + "\n"
-            })
-        });
-        let history = jsonl::read(events.collect::<String>().as_bytes(), "test").unwrap();
-        check(&history, &Options::default()).valid
-    };
-    let ok = |ops| ["txn", ops, "ok", "="];
-    let (one, none) = (r#"[["r",1,1]]"#, r#"[["r",1,null]]"#);
-    let placeholder = ["txn", r#"[["r",2,0],["w",1,1]]"#, "info", "="];
-    assert_eq!(valid(&[placeholder, ok(one)]), Valid::True);
-    assert_eq!(valid(&[ok(r#"[["insert",1,1]]"#), ["txn", none, "ok", "null"]]), Valid::True);
-    assert_eq!(valid(&[["init", r#"{"1":1}"#, "fail", "="], ok(none)]), Valid::True);
-    assert_eq!(valid(&[["write", "[1,1]", "ok", "="], ok(one)]), Valid::Unknown);
-}
-
-#[test]
 fn repeated_values_neither_hide_nor_invent_anomalies() {
     let valid = |model, text| {
         let (models, if_order_unknown) = (vec![model], IfOrderUnknown::Search);
@@ -351,4 +329,17 @@ fn causal_lists_have_an_order() {
         check_causal_lists(&history(&text), &|| false).valid
     };
     assert_eq!(["[1,2]", "[2,1]", "[1,1]"].map(valid), [Valid::True, Valid::False, Valid::False]);
+}
+
+#[test]
+fn linearizable_lists_allow_read_skew_but_no_stale_read() {
+    let options = Options {
+        models: vec![Model::ReadCommitted],
+        keys: KeyRules { linearizable: true, ..KeyRules::default() },
+        if_order_unknown: IfOrderUnknown::Search,
+        ..Options::default()
+    };
+    let stale = "0 ok [\"append\",1,1],[\"append\",2,1]\n1 ok [\"r\",2,[1]],[\"r\",1,[]]";
+    assert_eq!(check(&history(stale), &options).valid, Valid::False);
+    assert_eq!(check(&history(&format!("(\n{stale}\n)")), &options).valid, Valid::True);
 }

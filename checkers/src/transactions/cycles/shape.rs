@@ -36,7 +36,7 @@ impl Level {
 }
 
 /// The shape of a cycle, which its edges determine independently of the level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Shape {
     G0,
     G1c,
@@ -106,6 +106,13 @@ impl Shape {
 }
 
 /// Returns the kind of anomaly of a cycle with these edges.
-pub(in crate::transactions) fn classify(whys: &[DependencyKind]) -> Kind {
+pub(super) fn classify(whys: &[DependencyKind]) -> Kind {
     Shape::of(whys).kind(Level::of(whys), whys.iter().any(|why| why.is_predicate()))
+}
+
+/// Returns the kind of anomaly if it is open which of several cycles occurred. Only the mildest is
+/// certain: a severe name would blame a level that the history may satisfy.
+pub(in crate::transactions) fn classify_any(cycles: &[Vec<DependencyKind>]) -> Kind {
+    let (shape, all) = (cycles.iter().map(|whys| Shape::of(whys)).max(), cycles.concat());
+    shape.unwrap_or(Shape::G2).kind(Level::of(&all), all.iter().any(|why| why.is_predicate()))
 }

@@ -1,5 +1,6 @@
 //! Compares the search with all simple cycles of small random graphs.
 
+use super::shape::classify;
 use super::*;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

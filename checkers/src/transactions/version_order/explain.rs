@@ -1,11 +1,9 @@
 //! Explains in words why no order of versions satisfies a model.
 
-use super::Answer;
 use super::facts::Arc;
 use crate::models::Model;
-use crate::transactions::cycles::classify;
+use crate::transactions::cycles::classify_any;
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::kind::{AnomalyKind, KindSet};
 use crate::transactions::options::CHECKER;
 use crate::transactions::table::{KeyId, Table};
 use crate::verdict::Anomaly;
@@ -15,7 +13,7 @@ use serde_json::{Map, json};
 const REPORTED_MAX: usize = 4;
 
 /// Reports that every order has one of these cycles.
-pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Answer {
+pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Anomaly {
     let mut txns: Vec<u32> = proof.iter().flatten().flat_map(|arc| [arc.from, arc.to]).collect();
     txns.sort_unstable();
     txns.dedup();
@@ -43,20 +41,17 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ans
             cycles.join("; or ")
         )
     };
-    let kind = |cycle: &Vec<Arc>| classify(&cycle.iter().map(|arc| arc.kind).collect::<Vec<_>>());
-    let kinds: KindSet = proof.iter().map(kind).collect();
+    let kinds: Vec<_> = proof.iter().map(|of| of.iter().map(|arc| arc.kind).collect()).collect();
     let ops = table.events(txns.iter().copied());
     let mut evidence = Map::new();
     evidence.insert("cases".into(), json!(cycles));
-    let anomaly = Anomaly {
-        // No single cycle is certain, so the mildest one gives the name.
-        kind: kinds.iter().last().unwrap_or(AnomalyKind::G2).name().into(),
+    Anomaly {
+        kind: classify_any(&kinds).name().into(),
         checker: CHECKER.into(),
         explanation: format!("Let {}. {text}", transactions.join("; ")),
         ops,
         evidence: evidence.into(),
-    };
-    Answer::No(kinds, Box::new(anomaly))
+    }
 }
 
 /// Describes one dependency.
