@@ -22,6 +22,7 @@ pub mod paxos;
 pub mod queue;
 pub mod raft;
 pub mod registry;
+pub mod replica;
 pub mod saga;
 pub mod seed;
 mod sessions;

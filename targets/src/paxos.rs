@@ -13,10 +13,8 @@
 //! | `acceptor` | promises and accepted values | section 2.2 |
 //! | `leader` | electing a leader, and proposing values | sections 2.2 to 2.5 and 3 |
 //! | `follower` | answering a leader, and learning chosen values | section 2.3 |
-//! | `reads` | reads that need no slot | |
-//! | `group` | a member of a Paxos group as a pure state machine | |
-//! | `replica` | a node that hosts a group and a replicated state machine | |
-//! | `kv` | the key-value store as such a state machine | |
+//! | `heartbeat` | announcing chosen slots, and confirming reads | |
+//! | `group` | a member of a Paxos group, as a protocol for a [`Replica`] | |
 //! | `invariants` | properties that must hold across all nodes at any time | section 2.1 |
 //!
 //! **Comparison with Raft.** Sessions and state machine are those of [`raft-kv`](crate::raft), so
@@ -33,27 +31,18 @@ mod acceptor;
 mod ballot;
 mod group;
 pub mod invariants;
-mod kv;
-mod replica;
 
 /// A slot of the log.
-pub use crate::raft::Index as Slot;
+pub use crate::replica::Index as Slot;
 pub use acceptor::{Acceptor, Proposal};
 pub use ballot::Ballot;
-pub use group::{Group, GroupInput, GroupMessage, GroupOutput, GroupRecord, GroupTimer};
-pub use kv::PaxosKv;
-pub use replica::{Entry, Message, Record, Replica, RequestOrigin, State, StateMachine};
-pub(crate) use replica::{OPEN_MAX, OpenRequests};
+pub use group::{Group, GroupMessage, GroupRecord, GroupTimer};
 
-use std::time::Duration;
+use crate::raft::Machine;
+use crate::replica::{LogValue, Replica};
 
-/// The configuration of a group, equal at all members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// The minimum time that a follower waits for a sign of its leader.
-    pub election_timeout: Duration,
-    /// The interval between a leader's heartbeats.
-    pub heartbeat: Duration,
-    /// The number of nodes that must accept a proposal; a majority if absent.
-    pub accept_quorum: Option<usize>,
-}
+/// A node with the state machine `M`, replicated by Paxos.
+pub type PaxosReplica<M> = Replica<M, Group<LogValue<M>>>;
+
+/// A node of the Paxos store.
+pub type PaxosKv = PaxosReplica<Machine>;

@@ -4,7 +4,7 @@
 //! message that is not settled in time returns to its queue, for other clients. So each message
 //! is delivered at least once.
 //!
-//! The queues are a state machine on the consensus library of [`paxos`](crate::paxos), as
+//! The queues are a state machine in a [`replica`](crate::replica) on Paxos, as
 //! `RabbitMQ`'s quorum queues are one on Raft (<https://www.rabbitmq.com/docs/quorum-queues>).
 //! All client requests are in one log, so every node has the same queues.
 //!
@@ -28,14 +28,15 @@ use crate::api::queue::{DeliveryTag, Request, Response};
 use crate::bugs::Bug;
 use crate::node::Config;
 use crate::options::Reader;
-use crate::paxos::{Replica, Slot, StateMachine};
+use crate::paxos::{PaxosReplica, Slot};
+use crate::replica::StateMachine;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A node of the queue service.
-pub type QueueNode = Replica<Queues>;
+pub type QueueNode = PaxosReplica<Queues>;
 
 /// The state machine: all queues.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -130,7 +131,8 @@ impl StateMachine for Queues {
 
     fn rules(options: &mut Reader<'_>, config: &Config) -> Rules {
         Rules {
-            lease: options.positive("lease-beats", 20),
+            // A message that returns only after the final phase of a run would count as lost.
+            lease: options.number("lease-beats", 20, 1..=200),
             returns: options.positive("returns", 5),
             plain_tags: config.has(Bug::StaleAck),
             dead_letter_once: config.has(Bug::DeadLetterOnce),
@@ -154,12 +156,8 @@ impl StateMachine for Queues {
         Response::Done
     }
 
-    fn refused(_: &Command, why: &str) -> Response {
-        Response::Error { definite: true, reason: why.to_owned() }
-    }
-
-    fn unknown(_: &Command, why: &str) -> Response {
-        Response::Error { definite: false, reason: why.to_owned() }
+    fn error(_: &Command, definite: bool, why: &str) -> Response {
+        Response::Error { definite, reason: why.to_owned() }
     }
 
     fn beat(&mut self, term: u64, rules: &Rules) -> Option<Command> {

@@ -3,39 +3,33 @@
 //! Sources: Ongaro & Ousterhout, *In Search of an Understandable Consensus Algorithm*, 2014
 //! ("paper"); Ongaro, *Consensus: Bridging Theory and Practice*, 2014 ("thesis").
 //!
-//! The nodes agree on one log of requests and apply it in order. A majority elects at most one
-//! leader per term, and only the leader creates entries. Once a majority has an entry of the
-//! leader's own term on disk, it is committed together with all earlier entries, and they are never
-//! lost. Each file covers one idea:
+//! The nodes agree on one log. Time is divided into *terms*, a majority elects at most one leader
+//! per term, and only the leader creates entries. Once a majority has an entry of the leader's own
+//! term on disk, it is *committed* together with all earlier entries. Committed entries are never
+//! lost: any two majorities share a node, and that node votes only for a candidate that has them.
+//!
+//! [`Raft`] is the protocol alone. It reacts to messages and timers, and leaves [`Action`]s for its
+//! [`Replica`](crate::replica), which talks to the clients, applies the committed entries and takes
+//! snapshots. Each file covers one idea:
 //!
 //! | file | idea | source |
 //! |---|---|---|
 //! | `log` | entries, terms, the compacted prefix | paper 5.3 |
 //! | `election` | timeouts, pre-vote, votes, resignation | paper 5.2, 5.4.1; thesis 6.2, 9.6 |
 //! | `replication` | pipelining, repair of diverged logs, commit | paper 5.3, 5.4.2; thesis 10.2 |
-//! | `follower` | the follower's side of replication | paper 5.3 |
-//! | `reads` | linearizable reads without a log entry | thesis 6.4 |
-//! | `requests`, `command` | proposing and forwarding requests | thesis 6.2 |
-//! | `txn` | transactions over several keys, at five isolation levels | see there |
-//! | `machine`, `store` | the state machine; retries are applied once | thesis 6.3 |
-//! | `journal` | records on disk, recovery, snapshots | paper section 7; thesis 5.1 |
+//! | `follower` | the follower's side of replication | paper 5.3 and section 7 |
+//! | `journal` | records on disk, and recovery | thesis 3.8 |
 //! | `invariants` | properties that must hold across all nodes at any time | paper, figure 3 |
+//! | `machine`, `command`, `store` | the key-value store as a state machine | |
+//! | `kv`, `txn` | its node, with transactions at five isolation levels | see there |
 //!
-//! **Sync before send.** Term, vote and entries are appended and synced before any message that
-//! depends on them. All messages but one kind go through `RaftKv::send`, which syncs first. The
-//! exception: a leader sends new entries to its followers while it still writes them to its own
-//! disk (thesis, 10.2.1). That is safe because it counts itself towards a majority only in a later
-//! step, whose effects wait for the sync. Most steps sync at most once.
+//! **Sync before send.** Term, vote and entries are on disk before any message that depends on
+//! them. There is one exception: a leader sends new entries to its followers while it still writes
+//! them to its own disk (thesis, 10.2.1). That is safe because it counts itself towards a majority
+//! only in a later step, whose effects wait for the sync.
 //!
-//! **Answers to clients.** `Done`, a value or a mismatch is sent once the entry is applied. An
-//! error is `definite` only if the request was never appended, or if another entry is *committed*
-//! at its index. If another leader has overwritten the request in some logs, it may still survive
-//! in others. A node therefore tracks its pending requests even after it has lost the leadership,
-//! until the log is committed past their index.
-//!
-//! **Cost.** A step costs O(what changes): entries are shared, terms are found by binary search,
-//! and a snapshot takes O(state) every `snapshot-every` entries. An idle cluster sends only
-//! heartbeats.
+//! **Cost.** A step costs O(what changes): values are shared, and terms are found by binary search.
+//! An idle cluster sends only heartbeats.
 //!
 //! Each built-in bug (see [`crate::bugs`]) is a single condition at the point where a developer
 //! could make that mistake. With a bug enabled, the assertions in this module may not hold; the
@@ -47,20 +41,19 @@ mod election;
 mod follower;
 pub mod invariants;
 mod journal;
+mod kv;
 mod log;
 mod machine;
 mod message;
-mod position;
-mod reads;
 mod replication;
-mod requests;
 mod store;
 mod txn;
 
+pub use crate::replica::Index;
 pub use command::{Command, Request, Response, Transact, Work, Write};
-pub use journal::Options;
-pub use log::{Entry, Index, Log, Term};
-pub use machine::{Machine, Rules, Snapshot};
+pub use kv::{KvTimer, RaftKv};
+pub use log::{Entry, Log, Term};
+pub use machine::Machine;
 pub use message::{Append, AppendReply, AppendResult, Message, Record, Timer, Vote, VoteRequest};
 pub use store::UndoLog;
 pub use txn::Isolation;
@@ -70,55 +63,38 @@ pub(crate) use draft::{Draft, ReadView};
 pub(crate) use store::Store;
 
 use crate::bugs::Bug;
-use crate::node::{Config, Context, Input, Node, NodeId, Status};
-use requests::{Origin, Pending};
+use crate::node::{Config, NodeId};
+use crate::options::Reader;
+use crate::replica::{Action, Consensus, Data, Timing};
 use std::collections::{BTreeMap, BTreeSet};
-use txn::Txns;
 
-/// The maximum number of entries in one message.
-pub const MAX_ENTRIES: usize = 256;
-/// The maximum number of unacknowledged messages with entries per follower. Further entries wait
-/// for an acknowledgement and are then sent together.
-pub const MAX_IN_FLIGHT: u32 = 8;
-/// The maximum number of pending requests, and of waiting reads. Beyond it, a leader refuses new
-/// requests, and other nodes forget the oldest one that they have forwarded.
-pub const MAX_PENDING: usize = 4096;
-
-/// A node of the Raft store.
-#[derive(Debug)]
-pub struct RaftKv {
+/// A member of a Raft group whose log holds values of type `V`.
+#[derive(Clone, Debug)]
+pub struct Raft<V: Data> {
     config: Config,
-    options: Options,
-    /// The number of times that this node has started; distinguishes its incarnations.
-    boots: u64,
+    timing: Timing,
     /// The latest term that this node has seen. On disk.
     term: Term,
     /// The candidate that it voted for in that term. On disk.
     vote: Option<NodeId>,
     /// The log after the snapshot. On disk.
-    log: Log,
+    log: Log<V>,
     /// The highest index known to be committed.
     commit: Index,
-    /// The highest index that is applied to `machine`.
-    applied: Index,
-    machine: Machine,
     role: Role,
     /// The current leader, as long as this node hears from it.
     leader: Option<NodeId>,
-    /// Requests in the log whose outcome is not known yet.
-    pending: BTreeMap<(Index, Term), Pending>,
-    /// Requests of this node's clients that were forwarded to a leader and are not answered yet.
-    forwarded: BTreeSet<u64>,
-    /// Interactive transactions of this node's clients.
-    txns: Txns,
-    /// Whether records were appended since the last sync.
-    unsynced: bool,
+    /// Its own proposals, until some entry is committed at their index. One that is overwritten in
+    /// this log may still survive in another.
+    proposed: BTreeMap<(Index, Term), V>,
     /// Whether a delayed sync is scheduled (bugs `ack-before-sync` and `heartbeat-vouches`).
     late_sync: bool,
+    /// The actions that the replica has not taken yet.
+    out: Vec<Action<Self>>,
 }
 
 /// The role of a node in its term.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Role {
     Follower,
     /// Asks whether it would win an election; holds the nodes that said yes.
@@ -128,88 +104,172 @@ enum Role {
     Leader(replication::LeaderState),
 }
 
-impl Node for RaftKv {
-    const API: &'static str = "kv";
-    const MORE_APIS: &'static [&'static str] = &["txn"];
-
-    type Message = Message;
-    type Request = Request;
-    type Response = Response;
-    type Record = Record;
+impl<V: Data> Consensus for Raft<V> {
+    type Value = V;
+    type Message = Message<V>;
+    /// A snapshot comes with a heartbeat whose `prev` is the last entry in the snapshot.
+    type Header = Append<V>;
+    type Record = Record<V>;
     type Timer = Timer;
 
-    fn boot(config: Config, journal: Vec<Record>) -> Result<RaftKv, String> {
-        journal::boot(config, journal)
+    const HEARTBEAT: Timer = Timer::Heartbeat;
+
+    fn new(config: Config, timing: Timing, _: &mut Reader<'_>) -> Raft<V> {
+        Raft {
+            config,
+            timing,
+            term: Term(0),
+            vote: None,
+            log: Log::new(Index(0), Term(0)),
+            commit: Index(0),
+            role: Role::Follower,
+            leader: None,
+            proposed: BTreeMap::new(),
+            late_sync: false,
+            out: Vec::new(),
+        }
     }
 
-    fn step(&mut self, input: Input<RaftKv>, cx: &mut Context<'_, RaftKv>) {
-        match input {
-            Input::Start => self.start(cx),
-            Input::Message { from, message } => self.receive(from, message, cx),
-            Input::Request { id, request } => self.on_request(id, request, cx),
-            Input::Timer(timer) => self.on_timer(timer, cx),
+    fn replay(&mut self, record: Record<V>) -> Result<(), String> {
+        self.restore(record)
+    }
+
+    fn records(&self) -> Vec<Record<V>> {
+        let base = Record::Base { index: self.log.base(), term: self.log.base_term() };
+        let entries = self.log.iter().map(|(index, entry)| Record::Entry(index, entry.clone()));
+        [base, self.vote_record()].into_iter().chain(entries).collect()
+    }
+
+    fn compact(&mut self, index: Index) {
+        // At a restart, the term is not known yet; it follows in the journal.
+        self.skip_to(index, self.log.term_at(index).unwrap_or_default());
+    }
+
+    fn start(&mut self) {
+        self.start_election_timeout();
+    }
+
+    fn receive(&mut self, from: NodeId, message: Message<V>) {
+        match message {
+            Message::PreVote(request) => self.on_pre_vote(from, request),
+            Message::PreVoteReply(vote) => self.on_pre_vote_reply(from, vote),
+            Message::Vote(request) => self.on_vote(from, request),
+            Message::VoteReply(vote) => self.on_vote_reply(from, vote),
+            Message::Append(append) => self.on_append(from, append),
+            Message::AppendReply(reply) => self.on_append_reply(from, reply),
         }
-        self.sync(cx);
-        debug_assert!(self.applied <= self.commit, "only committed entries are applied");
+    }
+
+    fn install(&mut self, from: NodeId, index: Index, heartbeat: Append<V>) -> bool {
+        let adopts = heartbeat.term >= self.term && index > self.commit;
+        if adopts {
+            self.skip_to(index, heartbeat.prev_term);
+        }
+        self.on_append(from, heartbeat);
+        adopts
+    }
+
+    fn on_timer(&mut self, timer: Timer) {
+        match timer {
+            Timer::Silence => self.on_silence(),
+            Timer::Campaign => self.campaign(),
+            Timer::Heartbeat => self.on_heartbeat(),
+            Timer::CheckQuorum => self.on_check_quorum(),
+            Timer::LateSync => {
+                self.late_sync = false;
+                self.out.push(Action::Sync);
+            }
+        }
+    }
+
+    fn propose(&mut self, value: V) {
+        let index = self.append(Entry { term: self.term, value: Some(value.clone()) });
+        self.proposed.insert((index, self.term), value);
+        self.replicate();
+    }
+
+    fn confirm(&mut self, read: u64) {
+        if self.config.has(Bug::StaleRead) {
+            self.out.push(Action::Confirmed(read));
+        } else if let Role::Leader(leader) = &mut self.role {
+            leader.rounds.add(read);
+            self.confirm_reads();
+        }
+    }
+
+    fn take_actions(&mut self) -> Vec<Action<Self>> {
         debug_assert!(
             self.commit <= self.log.last() || !self.config.bugs.is_empty(),
             "committed entries are in the log"
         );
+        std::mem::take(&mut self.out)
     }
 
-    fn status(&self) -> Status {
-        let (role, ready) = match &self.role {
-            Role::Follower => ("follower", self.leader.is_some()),
-            Role::PreCandidate(_) => ("pre-candidate", false),
-            Role::Candidate(_) => ("candidate", false),
-            Role::Leader(leader) => ("leader", self.commit >= leader.floor),
-        };
-        Status {
-            role: role.to_owned(),
-            leader: self.leader,
-            term: self.term.0,
-            commit: self.commit.0,
-            applied: self.applied.0,
-            ready,
+    fn role(&self) -> &'static str {
+        match self.role {
+            Role::Follower => "follower",
+            Role::PreCandidate(_) => "pre-candidate",
+            Role::Candidate(_) => "candidate",
+            Role::Leader(_) => "leader",
         }
+    }
+
+    fn is_leader(&self) -> bool {
+        matches!(self.role, Role::Leader(_))
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        self.leader
+    }
+
+    fn term(&self) -> u64 {
+        self.term.0
+    }
+
+    fn base(&self) -> Index {
+        self.log.base()
+    }
+
+    fn open(&self) -> usize {
+        self.proposed.len()
     }
 }
 
-impl RaftKv {
-    fn start(&mut self, cx: &mut Context<'_, RaftKv>) {
-        self.persist(Record::Boot(self.boots), cx);
-        self.start_election_timeout(cx);
+impl<V: Data> Raft<V> {
+    /// Returns the log.
+    pub fn log(&self) -> &Log<V> {
+        &self.log
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, RaftKv>) {
-        match message {
-            Message::PreVote(request) => self.on_pre_vote(from, request, cx),
-            Message::PreVoteReply(vote) => self.on_pre_vote_reply(from, vote, cx),
-            Message::Vote(request) => self.on_vote(from, request, cx),
-            Message::VoteReply(vote) => self.on_vote_reply(from, vote, cx),
-            Message::Append(append) => self.on_append(from, append, cx),
-            Message::AppendReply(reply) => self.on_append_reply(from, reply, cx),
-            Message::Install { term, round, snapshot } => {
-                self.on_install(from, term, round, &snapshot, cx);
-            }
-            Message::Forward { term, id, command } => {
-                self.on_forward(Origin::Peer(from, id), term, command, cx);
-            }
-            Message::Answer { id, response } => self.on_answer(id, response, cx),
+    /// Commits the entries up to `index`, which also decides this node's proposals up to there.
+    fn commit_to(&mut self, index: Index) {
+        while self.commit < index
+            && let Some(entry) = self.log.get(self.commit.next())
+        {
+            self.commit = self.commit.next();
+            self.proposed.remove(&(self.commit, entry.term));
+            self.out.push(Action::Apply(self.commit, entry.value.clone()));
         }
+        self.end_proposals(Action::Replaced);
     }
 
-    fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, RaftKv>) {
-        match timer {
-            Timer::Silence => self.on_silence(cx),
-            Timer::Campaign => self.campaign(cx),
-            Timer::Heartbeat => self.on_heartbeat(cx),
-            Timer::CheckQuorum => self.on_check_quorum(cx),
-            Timer::LateSync => {
-                self.late_sync = false;
-                cx.sync();
-            }
-            Timer::Sweep => self.on_sweep(cx),
+    /// Lets the log begin after a snapshot. Later entries remain if the log matches the snapshot.
+    fn skip_to(&mut self, index: Index, term: Term) {
+        if self.log.term_at(index) == Some(term) {
+            self.log.compact(index);
+        } else {
+            self.log = Log::new(index, term);
+        }
+        self.commit = index;
+        self.end_proposals(Action::Skipped);
+    }
+
+    /// Reports the outcome of the proposals that remain at committed indexes.
+    fn end_proposals(&mut self, outcome: fn(V) -> Action<Self>) {
+        while let Some(first) = self.proposed.first_entry()
+            && first.key().0 <= self.commit
+        {
+            self.out.push(outcome(first.remove()));
         }
     }
 
@@ -219,48 +279,13 @@ impl RaftKv {
         if self.config.has(Bug::MinorityQuorum) { (majority - 1).max(1) } else { majority }
     }
 
-    /// Sends a message, after a sync of everything that it may depend on.
-    fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, RaftKv>) {
-        self.sync(cx);
-        cx.send(to, message);
-    }
-
     /// Returns a copy of the other members, so that the caller can change the node while it
     /// iterates.
     fn peers(&self) -> Vec<NodeId> {
         self.config.peers().collect()
     }
-}
 
-/// Accessors for invariants and tests.
-impl RaftKv {
-    /// Returns the current term.
-    pub fn term(&self) -> Term {
-        self.term
-    }
-
-    /// Checks whether this node believes that it is the leader.
-    pub fn is_leader(&self) -> bool {
-        matches!(self.role, Role::Leader(_))
-    }
-
-    /// Returns the log.
-    pub fn log(&self) -> &Log {
-        &self.log
-    }
-
-    /// Returns the highest index that is known to be committed.
-    pub fn commit(&self) -> Index {
-        self.commit
-    }
-
-    /// Returns the highest index that is applied.
-    pub fn applied(&self) -> Index {
-        self.applied
-    }
-
-    /// Returns the state machine, with all entries up to [`RaftKv::applied`].
-    pub fn machine(&self) -> &Machine {
-        &self.machine
+    fn send(&mut self, to: NodeId, message: Message<V>) {
+        self.out.push(Action::Send(to, message));
     }
 }

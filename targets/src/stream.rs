@@ -51,8 +51,9 @@ pub use log::{Log, LogRecord, RecordRole};
 use crate::api::kv::Session;
 use crate::api::log::{ConsumerPosition, Request, Response};
 use crate::bugs::Bug;
-use crate::node::{Config, Context, Effect, Input, Node, NodeId, RequestId, Status};
-use crate::paxos::{self, GroupTimer, OpenRequests, Replica, RequestOrigin};
+use crate::node::{Config, Context, Input, Node, NodeId, RequestId, Status};
+use crate::paxos::{self, GroupTimer, PaxosReplica};
+use crate::replica::{Consensus, Embedding, OpenRequests, RequestOrigin};
 use consumers::Consumer;
 use controller::{Acks, ControllerCommand, Rules};
 use coordinator::CoordinatedTxn;
@@ -68,6 +69,15 @@ const BEAT: Duration = Duration::from_millis(50);
 const NODE_TIMEOUT: u64 = 10;
 /// With the bugs `lazy-flush` and `last-one-standing`, the number of beats between two syncs.
 const FLUSH_EVERY: u64 = 6;
+
+/// A node's replica of the controller.
+type Controller = PaxosReplica<ControllerState>;
+
+const CONTROLLER: Embedding<Controller, Stream> = Embedding {
+    message: |message| Message::Controller { message },
+    record: Record::Controller,
+    timer: Timer::Controller,
+};
 
 /// The recipient of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,7 +103,7 @@ pub enum Message {
     /// A message of the controller.
     Controller {
         /// The message.
-        message: paxos::Message<ControllerState>,
+        message: <Controller as Node>::Message,
     },
     /// A request, forwarded to the leader of the partition.
     Forward {
@@ -164,7 +174,7 @@ pub enum Message {
 #[serde(rename_all = "kebab-case")]
 pub enum Record {
     /// A record of the controller.
-    Controller(paxos::Record<ControllerState>),
+    Controller(<Controller as Node>::Record),
     /// New messages of a partition.
     Append {
         /// The partition.
@@ -208,7 +218,7 @@ struct LocalPartition {
 pub struct Stream {
     id: NodeId,
     bugs: Vec<Bug>,
-    controller: Replica<ControllerState>,
+    controller: Controller,
     rules: Rules,
     parts: Vec<LocalPartition>,
     open_requests: OpenRequests,
@@ -253,7 +263,7 @@ impl Node for Stream {
             }
         }
         let (id, bugs) = (config.id, config.bugs.clone());
-        let controller = Replica::<ControllerState>::boot(config, records)?;
+        let controller = Controller::boot(config, records)?;
         let rules = controller.rules().clone();
         let part = |number| {
             let log = logs.remove(&number).unwrap_or_default();
@@ -331,43 +341,24 @@ impl Stream {
     }
 
     /// Passes an input to this node's replica of the controller, and acts on its decisions.
-    fn step_controller(
-        &mut self,
-        input: Input<Replica<ControllerState>>,
-        cx: &mut Context<'_, Stream>,
-    ) {
-        let (now, mut effects, before) = (cx.now(), Vec::new(), self.controller.applied());
-        Context::run(now, cx.rng(), &mut effects, |inner| {
-            self.controller.step(input, inner);
+    fn step_controller(&mut self, input: Input<Controller>, cx: &mut Context<'_, Stream>) {
+        let before = self.controller.applied();
+        let logs = || {
+            let logs = (0..).zip(&self.parts).filter(|(_, part)| part.log.end() > 0);
+            let logs = logs.map(|(partition, LocalPartition { log, .. })| Record::Append {
+                partition,
+                high: log.high,
+                records: log.all().to_vec(),
+            });
+            logs.collect()
+        };
+        // Decisions are learned from the log, not from replies.
+        CONTROLLER.run(cx, logs, |cx| {
+            self.controller.step(input, cx);
             if self.controller.applied() != before && self.controller.machine().has_clients() {
-                self.controller.announce(inner);
+                self.controller.drive(paxos::Group::announce, cx);
             }
         });
-        for effect in effects {
-            match effect {
-                // The controller has its own syncs, and does not wait for those of the logs.
-                Effect::Send { to, message } => {
-                    cx.before_sync(|cx| cx.send(to, Message::Controller { message }));
-                }
-                Effect::SetTimer { timer, after } => cx.set_timer(Timer::Controller(timer), after),
-                Effect::CancelTimer(timer) => cx.cancel_timer(Timer::Controller(timer)),
-                Effect::Append(record) => cx.append(Record::Controller(record)),
-                Effect::Sync => {
-                    cx.sync();
-                    self.late_sync = false;
-                }
-                Effect::Rewrite(records) => {
-                    let logs = (0..).zip(&self.parts).filter(|(_, part)| part.log.end() > 0);
-                    let logs = logs.map(|(partition, part)| {
-                        let records = part.log.all().to_vec();
-                        Record::Append { partition, high: part.log.high, records }
-                    });
-                    cx.rewrite(records.into_iter().map(Record::Controller).chain(logs).collect());
-                }
-                // Decisions are learned from the log, not from replies.
-                Effect::Reply { .. } => {}
-            }
-        }
         if self.controller.applied() != before && self.is_current() {
             for number in 0..self.rules.partitions {
                 let known = self.part(number).state.as_ref().map(|state| state.version);
@@ -455,7 +446,7 @@ impl Stream {
     /// As the leader of the controller: replaces dead partition leaders by other replicas, removes
     /// the consumers of dead nodes from the group, and aborts the transactions of dead nodes.
     fn replace_dead_nodes(&mut self, cx: &mut Context<'_, Stream>) {
-        if !self.controller.group().is_leader() {
+        if !self.controller.consensus().is_leader() {
             self.controls_since = None;
             return;
         }

@@ -1,68 +1,20 @@
-//! A member of a Paxos group that agrees on a log, as a pure state machine.
-//!
-//! A step takes a [`GroupInput`] and returns [`GroupOutput`]s. The group does not interpret the
-//! values, and has no access to clocks, disks or sockets. So a node can run any state machine on a
-//! group, and any number of groups side by side.
-//!
-//! **The host's duties.** The host carries out the outputs of a step in order, and must have each
-//! [`GroupOutput::Persist`] on disk before any later output leaves the node. It applies the chosen
-//! values. From time to time, it saves the state and lets the group discard the log up to there
-//! ([`Group::compact`]). Members that need discarded slots get the state from the host instead
-//! ([`GroupOutput::Behind`], [`Group::restore`]).
+//! A member of a Paxos group that agrees on a log: its messages, records and state.
 
 mod follower;
+mod heartbeat;
 mod leader;
-mod reads;
 
-use super::{Acceptor, Ballot, Options, Proposal, Slot};
+use super::{Acceptor, Ballot, Proposal, Slot};
 use crate::bugs::Bug;
 use crate::node::{Config, NodeId};
+use crate::options::Reader;
+use crate::replica::{Action, Consensus, Data, Timing};
 use leader::{Candidate, LeaderState};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
-
-/// An input of a group member.
-#[derive(Clone, Debug)]
-pub enum GroupInput<V> {
-    /// The first input, after all records were replayed.
-    Start,
-    /// A message from another member. It may arrive late, more than once, or out of order.
-    Message(NodeId, GroupMessage<V>),
-    /// A timer expired.
-    Timer(GroupTimer),
-    /// The host proposes a value for the log. Ignored unless this member is the leader.
-    Propose(V),
-    /// The host wants to read the state, and identifies the read by this number. Ignored unless
-    /// this member is the leader.
-    Confirm(u64),
-    /// Other nodes wait for chosen values: a leader announces them now instead of with the next
-    /// heartbeat.
-    Announce,
-}
-
-/// An output of a group member, to be carried out by the host.
-#[derive(Clone, Debug)]
-pub enum GroupOutput<V> {
-    /// Write this record to disk before any later output leaves the node.
-    Persist(GroupRecord<V>),
-    /// Send a message to another member. It may get lost.
-    Send(NodeId, GroupMessage<V>),
-    /// Start or restart a timer with a random duration between these two.
-    Arm(GroupTimer, Duration, Duration),
-    /// The value of a slot is chosen. Slots are reported in order and once; a slot without a
-    /// value changes nothing.
-    Chosen(Slot, Option<V>),
-    /// The host has received everything chosen before its request, so it may answer this read.
-    Confirmed(u64),
-    /// This member is no longer the leader: pending reads will never be confirmed.
-    Deposed,
-    /// This member lacks slots that were discarded here: send it the state.
-    Behind(NodeId),
-}
 
 /// A message between members.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(tag = "phase", rename_all = "kebab-case")]
+#[serde(tag = "type", rename_all = "kebab-case")]
 pub enum GroupMessage<V> {
     /// Phase 1a: asks for a promise, and for the values accepted from this slot on.
     Prepare {
@@ -101,7 +53,7 @@ pub enum GroupMessage<V> {
     Lead {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The number of the heartbeat, used to confirm reads: see `reads`.
+        /// The number of the heartbeat, used to confirm reads.
         round: u64,
         /// All slots up to this one are chosen.
         chosen: Slot,
@@ -151,24 +103,26 @@ pub enum GroupTimer {
 }
 
 /// A member of a group.
-#[derive(Debug)]
-pub struct Group<V> {
-    pub(super) config: Config,
-    pub(super) options: Options,
-    pub(super) acceptor: Acceptor<Slot, Option<V>>,
+#[derive(Clone, Debug)]
+pub struct Group<V: Data> {
+    config: Config,
+    timing: Timing,
+    /// `accept-quorum` (a majority): the number of nodes that must accept a proposal.
+    pub(super) accept_quorum: usize,
+    acceptor: Acceptor<Slot, Option<V>>,
     /// The highest round that this node has used or seen.
-    pub(super) round: u64,
-    /// All slots up to this one are chosen, and the host has received their values.
-    pub(super) chosen: Slot,
-    pub(super) role: Role<V>,
+    round: u64,
+    /// All slots up to this one are chosen, and the replica has received their values.
+    chosen: Slot,
+    role: Role<V>,
     /// The current leader, as long as this node hears from it.
-    pub(super) leader: Option<NodeId>,
-    pub(super) out: Vec<GroupOutput<V>>,
+    leader: Option<NodeId>,
+    out: Vec<Action<Self>>,
 }
 
 /// The role of a member.
-#[derive(Debug)]
-pub(super) enum Role<V> {
+#[derive(Clone, Debug)]
+enum Role<V> {
     /// Accepts proposals from a leader.
     Follower,
     /// Has started a ballot and collects promises.
@@ -177,13 +131,26 @@ pub(super) enum Role<V> {
     Leader(LeaderState),
 }
 
-impl<V: Clone> Group<V> {
-    /// Creates a member without any records.
-    pub fn new(config: Config, options: Options) -> Group<V> {
+impl<V: Data> Consensus for Group<V> {
+    type Value = V;
+    type Message = GroupMessage<V>;
+    type Header = ();
+    type Record = GroupRecord<V>;
+    type Timer = GroupTimer;
+
+    const HEARTBEAT: GroupTimer = GroupTimer::Heartbeat;
+
+    fn new(config: Config, timing: Timing, options: &mut Reader<'_>) -> Group<V> {
+        let members = config.members.len();
+        let accept_quorum = match options.number("accept-quorum", 0, 0..=members as u64) {
+            0 => members / 2 + 1,
+            given => given as usize,
+        };
         Group {
             acceptor: Acceptor::new(config.bugs.clone()),
             config,
-            options,
+            timing,
+            accept_quorum,
             round: 0,
             chosen: Slot(0),
             role: Role::Follower,
@@ -192,8 +159,7 @@ impl<V: Clone> Group<V> {
         }
     }
 
-    /// Restores one record from disk. Call for all records before the first step.
-    pub fn replay(&mut self, record: GroupRecord<V>) {
+    fn replay(&mut self, record: GroupRecord<V>) -> Result<(), String> {
         match record {
             GroupRecord::Called(round) => self.round = self.round.max(round),
             GroupRecord::Promised(ballot) => _ = self.acceptor.promise(ballot),
@@ -201,10 +167,10 @@ impl<V: Clone> Group<V> {
                 _ = self.acceptor.accept(ballot, slot, value);
             }
         }
+        Ok(())
     }
 
-    /// Returns the records that the member needs on disk now; they replace all earlier ones.
-    pub fn records(&self) -> Vec<GroupRecord<V>> {
+    fn records(&self) -> Vec<GroupRecord<V>> {
         let mut accepted: Vec<_> = self.acceptor.accepted_from(Slot(0)).collect();
         // Sorted by ballot, because on replay an acceptor rejects everything below its promise.
         accepted.sort_by_key(|(_, proposal)| proposal.ballot);
@@ -215,19 +181,13 @@ impl<V: Clone> Group<V> {
         accepted.chain([promised, GroupRecord::Called(self.round)]).collect()
     }
 
-    /// Handles an input; returns the outputs in order.
-    pub fn step(&mut self, input: GroupInput<V>) -> Vec<GroupOutput<V>> {
-        match input {
-            GroupInput::Start => self.step_down(),
-            GroupInput::Message(from, message) => self.receive(from, message),
-            GroupInput::Timer(GroupTimer::Silence) => self.on_silence(),
-            GroupInput::Timer(GroupTimer::StartBallot) => self.start_ballot(),
-            GroupInput::Timer(GroupTimer::Heartbeat) => self.on_heartbeat(),
-            GroupInput::Propose(value) => self.propose(vec![Some(value)]),
-            GroupInput::Confirm(read) => self.confirm(read),
-            GroupInput::Announce => self.announce(),
-        }
-        std::mem::take(&mut self.out)
+    fn compact(&mut self, slot: Slot) {
+        self.chosen = self.chosen.max(slot);
+        self.acceptor.forget(slot);
+    }
+
+    fn start(&mut self) {
+        self.step_down();
     }
 
     fn receive(&mut self, from: NodeId, message: GroupMessage<V>) {
@@ -250,60 +210,40 @@ impl<V: Clone> Group<V> {
         }
     }
 
-    /// Discards all slots up to this one. Call after the host has saved the state.
-    pub fn compact(&mut self, slot: Slot) {
-        self.acceptor.forget(slot);
+    fn install(&mut self, _: NodeId, slot: Slot, (): ()) -> bool {
+        // A leader settles all open slots itself.
+        let adopts = slot > self.chosen && !self.is_leader();
+        if adopts {
+            self.compact(slot);
+        }
+        adopts
     }
 
-    /// Skips to `slot`, after the host has received the state up to there from another member. Must
-    /// not be called on a leader, which settles all open slots itself.
-    pub fn restore(&mut self, slot: Slot) {
-        debug_assert!(!self.is_leader(), "a leader must not skip its own proposals");
-        self.chosen = self.chosen.max(slot);
-        self.compact(slot);
+    fn on_timer(&mut self, timer: GroupTimer) {
+        match timer {
+            GroupTimer::Silence => self.on_silence(),
+            GroupTimer::StartBallot => self.start_ballot(),
+            GroupTimer::Heartbeat => self.on_heartbeat(),
+        }
     }
 
-    /// Reports the next slot to the host; the accepted value is the chosen one.
-    pub(super) fn report_chosen(&mut self) {
-        self.chosen = self.chosen.next();
-        let value = self.acceptor.accepted(self.chosen).and_then(|known| known.value.clone());
-        self.out.push(GroupOutput::Chosen(self.chosen, value));
+    fn propose(&mut self, value: V) {
+        self.propose_all(vec![Some(value)]);
     }
 
-    pub(super) fn send(&mut self, to: NodeId, message: GroupMessage<V>) {
-        self.out.push(GroupOutput::Send(to, message));
+    fn confirm(&mut self, read: u64) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        leader.rounds.add(read);
+        if leader.rounds.is_next_due(self.accept_quorum) {
+            self.begin_round();
+        }
     }
 
-    pub(super) fn broadcast(&mut self, message: &GroupMessage<V>) {
-        let send = |peer| GroupOutput::Send(peer, message.clone());
-        self.out.extend(self.config.peers().map(send));
+    fn take_actions(&mut self) -> Vec<Action<Self>> {
+        std::mem::take(&mut self.out)
     }
 
-    /// Starts a timer with a random duration between `least` and `most` election timeouts.
-    pub(super) fn start_timer(&mut self, tick: GroupTimer, least: u32, most: u32) {
-        let timeout = self.options.election_timeout;
-        self.out.push(GroupOutput::Arm(tick, timeout * least, timeout * most));
-    }
-
-    /// Returns the number of nodes that must accept a proposal for it to be chosen.
-    pub fn accept_quorum(&self) -> usize {
-        self.options.accept_quorum.unwrap_or(self.config.members.len() / 2 + 1)
-    }
-
-    pub(super) fn has(&self, bug: Bug) -> bool {
-        self.config.has(bug)
-    }
-}
-
-/// Accessors for hosts and invariants.
-impl<V: Clone> Group<V> {
-    /// Checks whether this member believes that it is the leader.
-    pub fn is_leader(&self) -> bool {
-        matches!(self.role, Role::Leader(_))
-    }
-
-    /// Returns the name of its role.
-    pub fn role(&self) -> &'static str {
+    fn role(&self) -> &'static str {
         match self.role {
             Role::Follower => "follower",
             Role::Candidate(_) => "candidate",
@@ -311,24 +251,52 @@ impl<V: Clone> Group<V> {
         }
     }
 
-    /// Returns the number of its proposals that were not yet reported to the host as chosen.
-    pub fn open(&self) -> usize {
-        if let Role::Leader(leader) = &self.role { leader.votes.len() } else { 0 }
+    fn is_leader(&self) -> bool {
+        matches!(self.role, Role::Leader(_))
     }
 
-    /// Returns the current leader, as long as this member hears from it.
-    pub fn leader(&self) -> Option<NodeId> {
+    fn leader(&self) -> Option<NodeId> {
         self.leader
     }
 
-    /// Returns the last slot up to which all slots are known to be chosen.
-    pub fn chosen(&self) -> Slot {
-        self.chosen
+    fn base(&self) -> Slot {
+        self.acceptor.forgotten().unwrap_or_default()
     }
 
-    /// Returns the last discarded slot; the host has saved the state up to there.
-    pub fn base(&self) -> Slot {
-        self.acceptor.forgotten().unwrap_or_default()
+    fn open(&self) -> usize {
+        if let Role::Leader(leader) = &self.role { leader.votes.len() } else { 0 }
+    }
+
+    fn term(&self) -> u64 {
+        self.acceptor.promised().round
+    }
+}
+
+impl<V: Data> Group<V> {
+    /// Reports the next slot to the replica; the accepted value is the chosen one.
+    fn report_chosen(&mut self) {
+        self.chosen = self.chosen.next();
+        let value = self.acceptor.accepted(self.chosen).and_then(|known| known.value.clone());
+        self.out.push(Action::Apply(self.chosen, value));
+    }
+
+    fn send(&mut self, to: NodeId, message: GroupMessage<V>) {
+        self.out.push(Action::Send(to, message));
+    }
+
+    fn broadcast(&mut self, message: &GroupMessage<V>) {
+        let send = |peer| Action::Send(peer, message.clone());
+        self.out.extend(self.config.peers().map(send));
+    }
+
+    /// Starts a timer with a random duration between `least` and `most` election timeouts.
+    fn start_timer(&mut self, tick: GroupTimer, least: u32, most: u32) {
+        let timeout = self.timing.election_timeout;
+        self.out.push(Action::SetTimer(tick, timeout * least..=timeout * most));
+    }
+
+    fn has(&self, bug: Bug) -> bool {
+        self.config.has(bug)
     }
 
     /// Returns the acceptor with this member's promise and accepted values.

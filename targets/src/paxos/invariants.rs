@@ -11,10 +11,9 @@
 //! with the node's memory of it. This also applies to a leader that decides alone, with an accept
 //! quorum of one.
 
-use super::{
-    Ballot, Entry, GroupMessage, GroupRecord, Message, Record, Replica, Slot, StateMachine,
-};
+use super::{Ballot, GroupMessage, GroupRecord, PaxosReplica, Slot};
 use crate::node::{Effect, Input, NodeId};
+use crate::replica::{Consensus, Entry, Message, Record, StateMachine};
 use crate::sim::{Coverage, CoverageCounters, NodeEvent, Observer, View, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,8 +48,8 @@ pub struct Invariants<M: StateMachine> {
 
 /// Checks whether a node is a leader that decides without the others. It may lose such a decision
 /// in a power failure, as long as no other node has learned of it.
-pub(crate) fn decides_alone<M: StateMachine>(node: &Replica<M>) -> bool {
-    node.group().is_leader() && node.group().accept_quorum() == 1
+pub(crate) fn decides_alone<M: StateMachine>(node: &PaxosReplica<M>) -> bool {
+    node.consensus().is_leader() && node.consensus().accept_quorum == 1
 }
 
 /// All proposals and votes for one slot.
@@ -171,10 +170,10 @@ impl<M: StateMachine> Invariants<M> {
     }
 
     /// Tracks the values that a node accepts.
-    fn track_accepted(&mut self, id: NodeId, effects: &[Effect<Replica<M>>]) {
+    fn track_accepted(&mut self, id: NodeId, effects: &[Effect<PaxosReplica<M>>]) {
         let accepted = self.accepted.entry(id).or_default();
         for effect in effects {
-            if let Effect::Append(Record::Group(GroupRecord::Accepted(slot, _, value))) = effect
+            if let Effect::Append(Record::Consensus(GroupRecord::Accepted(slot, _, value))) = effect
                 && accepted.insert(*slot, value.clone()).is_some_and(|before| before != *value)
             {
                 self.counters.hit("an accepted value was replaced");
@@ -199,9 +198,9 @@ impl<M: StateMachine> Invariants<M> {
         Ok(())
     }
 
-    fn check_promises(&self, id: NodeId, node: &Replica<M>) -> Result<(), String> {
+    fn check_promises(&self, id: NodeId, node: &PaxosReplica<M>) -> Result<(), String> {
         let known = self.promises.get(&id).copied().unwrap_or_default().max(self.before.promised);
-        let promised = node.group().acceptor().promised();
+        let promised = node.consensus().acceptor().promised();
         if promised < known {
             return Err(format!("{id} has promised ballot {known}, but would accept {promised}"));
         }
@@ -210,23 +209,23 @@ impl<M: StateMachine> Invariants<M> {
 
     fn count(
         &mut self,
-        view: &View<'_, Replica<M>>,
-        node: &Replica<M>,
-        effects: &[Effect<Replica<M>>],
+        view: &View<'_, PaxosReplica<M>>,
+        node: &PaxosReplica<M>,
+        effects: &[Effect<PaxosReplica<M>>],
     ) {
-        let (leads, led) = (node.group().is_leader(), self.before.leads);
+        let (leads, led) = (node.consensus().is_leader(), self.before.leads);
         if led && !leads {
             self.counters.hit("a leader was deposed");
         }
         if leads && !led {
             self.counters.hit("a leader took over");
-            if view.nodes().filter(|(_, node)| node.group().is_leader()).count() > 1 {
+            if view.nodes().filter(|(_, node)| node.consensus().is_leader()).count() > 1 {
                 self.counters.hit("two members were leaders at the same time");
             }
         }
         for effect in effects {
             match effect {
-                Effect::Append(Record::Group(GroupRecord::Accepted(_, _, value)))
+                Effect::Append(Record::Consensus(GroupRecord::Accepted(_, _, value)))
                     if leads && !led =>
                 {
                     self.counters.hit(match value {
@@ -235,8 +234,7 @@ impl<M: StateMachine> Invariants<M> {
                     });
                 }
                 Effect::Send {
-                    message: Message::Group { message: GroupMessage::Refuse { .. } },
-                    ..
+                    message: Message::Consensus(GroupMessage::Refuse { .. }), ..
                 } => {
                     self.counters.hit("a message from an earlier ballot was refused");
                 }
@@ -249,26 +247,31 @@ impl<M: StateMachine> Invariants<M> {
     }
 }
 
-impl<M: StateMachine> Observer<Replica<M>> for Invariants<M> {
-    fn before(&mut self, view: &View<'_, Replica<M>>, id: NodeId, input: &Input<Replica<M>>) {
+impl<M: StateMachine> Observer<PaxosReplica<M>> for Invariants<M> {
+    fn before(
+        &mut self,
+        view: &View<'_, PaxosReplica<M>>,
+        id: NodeId,
+        input: &Input<PaxosReplica<M>>,
+    ) {
         let Some(node) = view.node(id) else { return };
-        let group = node.group();
+        let group = node.consensus();
         self.before = StateBefore {
             promised: group.acceptor().promised(),
             applied: node.applied(),
             leads: group.is_leader(),
-            state: matches!(input, Input::Message { message: Message::State { .. }, .. }),
+            state: matches!(input, Input::Message { message: Message::State(..), .. }),
         };
-        if let Input::Message { from, message: Message::Group { message } } = input {
-            self.on_message(*from, message, group.accept_quorum());
+        if let Input::Message { from, message: Message::Consensus(message) } = input {
+            self.on_message(*from, message, group.accept_quorum);
         }
     }
 
     fn after(
         &mut self,
-        view: &View<'_, Replica<M>>,
+        view: &View<'_, PaxosReplica<M>>,
         id: NodeId,
-        event: &NodeEvent<'_, Replica<M>>,
+        event: &NodeEvent<'_, PaxosReplica<M>>,
     ) -> Result<(), Violation> {
         let Some(node) = view.node(id) else { return Ok(()) };
         let at = view.now();
@@ -277,7 +280,7 @@ impl<M: StateMachine> Observer<Replica<M>> for Invariants<M> {
             NodeEvent::Died => return Ok(()),
             NodeEvent::Booted => {
                 self.before = StateBefore::default();
-                let accepted = node.group().acceptor().accepted_from(Slot(0));
+                let accepted = node.consensus().acceptor().accepted_from(Slot(0));
                 let accepted = accepted.map(|(slot, known)| (slot, known.value.clone()));
                 self.accepted.insert(id, accepted.collect());
             }

@@ -6,10 +6,10 @@
 //! In JSON, the two APIs are distinguished by their fields and not by an extra tag, so that HTTP
 //! responses and journals have exactly the format that each API documents.
 
-use super::position::Index;
 use crate::api::kv::{self, Session};
 use crate::api::txn::{self, MicroOp};
 use crate::api::{self};
+use crate::replica::Index;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -149,60 +149,6 @@ impl Write {
     pub fn key(&self) -> &str {
         match self {
             Write::Set(key, _) | Write::Append(key, _) => key,
-        }
-    }
-}
-
-impl Command {
-    /// Returns the client session that sent the command.
-    pub fn session(&self) -> Option<Session> {
-        match self {
-            Command::Kv(request) => request.session,
-            Command::Txn(transact) => transact.session,
-        }
-    }
-
-    /// Returns the key if this is a read of a single key.
-    pub(crate) fn key_read(&self) -> Option<&str> {
-        match self {
-            Command::Kv(kv::Request { op: kv::Op::Read { key }, .. }) => Some(key),
-            Command::Kv(_) | Command::Txn(_) => None,
-        }
-    }
-
-    /// Checks whether the command is answered without a log entry.
-    pub fn needs_no_entry(&self) -> bool {
-        match self {
-            Command::Kv(request) => matches!(request.op, kv::Op::Read { .. }),
-            Command::Txn(transact) => matches!(transact.work, Work::ReadIndex),
-        }
-    }
-
-    /// Checks whether applying the command changes nothing.
-    pub(super) fn is_read_only(&self) -> bool {
-        match self {
-            Command::Txn(Transact { work: Work::Complete { ops }, .. }) => {
-                ops.iter().all(|MicroOp(kind, _, _)| kind.is_read_only())
-            }
-            Command::Kv(_) | Command::Txn(_) => self.needs_no_entry(),
-        }
-    }
-
-    /// Builds the response for the case that the command had no effect and never will.
-    pub(crate) fn refused(&self, reason: &str) -> Response {
-        let reason = reason.to_owned();
-        match self {
-            Command::Kv(_) => Response::Kv(kv::Response::Error { definite: true, reason }),
-            Command::Txn(_) => Response::Txn(txn::Response::Refused { reason }),
-        }
-    }
-
-    /// Builds the response for the case that the outcome of the command is unknown.
-    pub(crate) fn unknown(&self, reason: &str) -> Response {
-        let reason = reason.to_owned();
-        match self {
-            Command::Kv(_) => Response::Kv(kv::Response::Error { definite: false, reason }),
-            Command::Txn(_) => Response::Txn(txn::Response::Unknown { reason }),
         }
     }
 }

@@ -6,8 +6,8 @@
 
 use crate::api::txn::{Kind, MicroOp};
 use crate::raft::command::Write;
-use crate::raft::log::Index;
 use crate::raft::store::{Store, UndoLog, appended};
+use crate::replica::Index;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,22 +4,21 @@
 //! induction, the logs are then equal up to that index (log matching). It deletes its own entries
 //! only on an actual conflict: a late or duplicate message must not truncate later entries.
 
-use super::RaftKv;
-use super::log::{Index, Log, Term};
-use super::machine::Snapshot;
+use super::Raft;
 use super::message::{Append, AppendReply, AppendResult, Message};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
+use crate::node::NodeId;
+use crate::replica::{Data, Index};
 
-impl RaftKv {
-    pub(super) fn on_append(&mut self, from: NodeId, append: Append, cx: &mut Context<'_, RaftKv>) {
+impl<V: Data> Raft<V> {
+    pub(super) fn on_append(&mut self, from: NodeId, append: Append<V>) {
         let round = append.round;
         let is_heartbeat = append.entries.is_empty();
         let outcome = if append.term < self.term {
             AppendResult::Late
         } else {
-            self.follow(append.term, from, cx);
-            self.append_matching(append, cx)
+            self.follow(append.term, from);
+            self.append_matching(append)
         };
         if !is_heartbeat && self.config.has(Bug::HeartbeatVouches) {
             // The bug: entries are acknowledged by the reply to the next heartbeat, which comes
@@ -27,14 +26,10 @@ impl RaftKv {
             return;
         }
         let reply = AppendReply { term: self.term, round, outcome };
-        self.send(from, Message::AppendReply(reply), cx);
+        self.send(from, Message::AppendReply(reply));
     }
 
-    fn append_matching(
-        &mut self,
-        mut append: Append,
-        cx: &mut Context<'_, RaftKv>,
-    ) -> AppendResult {
+    fn append_matching(&mut self, mut append: Append<V>) -> AppendResult {
         let matched = append.prev.plus(append.entries.len());
         let base = self.log.base();
         if matched <= base {
@@ -63,15 +58,15 @@ impl RaftKv {
             if here.is_some() {
                 self.truncate(index);
             }
-            self.append(entry, cx);
+            self.append(entry);
         }
         let beyond = self.config.has(Bug::CommitBeyondMatch);
         let known = if beyond { append.commit } else { append.commit.min(matched) };
-        self.commit_to(known, cx);
+        self.commit_to(known);
         AppendResult::Accepted { matched }
     }
 
-    /// Deletes the entries from `from` on. Requests that are pending there remain pending,
+    /// Deletes the entries from `from` on. Proposals among them remain open,
     /// because another leader may still have them.
     fn truncate(&mut self, from: Index) {
         debug_assert!(
@@ -79,41 +74,5 @@ impl RaftKv {
             "committed entries are never deleted (paper, 5.4)"
         );
         self.log.truncate(from);
-    }
-
-    /// Installs the leader's snapshot, unless this node has applied as much itself.
-    pub(super) fn on_install(
-        &mut self,
-        from: NodeId,
-        term: Term,
-        round: u64,
-        snapshot: &Snapshot,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
-        let outcome = if term < self.term {
-            AppendResult::Late
-        } else {
-            self.follow(term, from, cx);
-            if snapshot.index > self.applied {
-                self.restore(snapshot, cx);
-            }
-            AppendResult::Accepted { matched: snapshot.index }
-        };
-        let reply = AppendReply { term: self.term, round, outcome };
-        self.send(from, Message::AppendReply(reply), cx);
-    }
-
-    fn restore(&mut self, snapshot: &Snapshot, cx: &mut Context<'_, RaftKv>) {
-        if self.log.term_at(snapshot.index) == Some(snapshot.term) {
-            self.log.compact(snapshot.index);
-        } else {
-            self.log = Log::new(snapshot.index, snapshot.term);
-        }
-        self.machine = snapshot.machine.clone();
-        self.trim_undo_log();
-        self.applied = snapshot.index;
-        self.commit = self.commit.max(snapshot.index);
-        self.rewrite(cx);
-        self.answer_skipped(cx);
     }
 }

@@ -1,7 +1,21 @@
 //! Safety properties of Raft across all nodes, checked after every event of a simulation.
 //!
-//! Most are those of figure 3 of the paper; each file checks one. A check costs O(what the event
-//! changed), except for the one at an election, which walks the new leader's log.
+//! Clients notice a bug only if it reaches them. This observer looks into all nodes, and finds the
+//! step at which things first go wrong. The first five properties are those of figure 3 of the
+//! paper, where each builds on those before it:
+//!
+//! | file | property |
+//! |---|---|
+//! | `election_safety` | a term has at most one leader |
+//! | `leader_append_only` | a leader never changes or deletes its entries |
+//! | `log_matching` | two logs with the same term at an index are equal up to there |
+//! | `leader_completeness` | a leader has all entries that were committed in earlier terms |
+//! | `state_machine_safety` | all nodes apply the same entry at an index |
+//! | `monotonic`, `exchange` | terms and commit indexes only grow; answers carry the term |
+//! | `confirmation` | reads count only answers that were given |
+//!
+//! A check costs O(what the event changed), except for the one at an election, which walks the new
+//! leader's log.
 //!
 //! An invariant that is never put to the test proves nothing, so the observer also counts how
 //! often interesting states were reached ([`Invariants::counters`]).
@@ -17,12 +31,16 @@ mod log_matching;
 mod monotonic;
 mod state_machine_safety;
 
-use super::{Entry, Index, RaftKv, Record, Term};
+use super::{Index, Machine, Raft, RaftKv, Record, Term};
 use crate::node::{Effect, Input, NodeId};
+use crate::replica::{self, Consensus, LogValue};
 use crate::sim::{Coverage, CoverageCounters, Nanos, NodeEvent, Observer, View, Violation};
 use commitment::Commitment;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+
+type Member = Raft<LogValue<Machine>>;
+type Entry = super::Entry<LogValue<Machine>>;
+type Message = super::Message<LogValue<Machine>>;
 
 /// The observer that checks the invariants of a simulated cluster.
 #[derive(Debug)]
@@ -43,7 +61,6 @@ pub struct Invariants {
 struct StateBefore {
     term: Term,
     commit: Index,
-    applied: Index,
     last: Index,
     leads: bool,
     knows_leader: bool,
@@ -52,13 +69,15 @@ struct StateBefore {
 /// One step of one node.
 struct Step<'a> {
     id: NodeId,
-    node: &'a RaftKv,
+    node: &'a Member,
+    /// The last index that its replica has applied.
+    applied: Index,
     before: StateBefore,
     effects: &'a [Effect<RaftKv>],
 }
 
 /// Log entries by index.
-type Mirror = BTreeMap<Index, Arc<Entry>>;
+type Mirror = BTreeMap<Index, Entry>;
 
 impl Default for Invariants {
     fn default() -> Invariants {
@@ -81,7 +100,7 @@ impl Invariants {
     }
 
     /// Returns the committed entries in order, from index 1.
-    pub fn committed(&self) -> &[Arc<Entry>] {
+    pub fn committed(&self) -> &[Entry] {
         self.commitment.entries()
     }
 
@@ -112,11 +131,12 @@ impl Coverage for Invariants {
 impl Observer<RaftKv> for Invariants {
     fn before(&mut self, view: &View<'_, RaftKv>, id: NodeId, input: &Input<RaftKv>) {
         let Some(node) = view.node(id) else { return };
-        if let Input::Message { from, message } = input {
+        let node = node.replica.consensus();
+        if let Input::Message { from, message: replica::Message::Consensus(message) } = input {
             self.election_safety.receive(*from, id, message);
             self.confirmation.receive(*from, id, message);
+            coverage::count_message(node, message, &mut self.counters);
         }
-        coverage::count_input(node, input, &mut self.counters);
         self.before.insert(id, StateBefore::of(node));
     }
 
@@ -129,6 +149,7 @@ impl Observer<RaftKv> for Invariants {
         let unsafe_machine = |detail| violation("state machine safety", view.now(), detail);
         self.commitment.release(view).map_err(unsafe_machine)?;
         let Some(node) = view.node(id) else { return Ok(()) };
+        let (node, applied) = (node.replica.consensus(), node.replica.applied());
         match event {
             NodeEvent::Died => {}
             NodeEvent::Booted => {
@@ -136,12 +157,12 @@ impl Observer<RaftKv> for Invariants {
                     // A single node leads before its term is on disk, and may use the term again.
                     self.log_matching = log_matching::Entries::default();
                 }
-                let log = node.log().iter().map(|(index, entry)| (index, Arc::clone(entry)));
+                let log = node.log().iter().map(|(index, entry)| (index, entry.clone()));
                 self.mirrors.insert(id, log.collect());
             }
             NodeEvent::Stepped(effects) => {
                 let Some(before) = self.before.remove(&id) else { return Ok(()) };
-                let step = Step { id, node, before, effects };
+                let step = Step { id, node, applied, before, effects };
                 let violation = |(property, detail)| violation(property, view.now(), detail);
                 self.check(&step).map_err(violation)?;
             }
@@ -151,11 +172,11 @@ impl Observer<RaftKv> for Invariants {
 }
 
 impl StateBefore {
-    fn of(node: &RaftKv) -> StateBefore {
+    fn of(node: &Member) -> StateBefore {
         StateBefore {
-            term: node.term(),
-            commit: node.commit(),
-            applied: node.applied(),
+            term: node.term,
+            commit: node.commit,
+
             last: node.log().last(),
             leads: node.is_leader(),
             knows_leader: node.leader.is_some(),
@@ -165,38 +186,40 @@ impl StateBefore {
 
 impl Step<'_> {
     /// Returns the entries that were appended in this step, with their indexes.
-    fn appended(&self) -> impl Iterator<Item = (Index, &Arc<Entry>)> {
+    fn appended(&self) -> impl Iterator<Item = (Index, &Entry)> {
         self.effects.iter().filter_map(|effect| match effect {
-            Effect::Append(Record::Entry { index, entry }) => Some((*index, entry)),
+            Effect::Append(replica::Record::Consensus(Record::Entry(index, entry))) => {
+                Some((*index, entry))
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the messages of the protocol that were sent in this step, with their receivers.
+    fn sent(&self) -> impl Iterator<Item = (NodeId, &Message)> {
+        self.effects.iter().filter_map(|effect| match effect {
+            Effect::Send { to, message: replica::Message::Consensus(it) } => Some((*to, it)),
             _ => None,
         })
     }
 
     /// Checks whether the node became leader in this step.
     fn elected(&self) -> bool {
-        self.node.is_leader() && (!self.before.leads || self.before.term < self.node.term())
+        self.node.is_leader() && (!self.before.leads || self.before.term < self.node.term)
     }
 }
 
 /// Updates the mirror of a node's log. (`state_machine_safety` removes applied entries, because no
 /// check needs them again.)
 fn update(mirror: &mut Mirror, step: &Step<'_>) {
-    for effect in step.effects {
-        match effect {
-            Effect::Append(Record::Entry { index, entry }) => {
-                mirror.split_off(index);
-                mirror.insert(*index, Arc::clone(entry));
-            }
-            Effect::Rewrite(records) => {
-                // If a leader's snapshot does not match the log, it has replaced the log.
-                let Some(Record::Snapshot(snapshot)) = records.first() else { continue };
-                let here = mirror.get(&snapshot.index).map(|entry| entry.term);
-                if here != Some(snapshot.term) {
-                    mirror.clear();
-                }
-            }
-            _ => {}
-        }
+    for (index, entry) in step.appended() {
+        mirror.split_off(&index);
+        mirror.insert(index, entry.clone());
+    }
+    // If a leader's snapshot does not match the log, it has replaced the log.
+    let (base, term) = (step.node.log.base(), step.node.log.base_term());
+    if base > step.before.commit && mirror.get(&base).is_none_or(|entry| entry.term != term) {
+        mirror.clear();
     }
 }
 

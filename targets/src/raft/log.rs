@@ -2,38 +2,57 @@
 //!
 //! Entries are numbered from 1. A prefix may have been compacted into a snapshot; then only the
 //! index and term of its last entry remain (the *base*). Terms never decrease along the log, so
-//! terms are found by binary search. Entries are reference-counted: sending one to four followers
-//! and the journal does not copy it.
+//! terms are found by binary search.
 
-use super::command::Command;
-pub use super::position::{Index, Term};
+use crate::replica::Index;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::fmt;
+
+/// A term; it has at most one leader.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(transparent)]
+pub struct Term(pub u64);
+
+impl Term {
+    /// Returns the next term.
+    #[must_use]
+    pub fn next(self) -> Term {
+        Term(self.0 + 1)
+    }
+}
+
+impl fmt::Display for Term {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
 
 /// An entry of the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct Entry<V> {
     /// The term of the leader that created it.
     pub term: Term,
-    /// The command; none in the entry with which a leader begins its term.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub request: Option<Command>,
+    /// The value; none in the entry with which a leader begins its term.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<V>,
 }
 
 /// The log of one node.
-#[derive(Clone, Debug, Default)]
-pub struct Log {
+#[derive(Clone, Debug)]
+pub struct Log<V> {
     /// The last compacted index.
     base: Index,
     /// The term of the entry at `base`.
     base_term: Term,
-    entries: VecDeque<Arc<Entry>>,
+    entries: VecDeque<Entry<V>>,
 }
 
-impl Log {
+impl<V: Clone> Log<V> {
     /// Creates an empty log after a compacted prefix.
-    pub fn new(base: Index, base_term: Term) -> Log {
+    pub fn new(base: Index, base_term: Term) -> Log<V> {
         Log { base, base_term, entries: VecDeque::new() }
     }
 
@@ -58,7 +77,7 @@ impl Log {
     }
 
     /// Returns the entry at `index`, unless it is compacted or does not exist yet.
-    pub fn get(&self, index: Index) -> Option<&Arc<Entry>> {
+    pub fn get(&self, index: Index) -> Option<&Entry<V>> {
         self.entries.get(self.offset(index)?)
     }
 
@@ -71,7 +90,7 @@ impl Log {
     }
 
     /// Appends an entry; returns its index.
-    pub fn push(&mut self, entry: Arc<Entry>) -> Index {
+    pub fn push(&mut self, entry: Entry<V>) -> Index {
         self.entries.push_back(entry);
         self.last()
     }
@@ -84,13 +103,13 @@ impl Log {
     }
 
     /// Returns up to `limit` entries, starting at `from`.
-    pub fn slice(&self, from: Index, limit: usize) -> Vec<Arc<Entry>> {
+    pub fn slice(&self, from: Index, limit: usize) -> Vec<Entry<V>> {
         let Some(start) = self.offset(from) else { return Vec::new() };
         self.entries.iter().skip(start).take(limit).cloned().collect()
     }
 
     /// Returns all entries that are not compacted, with their indexes.
-    pub fn iter(&self) -> impl Iterator<Item = (Index, &Arc<Entry>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (Index, &Entry<V>)> {
         self.entries.iter().enumerate().map(|(i, entry)| (self.base.plus(i + 1), entry))
     }
 
@@ -130,10 +149,10 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn log(base: u64, terms: &[u64]) -> Log {
+    fn log(base: u64, terms: &[u64]) -> Log<()> {
         let mut log = Log::new(Index(base), Term(u64::from(base > 0)));
         for term in terms {
-            log.push(Arc::new(Entry { term: Term(*term), request: None }));
+            log.push(Entry { term: Term(*term), value: None });
         }
         log
     }

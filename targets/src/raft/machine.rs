@@ -1,149 +1,139 @@
-//! The replicated state machine: keys, values and client sessions.
+//! The replicated state machine: keys and their values.
 //!
 //! It is a pure function of the committed entries in log order, so all nodes reach the same state
 //! and the same responses. That includes whether a transaction commits.
 
-use super::command::{Command, Response, Transact, Work, Write};
+use super::command::{Command, Request, Response, Transact, Work, Write};
 use super::draft::{Draft, ReadView};
-use super::log::{Index, Term};
 use super::store::{Store, UndoLog};
 use crate::api::kv::{self, Op, Session};
 use crate::api::txn::{self, MicroOp};
 use crate::bugs::Bug;
 use crate::node::Config;
-use crate::sessions::{RequestStatus, Sessions};
+use crate::options::Reader;
+use crate::replica::{Index, Route, StateMachine};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The replicated state: values, and the last response to each client.
+/// The state of a key-value store.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Machine {
-    values: Store,
-    sessions: Sessions<Response>,
-    /// Writes of a committed transaction that the built-in bug `fractured-read` delays.
+    pub(super) values: Store,
+    /// The old versions that the open transactions of this node may read. Not replicated.
+    #[serde(skip)]
+    pub(super) undo_log: UndoLog,
+    /// Writes that the built-in bug `fractured-read` delays until the next command.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     put_off: Vec<Write>,
 }
 
-/// The parameters for applying entries; equal on all nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rules {
-    /// The maximum number of sessions.
-    pub sessions: usize,
-    /// Whether to ignore sessions, so that retries are applied again (bug `double-apply`).
-    pub double: bool,
-    /// Whether to apply a transaction in two parts (bug `fractured-read`).
-    pub fractured: bool,
-}
+impl StateMachine for Machine {
+    const API: &'static str = "kv";
+    const MORE_APIS: &'static [&'static str] = &["txn"];
+    const HAS_SESSIONS: bool = true;
 
-/// The state after the entry at `index`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Snapshot {
-    /// The index of the last entry that the state includes.
-    pub index: Index,
-    /// The term of that entry.
-    pub term: Term,
-    /// The state.
-    pub machine: Machine,
-}
+    type Request = Request;
+    type Response = Response;
+    type Command = Command;
+    type Rules = Vec<Bug>;
 
-impl Rules {
-    /// Returns the rules without bugs, for this number of sessions.
-    pub fn correct(sessions: usize) -> Rules {
-        Rules { sessions, double: false, fractured: false }
+    fn rules(_: &mut Reader<'_>, config: &Config) -> Vec<Bug> {
+        config.bugs.clone()
     }
 
-    pub(super) fn of(config: &Config, sessions: usize) -> Rules {
-        let (double, fractured) = (config.has(Bug::DoubleApply), config.has(Bug::FracturedRead));
-        Rules { sessions, double, fractured }
+    fn command(request: Request) -> Result<Command, Response> {
+        match request {
+            Request::Kv(request) => Ok(Command::Kv(request)),
+            Request::Txn(txn::Request { op: txn::Op::Txn { ops, .. }, session }) => {
+                Ok(Command::Txn(Transact { work: Work::Complete { ops }, session }))
+            }
+            Request::Txn(_) => {
+                let reason = "a transaction must be sent in one request".to_owned();
+                Err(Response::Txn(txn::Response::Refused { reason }))
+            }
+        }
+    }
+
+    fn apply(&mut self, command: &Command, index: Index, bugs: &Vec<Bug>) -> Response {
+        let put_off = std::mem::take(&mut self.put_off);
+        self.install(&put_off, index);
+        let work = match command {
+            Command::Kv(request) => return Response::Kv(self.single(&request.op, index)),
+            Command::Txn(transact) => &transact.work,
+        };
+        match work {
+            Work::Complete { ops } => Response::Txn(self.whole(ops, index)),
+            Work::Commit { unchanged, unchanged_below, writes } => {
+                let keys = unchanged.iter().filter(|(key, at)| self.values.changed(key) > **at);
+                let prefixes = unchanged_below
+                    .iter()
+                    .filter(|(key, at)| self.values.changed_below(key) > **at);
+                if let Some((key, _)) = keys.chain(prefixes).next() {
+                    let reason = format!("conflict: another transaction has changed {key}");
+                    return Response::Txn(txn::Response::Aborted { reason });
+                }
+                let parts = if bugs.contains(&Bug::FracturedRead) { 2 } else { 1 };
+                let (now, later) = writes.split_at(writes.len().div_ceil(parts));
+                self.install(now, index);
+                self.put_off = later.to_vec();
+                Response::Txn(txn::Response::Committed { ops: Vec::new() })
+            }
+            Work::ReadIndex => Response::ReadIndex { index },
+        }
+    }
+
+    fn error(command: &Command, definite: bool, why: &str) -> Response {
+        let reason = why.to_owned();
+        match command {
+            Command::Kv(_) => Response::Kv(kv::Response::Error { definite, reason }),
+            Command::Txn(_) if definite => Response::Txn(txn::Response::Refused { reason }),
+            Command::Txn(_) => Response::Txn(txn::Response::Unknown { reason }),
+        }
+    }
+
+    fn route(command: &Command, bugs: &Vec<Bug>) -> Route {
+        match command {
+            Command::Kv(kv::Request { op: Op::Read { .. }, .. }) => {
+                if bugs.contains(&Bug::FollowerRead) { Route::Local } else { Route::Leader }
+            }
+            Command::Txn(Transact { work: Work::ReadIndex, .. }) => Route::Leader,
+            Command::Kv(_) | Command::Txn(_) => Route::Log,
+        }
+    }
+
+    fn read(&self, command: &Command, index: Index, _: &Vec<Bug>) -> Response {
+        match command {
+            Command::Kv(kv::Request { op: Op::Read { key }, .. }) => {
+                Response::Kv(kv::Response::Value { value: self.values.get(key) })
+            }
+            Command::Kv(_) | Command::Txn(_) => Response::ReadIndex { index },
+        }
+    }
+
+    fn session(command: &Command, bugs: &Vec<Bug>) -> Option<Session> {
+        let only_reads = |ops: &[MicroOp]| ops.iter().all(|MicroOp(kind, ..)| kind.is_read_only());
+        match command {
+            _ if bugs.contains(&Bug::DoubleApply) => None,
+            // Reads may run twice, and should not evict other sessions from the table.
+            Command::Txn(Transact { work: Work::Complete { ops }, .. }) if only_reads(ops) => None,
+            Command::Txn(transact) => transact.session,
+            Command::Kv(request) => request.session,
+        }
+    }
+
+    fn early_response(command: &Command, bugs: &Vec<Bug>) -> Option<Response> {
+        let writes = matches!(command, Command::Kv(kv::Request { op: Op::Write { .. }, .. }));
+        (writes && bugs.contains(&Bug::AckBeforeCommit)).then_some(Response::Kv(kv::Response::Done))
     }
 }
 
 impl Machine {
-    /// Returns the response to a read of `key` in this state.
-    pub fn read(&self, key: &str) -> Response {
-        Response::Kv(kv::Response::Value { value: self.values.get(key) })
-    }
-
-    /// Applies the command of the entry at `index`. A command that was applied before only gets
-    /// its recorded response. Overwritten values go to `undo_log` if it keeps them.
-    pub fn apply(
-        &mut self,
-        command: &Command,
-        index: Index,
-        rules: Rules,
-        undo_log: &mut UndoLog,
-    ) -> Response {
-        self.catch_up(index, undo_log);
-        // Read-only commands may run twice, and should not evict other sessions from the table.
-        let session = command.session().filter(|_| !rules.double && !command.is_read_only());
-        let Some(session) = session else { return self.perform(command, index, rules, undo_log) };
-        match self.sessions.look_up(session) {
-            RequestStatus::Answered(response) => response.clone(),
-            RequestStatus::Superseded => {
-                command.unknown("a later request of this session has already been applied")
-            }
-            RequestStatus::Expired => command.unknown(
-                "the session may have expired; a retry cannot be distinguished from a new request",
-            ),
-            RequestStatus::New => {
-                let response = self.perform(command, index, rules, undo_log);
-                self.sessions.record(session, response.clone(), rules.sessions);
-                response
-            }
-        }
-    }
-
-    /// Applies delayed writes (bug `fractured-read`). Runs for every entry, even for one without a
-    /// command.
-    pub(super) fn catch_up(&mut self, index: Index, undo_log: &mut UndoLog) {
-        for write in std::mem::take(&mut self.put_off) {
-            self.values.write(&write, index, undo_log);
-        }
-    }
-
-    /// Applies a command without checking the sessions.
-    fn perform(
-        &mut self,
-        command: &Command,
-        index: Index,
-        rules: Rules,
-        undo_log: &mut UndoLog,
-    ) -> Response {
-        match command {
-            Command::Kv(request) => Response::Kv(self.single(&request.op, index, undo_log)),
-            Command::Txn(Transact { work, .. }) => Response::Txn(match work {
-                Work::Complete { ops } => self.whole(ops, index, undo_log),
-                Work::Commit { unchanged, unchanged_below, writes } => {
-                    let changed = unchanged
-                        .iter()
-                        .find(|(key, at)| self.values.changed(key) > **at)
-                        .or_else(|| {
-                            let below = |key: &str| self.values.changed_below(key);
-                            unchanged_below.iter().find(|(key, at)| below(key) > **at)
-                        });
-                    if let Some((key, _)) = changed {
-                        let reason = format!("conflict: another transaction has changed {key}");
-                        return Response::Txn(txn::Response::Aborted { reason });
-                    }
-                    let now = if rules.fractured { writes.len().div_ceil(2) } else { writes.len() };
-                    self.put_off = writes[now..].to_vec();
-                    self.install(&writes[..now], index, undo_log);
-                    txn::Response::Committed { ops: Vec::new() }
-                }
-                Work::ReadIndex => {
-                    txn::Response::Unknown { reason: "the command changes nothing".to_owned() }
-                }
-            }),
-        }
-    }
-
-    fn single(&mut self, op: &Op, index: Index, undo_log: &mut UndoLog) -> kv::Response {
+    fn single(&mut self, op: &Op, index: Index) -> kv::Response {
         match op {
             Op::Read { key } => kv::Response::Value { value: self.values.get(key) },
             Op::Write { key, value } => {
-                self.values.put(key, value.clone(), index, undo_log);
+                self.values.put(key, value.clone(), index, &mut self.undo_log);
                 kv::Response::Done
             }
             Op::Cas { key, old, new } => {
@@ -151,53 +141,36 @@ impl Machine {
                 if seen != *old {
                     return kv::Response::Mismatch { seen: Some(seen) };
                 }
-                self.values.put(key, new.clone(), index, undo_log);
+                self.values.put(key, new.clone(), index, &mut self.undo_log);
                 kv::Response::Done
             }
         }
     }
 
     /// Executes a complete transaction. It sees the state at its log index and its own writes.
-    fn whole(&mut self, ops: &[MicroOp], index: Index, undo_log: &mut UndoLog) -> txn::Response {
+    fn whole(&mut self, ops: &[MicroOp], index: Index) -> txn::Response {
         let mut draft = Draft::default();
         let view = ReadView::latest(&self.values);
         let results: Result<Vec<MicroOp>, String> =
             ops.iter().map(|op| draft.perform(op, &view)).collect();
         match results {
             Ok(ops) => {
-                self.install(draft.writes(), index, undo_log);
+                self.install(draft.writes(), index);
                 txn::Response::Committed { ops }
             }
             Err(reason) => txn::Response::Aborted { reason },
         }
     }
 
-    fn install(&mut self, writes: &[Write], index: Index, undo_log: &mut UndoLog) {
+    fn install(&mut self, writes: &[Write], index: Index) {
         for write in writes {
-            self.values.write(write, index, undo_log);
+            self.values.write(write, index, &mut self.undo_log);
         }
-    }
-
-    /// Returns the recorded response to this command if it was the last one of its session.
-    pub fn answered(&self, command: &Command) -> Option<&Response> {
-        match self.sessions.look_up(command.session()?) {
-            RequestStatus::Answered(response) => Some(response),
-            _ => None,
-        }
-    }
-
-    /// Checks whether a request was certainly not applied yet.
-    pub(super) fn is_new(&self, session: Session) -> bool {
-        self.sessions.look_up(session) == RequestStatus::New
     }
 
     /// Returns all values by key.
     pub fn values(&self) -> BTreeMap<&str, &Value> {
         self.values.iter().map(|(key, value)| (key.as_str(), value)).collect()
-    }
-
-    pub(super) fn store(&self) -> &Store {
-        &self.values
     }
 }
 
@@ -206,16 +179,15 @@ mod tests {
     use super::*;
     use crate::api::kv::Request;
     use crate::api::txn::Kind;
+    use crate::replica::State;
     use serde_json::json;
-
-    const NINE: Rules = Rules { sessions: 9, double: false, fractured: false };
 
     fn done() -> Response {
         Response::Kv(kv::Response::Done)
     }
 
-    fn apply(machine: &mut Machine, command: &Command, at: u64) -> Response {
-        machine.apply(command, Index(at), NINE, &mut UndoLog::default())
+    fn apply(state: &mut State<Machine>, command: &Command, at: u64) -> Response {
+        state.apply(command, Index(at), &Vec::new(), 9)
     }
 
     fn kv(op: Op, seq: u64) -> Command {
@@ -243,72 +215,71 @@ mod tests {
 
     #[test]
     fn a_retry_gets_the_recorded_response_and_is_not_applied() {
-        let mut machine = Machine::default();
+        let mut state = State::default();
         let cas = kv(Op::Cas { key: "k".into(), old: 1.into(), new: 2.into() }, 2);
-        assert_eq!(apply(&mut machine, &write(1, 1), 1), done());
-        assert_eq!(apply(&mut machine, &cas, 2), done());
-        assert_eq!(apply(&mut machine, &cas, 3), done(), "the recorded response");
-        let two = Response::Kv(kv::Response::Value { value: 2.into() });
-        assert_eq!(machine.read("k"), two);
-        let late = apply(&mut machine, &write(1, 1), 4);
+        assert_eq!(apply(&mut state, &write(1, 1), 1), done());
+        assert_eq!(apply(&mut state, &cas, 2), done());
+        assert_eq!(apply(&mut state, &cas, 3), done(), "the recorded response");
+        assert_eq!(state.machine.values()["k"], 2);
+        let late = apply(&mut state, &write(1, 1), 4);
         assert!(matches!(late, Response::Kv(kv::Response::Error { definite: false, .. })));
-        assert_eq!(machine.read("k"), two);
+        assert_eq!(state.machine.values()["k"], 2);
     }
 
     #[test]
     fn a_failed_cas_returns_the_current_value() {
-        let mut machine = Machine::default();
+        let mut state = State::default();
         let cas = |seq| kv(Op::Cas { key: "k".into(), old: 1.into(), new: 2.into() }, seq);
         let mismatch = |seen: Value| Response::Kv(kv::Response::Mismatch { seen: Some(seen) });
-        assert_eq!(apply(&mut machine, &cas(1), 1), mismatch(Value::Null));
-        apply(&mut machine, &write(7, 2), 2);
-        assert_eq!(apply(&mut machine, &cas(3), 3), mismatch(7.into()));
+        assert_eq!(apply(&mut state, &cas(1), 1), mismatch(Value::Null));
+        apply(&mut state, &write(7, 2), 2);
+        assert_eq!(apply(&mut state, &cas(3), 3), mismatch(7.into()));
     }
 
     #[test]
     fn a_transaction_sees_its_own_writes_and_leaves_none_if_it_aborts() {
-        let mut machine = Machine::default();
+        let mut state = State::default();
         let put = whole(&[
             (Kind::Append, "x", json!(1)),
             (Kind::R, "x", json!(null)),
             (Kind::Add, "y", json!(5)),
         ]);
-        let Response::Txn(txn::Response::Committed { ops }) = apply(&mut machine, &put, 1) else {
+        let Response::Txn(txn::Response::Committed { ops }) = apply(&mut state, &put, 1) else {
             panic!("not committed");
         };
         assert_eq!(
             serde_json::to_value(&ops).unwrap(),
             json!([["append", "x", 1], ["r", "x", [1]], ["add", "y", 5]])
         );
-        let before = machine.clone();
+        let before = state.machine.clone();
         for abort in [
             whole(&[(Kind::W, "x", json!(9)), (Kind::Take, "y", json!(6))]),
             whole(&[(Kind::W, "x", json!(9)), (Kind::None, "y", json!(null))]),
             whole(&[(Kind::W, "x", json!(9)), (Kind::Append, "y", json!(1))]),
         ] {
-            let response = apply(&mut machine, &abort, 2);
+            let response = apply(&mut state, &abort, 2);
             assert!(
                 matches!(response, Response::Txn(txn::Response::Aborted { .. })),
                 "{response:?}"
             );
-            assert_eq!(machine, before);
+            assert_eq!(state.machine, before);
         }
     }
 
     #[test]
     fn a_commit_aborts_if_a_key_that_it_depends_on_has_changed() {
-        let mut machine = Machine::default();
+        let mut state = State::default();
         let set = |value: i64| Write::Set("x".into(), value.into());
         let committed = Response::Txn(txn::Response::Committed { ops: Vec::new() });
-        assert_eq!(apply(&mut machine, &commit(&[("x", 0)], set(1)), 1), committed);
-        let late = apply(&mut machine, &commit(&[("x", 0)], set(2)), 2);
+        assert_eq!(apply(&mut state, &commit(&[("x", 0)], set(1)), 1), committed);
+        let late = apply(&mut state, &commit(&[("x", 0)], set(2)), 2);
         assert!(matches!(late, Response::Txn(txn::Response::Aborted { .. })), "{late:?}");
-        assert_eq!(apply(&mut machine, &commit(&[("x", 1), ("y", 0)], set(3)), 3), committed);
-        assert_eq!(machine.values()["x"], &json!(3));
+        assert_eq!(apply(&mut state, &commit(&[("x", 1), ("y", 0)], set(3)), 3), committed);
+        assert_eq!(state.machine.values()["x"], &json!(3));
         let below = BTreeMap::from([("x".to_owned(), Index(2))]);
         let (unchanged, writes) = (BTreeMap::new(), vec![set(4)]);
         let phantom = Work::Commit { unchanged, unchanged_below: below, writes };
-        let response = apply(&mut machine, &transact(phantom), 4);
+        let response = apply(&mut state, &transact(phantom), 4);
         assert!(matches!(response, Response::Txn(txn::Response::Aborted { .. })), "{response:?}");
     }
 }

@@ -1,17 +1,14 @@
 //! Messages between nodes, journal records, and timers.
 
-use super::command::{Command, Response};
-use super::log::{Entry, Index, Term};
-use super::machine::Snapshot;
-use crate::node::{ForwardId, NodeId};
+use super::log::{Entry, Term};
+use crate::node::NodeId;
+use crate::replica::Index;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
-/// A message between peers. It holds at most [`super::MAX_ENTRIES`] entries, or one snapshot: all
-/// values, and the session table, whose size is limited.
+/// A message between peers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
-pub enum Message {
+pub enum Message<V> {
     /// Asks whether the receiver would vote for the sender in this term (thesis, 9.6).
     PreVote(VoteRequest),
     /// The answer to a pre-vote.
@@ -21,34 +18,9 @@ pub enum Message {
     /// The answer to a vote request; a granted vote is on the voter's disk.
     VoteReply(Vote),
     /// Entries from the leader, or a heartbeat without entries (paper, 5.3).
-    Append(Append),
+    Append(Append<V>),
     /// The follower's answer; the entries that it accepts are on its disk.
     AppendReply(AppendReply),
-    /// A snapshot for a follower whose next entry is compacted (paper, section 7).
-    Install {
-        /// The leader's term.
-        term: Term,
-        /// See [`Append::round`].
-        round: u64,
-        /// The snapshot.
-        snapshot: Arc<Snapshot>,
-    },
-    /// A client's request, forwarded to the leader of `term`.
-    Forward {
-        /// The term in which the sender believes the receiver to lead.
-        term: Term,
-        /// The sender's identifier of the request.
-        id: ForwardId,
-        /// The command.
-        command: Command,
-    },
-    /// The answer to a [`Message::Forward`].
-    Answer {
-        /// The forwarded request.
-        id: ForwardId,
-        /// The response for the client.
-        response: Response,
-    },
 }
 
 /// A candidate's term and the end of its log.
@@ -73,7 +45,7 @@ pub struct Vote {
 
 /// Entries or a heartbeat from the leader.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Append {
+pub struct Append<V> {
     /// The leader's term.
     pub term: Term,
     /// The leader's confirmation round at the time of sending; the reply repeats it. An answer to
@@ -86,7 +58,7 @@ pub struct Append {
     /// The leader's commit index.
     pub commit: Index,
     /// The entries after `prev`.
-    pub entries: Vec<Arc<Entry>>,
+    pub entries: Vec<Entry<V>>,
 }
 
 /// A follower's answer to an [`Append`].
@@ -127,9 +99,7 @@ pub enum AppendResult {
 /// A journal record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Record {
-    /// The node has started for the n-th time.
-    Boot(u64),
+pub enum Record<V> {
     /// A new term or vote.
     Vote {
         /// The current term.
@@ -139,14 +109,14 @@ pub enum Record {
     },
     /// An entry, which is now the last of the log: it replaces any earlier entry at its index and
     /// all later ones.
-    Entry {
-        /// The index of the entry.
+    Entry(Index, Entry<V>),
+    /// The last entry in the snapshot.
+    Base {
+        /// Its index.
         index: Index,
-        /// The entry.
-        entry: Arc<Entry>,
+        /// Its term.
+        term: Term,
     },
-    /// The state up to some log index. Only ever the first record.
-    Snapshot(Arc<Snapshot>),
 }
 
 /// A timer of a node.
@@ -162,6 +132,4 @@ pub enum Timer {
     CheckQuorum,
     /// The delayed sync of a built-in bug.
     LateSync,
-    /// Transactions that their clients have abandoned are dropped.
-    Sweep,
 }

@@ -9,49 +9,52 @@
 //! compacted gets a snapshot (*install*).
 //!
 //! An entry is committed when a majority has it **and it belongs to the leader's own term**
-//! (paper, 5.4.2 and figure 8); that also commits all earlier entries. To get there soon, a
-//! leader begins its term with an entry that has no command.
+//! (paper, 5.4.2 and figure 8); that also commits all earlier entries. A majority is not enough for
+//! an older entry, because a node without it could still be elected if its log ends in a later
+//! term. So a leader begins its term with an entry that has no value.
+//!
+//! Each message also carries the number of the latest heartbeat, its *round*. A read waits until a
+//! majority has answered a round that began after the read, which proves that the leader still led.
 
-use super::log::{Entry, Index};
-use super::message::{Append, AppendReply, AppendResult, Message, Timer};
-use super::reads::Read;
-use super::{MAX_ENTRIES, MAX_IN_FLIGHT, RaftKv, Role};
+use super::{Append, AppendReply, AppendResult, Entry, Message, Raft, Role, Timer};
 use crate::bugs::Bug;
-use crate::node::{Context, NodeId};
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
+use crate::node::NodeId;
+use crate::replica::{Action, Consensus, Data, Index, Rounds};
+use std::collections::BTreeMap;
 
+/// The maximum number of entries in one message.
+const MAX_ENTRIES: usize = 256;
+/// The maximum number of unacknowledged messages with entries per follower. Further entries wait
+/// for an acknowledgement and are then sent together.
+const MAX_IN_FLIGHT: u32 = 8;
 /// The number of heartbeats without an answer after which a snapshot is sent again.
 const INSTALL_HEARTBEATS: u32 = 10;
 
 /// The state of a leader.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct LeaderState {
-    pub(super) peers: BTreeMap<NodeId, Progress>,
+    peers: BTreeMap<NodeId, Progress>,
     /// The index of the entry with which the leader began its term. Reads wait until it is applied,
     /// because only then does the leader know all earlier commits.
-    pub(super) floor: Index,
-    /// The latest confirmation round; see `reads`.
-    pub(super) round: u64,
-    /// Waiting reads, ordered by round and index.
-    pub(super) reads: VecDeque<Read>,
+    floor: Index,
+    /// The rounds, and the reads that wait for them.
+    pub(super) rounds: Rounds,
 }
 
 /// The leader's view of a follower.
-#[derive(Debug)]
-pub(super) struct Progress {
+#[derive(Clone, Debug)]
+struct Progress {
     /// The index of the next entry to send.
     next: Index,
     /// The index up to which the logs are known to match.
     matched: Index,
     flow: Flow,
-    /// The latest round that the follower has answered.
-    pub(super) round: u64,
     /// Whether the follower has answered since the last quorum check.
     responsive: bool,
 }
 
-#[derive(Debug)]
+/// The way in which the leader sends to a follower.
+#[derive(Clone, Debug)]
 enum Flow {
     /// The leader searches for the point where the logs match.
     Probe,
@@ -65,10 +68,10 @@ impl LeaderState {
     pub(super) fn new(peers: impl Iterator<Item = NodeId>, last: Index) -> LeaderState {
         let progress = |id| {
             let (next, matched, flow) = (last.next(), Index(0), Flow::Probe);
-            (id, Progress { next, matched, flow, round: 0, responsive: false })
+            (id, Progress { next, matched, flow, responsive: false })
         };
         let peers = peers.map(progress).collect();
-        LeaderState { peers, floor: last, round: 0, reads: VecDeque::new() }
+        LeaderState { peers, floor: last, rounds: Rounds::default() }
     }
 
     /// Returns how many followers have answered since the last call.
@@ -80,39 +83,63 @@ impl LeaderState {
     }
 }
 
-impl RaftKv {
+impl<V: Data> Raft<V> {
     /// Appends the entry with which a leader begins its term. The bug `commit-prior-term` commits
     /// entries of earlier terms directly, and so seems to need no such entry.
-    pub(super) fn begin_term(&mut self, cx: &mut Context<'_, RaftKv>) {
+    pub(super) fn begin_term(&mut self) {
         if self.config.has(Bug::CommitPriorTerm) {
             return;
         }
-        let index = self.append(Arc::new(Entry { term: self.term, request: None }), cx);
+        let index = self.append(Entry { term: self.term, value: None });
         if let Role::Leader(leader) = &mut self.role {
             leader.floor = index;
         }
     }
 
     /// Sends new entries to all followers; a leader that is its own majority commits at once.
-    pub(super) fn replicate(&mut self, cx: &mut Context<'_, RaftKv>) {
+    pub(super) fn replicate(&mut self) {
         for peer in self.peers() {
-            self.stream(peer, cx);
+            self.stream(peer);
         }
         if self.quorum() == 1 {
-            self.advance_commit(cx);
+            self.advance_commit();
         }
     }
 
-    pub(super) fn on_heartbeat(&mut self, cx: &mut Context<'_, RaftKv>) {
+    pub(super) fn on_heartbeat(&mut self) {
         if self.is_leader() {
-            cx.set_timer(Timer::Heartbeat, self.options.heartbeat);
-            self.begin_round(cx);
-            self.replicate(cx);
+            let interval = self.timing.heartbeat;
+            self.out.push(Action::SetTimer(Timer::Heartbeat, interval..=interval));
+            self.begin_round();
+            self.replicate();
+        }
+    }
+
+    /// Begins a round: asks all followers whether this node still leads.
+    fn begin_round(&mut self) {
+        if let Role::Leader(leader) = &mut self.role {
+            leader.rounds.latest += 1;
+        }
+        for peer in self.peers() {
+            self.heartbeat(peer);
+        }
+    }
+
+    /// Begins a round if reads wait for it, and releases the reads whose round is confirmed.
+    pub(super) fn confirm_reads(&mut self) {
+        let quorum = self.quorum();
+        if matches!(&self.role, Role::Leader(leader) if leader.rounds.is_next_due(quorum)) {
+            self.begin_round();
+        }
+        if let Role::Leader(leader) = &mut self.role
+            && (self.commit >= leader.floor || self.config.has(Bug::NoFloor))
+        {
+            self.out.extend(leader.rounds.release(quorum).map(Action::Confirmed));
         }
     }
 
     /// Sends a follower a message without entries, or a snapshot if that is due.
-    pub(super) fn heartbeat(&mut self, to: NodeId, cx: &mut Context<'_, RaftKv>) {
+    fn heartbeat(&mut self, to: NodeId) {
         let base = self.log.base();
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.peers.get_mut(&to) else { return };
@@ -120,26 +147,30 @@ impl RaftKv {
             progress.flow = Flow::Install { heartbeats_left: 0 };
         }
         match &mut progress.flow {
-            Flow::Install { heartbeats_left: 0 } => self.install(to, cx),
+            Flow::Install { heartbeats_left: 0 } => {
+                progress.flow = Flow::Install { heartbeats_left: INSTALL_HEARTBEATS };
+                let header = self.message_after(self.commit, Vec::new());
+                self.out.extend(header.map(|header| Action::SendState(to, header)));
+            }
             Flow::Install { heartbeats_left } => {
                 *heartbeats_left -= 1;
-                self.send_entries(to, base, Vec::new(), cx);
+                self.send_entries(to, base, Vec::new());
             }
             Flow::Stream { in_flight } => {
                 // Messages that are still unacknowledged at the next heartbeat may be lost.
                 *in_flight = 0;
                 let prev = progress.next.prev();
-                self.send_entries(to, prev, Vec::new(), cx);
+                self.send_entries(to, prev, Vec::new());
             }
             Flow::Probe => {
                 let prev = progress.next.prev();
-                self.send_entries(to, prev, Vec::new(), cx);
+                self.send_entries(to, prev, Vec::new());
             }
         }
     }
 
     /// Sends new entries to a follower that is in streaming mode.
-    fn stream(&mut self, to: NodeId, cx: &mut Context<'_, RaftKv>) {
+    fn stream(&mut self, to: NodeId) {
         loop {
             let Role::Leader(leader) = &mut self.role else { return };
             let Some(progress) = leader.peers.get_mut(&to) else { return };
@@ -151,43 +182,25 @@ impl RaftKv {
             *in_flight += 1;
             let prev = progress.next.prev();
             progress.next = progress.next.plus(entries.len());
-            self.send_entries(to, prev, entries, cx);
+            self.send_entries(to, prev, entries);
         }
     }
 
-    fn send_entries(
-        &mut self,
-        to: NodeId,
-        prev: Index,
-        entries: Vec<Arc<Entry>>,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
-        let Role::Leader(leader) = &self.role else { return };
-        let (term, round, commit) = (self.term, leader.round, self.commit);
-        // Only an index before the base has no known term; such a follower gets a snapshot.
-        let Some(prev_term) = self.log.term_at(prev) else { return };
-        // No sync before this: see "Sync before send" in the documentation of `raft`.
-        cx.send(to, Message::Append(Append { term, round, prev, prev_term, commit, entries }));
+    /// Sends entries without waiting for this node's own disk (thesis, 10.2.1).
+    fn send_entries(&mut self, to: NodeId, prev: Index, entries: Vec<Entry<V>>) {
+        let append = self.message_after(prev, entries);
+        self.out.extend(append.map(|append| Action::SendEarly(to, Message::Append(append))));
     }
 
-    /// Sends a snapshot to a follower.
-    fn install(&mut self, to: NodeId, cx: &mut Context<'_, RaftKv>) {
-        let snapshot = Arc::new(self.snapshot());
-        let term = self.term;
-        let Role::Leader(leader) = &mut self.role else { return };
-        let Some(progress) = leader.peers.get_mut(&to) else { return };
-        progress.flow = Flow::Install { heartbeats_left: INSTALL_HEARTBEATS };
-        let round = leader.round;
-        self.send(to, Message::Install { term, round, snapshot }, cx);
+    /// Builds the message with the entries after `prev`, unless `prev` is compacted.
+    fn message_after(&self, prev: Index, entries: Vec<Entry<V>>) -> Option<Append<V>> {
+        let Role::Leader(leader) = &self.role else { return None };
+        let (term, round, commit) = (self.term, leader.rounds.latest, self.commit);
+        Some(Append { term, round, prev, prev_term: self.log.term_at(prev)?, commit, entries })
     }
 
-    pub(super) fn on_append_reply(
-        &mut self,
-        from: NodeId,
-        reply: AppendReply,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
-        self.catch_up(reply.term, cx);
+    pub(super) fn on_append_reply(&mut self, from: NodeId, reply: AppendReply) {
+        self.catch_up(reply.term);
         if reply.term != self.term || matches!(reply.outcome, AppendResult::Late) {
             return;
         }
@@ -196,10 +209,10 @@ impl RaftKv {
         progress.responsive = true;
         // The bug checks only the term, so that an answer to an earlier round counts as well.
         let stale = self.config.has(Bug::StaleConfirmation);
-        progress.round = progress.round.max(if stale { leader.round } else { reply.round });
+        leader.rounds.answer(from, if stale { leader.rounds.latest } else { reply.round });
         match reply.outcome {
             AppendResult::Late => {}
-            AppendResult::Accepted { matched } => self.on_accepted(from, matched, cx),
+            AppendResult::Accepted { matched } => self.on_accepted(from, matched),
             AppendResult::Rejected { prev, term, first } => {
                 // If the leader has entries of the term that the follower has at `prev`, the logs
                 // may agree up to the leader's last one. Otherwise, they differ wherever the
@@ -208,13 +221,14 @@ impl RaftKv {
                     .and_then(|term| self.log.last_of_term(term))
                     .filter(|index| *index < prev)
                     .map_or(first, Index::next);
-                self.on_rejected(from, prev, meeting, cx);
+                self.on_rejected(from, prev, meeting);
             }
         }
-        self.confirm_reads(cx);
+        self.confirm_reads();
     }
 
-    fn on_accepted(&mut self, from: NodeId, matched: Index, cx: &mut Context<'_, RaftKv>) {
+    /// Handles a match up to `matched`. Answers may come out of order, so progress only grows.
+    fn on_accepted(&mut self, from: NodeId, matched: Index) {
         let base = self.log.base();
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.peers.get_mut(&from) else { return };
@@ -231,21 +245,16 @@ impl RaftKv {
             Flow::Install { heartbeats_left } => *heartbeats_left = 0,
         }
         if is_new_match {
-            self.advance_commit(cx);
+            self.advance_commit();
         }
-        self.stream(from, cx);
+        self.stream(from);
     }
 
     /// Handles a mismatch at `prev`: continues with the entry at `meeting`.
-    fn on_rejected(
-        &mut self,
-        from: NodeId,
-        prev: Index,
-        meeting: Index,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
+    fn on_rejected(&mut self, from: NodeId, prev: Index, meeting: Index) {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.peers.get_mut(&from) else { return };
+        // One lost message causes many rejections, and only the first one is news.
         let stale = match progress.flow {
             Flow::Probe => prev != progress.next.prev(),
             Flow::Stream { .. } => prev < progress.matched,
@@ -254,12 +263,12 @@ impl RaftKv {
         if !stale {
             progress.next = Index(meeting.0.clamp(1, prev.0.max(1)));
             progress.flow = Flow::Probe;
-            self.heartbeat(from, cx);
+            self.heartbeat(from);
         }
     }
 
     /// Commits the entries that a majority has, if the last of them is from this term.
-    fn advance_commit(&mut self, cx: &mut Context<'_, RaftKv>) {
+    fn advance_commit(&mut self) {
         let Role::Leader(leader) = &self.role else { return };
         let mut matched: Vec<Index> = leader.peers.values().map(|p| p.matched).collect();
         matched.push(self.log.last());
@@ -267,8 +276,7 @@ impl RaftKv {
         let replicated = matched[self.quorum() - 1].min(self.log.last());
         let own = self.log.term_at(replicated) == Some(self.term);
         if replicated > self.commit && (own || self.config.has(Bug::CommitPriorTerm)) {
-            self.commit_to(replicated, cx);
-            self.answer_reads(cx);
+            self.commit_to(replicated);
         }
     }
 }

@@ -11,7 +11,7 @@
 //! while no transaction needs it.
 
 use super::command::Write;
-use super::log::Index;
+use crate::replica::Index;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ struct Cell {
 }
 
 /// The old versions that open transactions may read.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct UndoLog {
     /// Replaced values, by key and by the log index of the change.
     replaced: BTreeMap<(String, Index), Value>,

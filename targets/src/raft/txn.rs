@@ -33,7 +33,7 @@
 //! The levels follow Berenson et al., *A Critique of ANSI SQL Isolation Levels*, 1995, and Adya,
 //! *Weak Consistency*, 1999. `snapshot` is the strong variant: at the beginning, the node asks
 //! the leader for the commit index, which the leader confirms as it does for reads
-//! ([`reads`](super::reads)), and waits until it has applied the log up to there. A read-only
+//! ([`replica`](crate::replica)), and waits until it has applied the log up to there. A read-only
 //! transaction needs no entry at its end: it took effect at its snapshot.
 //!
 //! **Answers to clients.** `aborted` is sent only if the log says so or if the commit was never

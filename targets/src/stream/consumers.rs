@@ -16,7 +16,7 @@ use super::leader::{HIDDEN, NOT_LEADER, error};
 use super::{Message, Recipient, Stream};
 use crate::api::log::{ConsumerPosition, Response};
 use crate::node::{Context, RequestId};
-use crate::paxos::RequestOrigin;
+use crate::replica::RequestOrigin;
 
 /// The number of beats without a poll after which a member is removed from the group.
 const MEMBER_TIMEOUT: u64 = 40;

@@ -12,7 +12,7 @@ use crate::api::log::ConsumerPosition;
 use crate::bugs::Bug;
 use crate::node::{Config, NodeId};
 use crate::options::Reader;
-use crate::paxos::{Slot, StateMachine};
+use crate::replica::{Index, StateMachine};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -217,7 +217,7 @@ impl StateMachine for ControllerState {
         Ok(command)
     }
 
-    fn apply(&mut self, command: &ControllerCommand, _: Slot, rules: &Rules) {
+    fn apply(&mut self, command: &ControllerCommand, _: Index, rules: &Rules) {
         match command {
             ControllerCommand::NodeStarted { node, boot } => {
                 if self.last_boot(*node) >= *boot {
@@ -261,7 +261,5 @@ impl StateMachine for ControllerState {
         }
     }
 
-    fn refused(_: &ControllerCommand, _: &str) {}
-
-    fn unknown(_: &ControllerCommand, _: &str) {}
+    fn error(_: &ControllerCommand, _: bool, _: &str) {}
 }

@@ -18,7 +18,7 @@ use super::{Recipient, Stream};
 use crate::api::kv::Session;
 use crate::api::log::{Request, Response};
 use crate::node::{Context, RequestId};
-use crate::paxos::RequestOrigin;
+use crate::replica::RequestOrigin;
 use std::collections::BTreeSet;
 
 /// The number of beats after which a transaction is aborted.

@@ -10,7 +10,7 @@ use super::log::{LogRecord, Lookup, RecordRole};
 use super::{LocalPartition, Message, NODE_TIMEOUT, Recipient, Record, Stream};
 use crate::api::log::{Request, Response};
 use crate::node::{Context, NodeId};
-use crate::paxos::OPEN_MAX;
+use crate::replica::OPEN_MAX;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -13,7 +13,8 @@ use quorate_targets::api::kv::Session;
 use quorate_targets::api::txn::{Op, Request as TxnRequest, Response as TxnResponse};
 use quorate_targets::api::{Outcome, Request, Response};
 use quorate_targets::node::NodeId;
-use quorate_targets::raft::{Command, Index, Machine, Rules, Transact, UndoLog, Work};
+use quorate_targets::raft::{Command, Index, Machine, Transact, Work};
+use quorate_targets::replica::StateMachine;
 use quorate_targets::seed::Seed;
 use quorate_workloads::generator::{Combine, Invocation};
 use quorate_workloads::options::Options;
@@ -44,9 +45,7 @@ impl Store<'_> {
         let Op::Txn { ops, .. } = request.op else { panic!("no whole transaction: {request:?}") };
         let command = Command::Txn(Transact { work: Work::Complete { ops }, session: None });
         self.applied += 1;
-        let rules = Rules::correct(1);
-        let response =
-            self.machine.apply(&command, Index(self.applied), rules, &mut UndoLog::default());
+        let response = self.machine.apply(&command, Index(self.applied), &Vec::new());
         match Response::from(response) {
             Response::Txn(response) => response,
             other => panic!("a request of another API: {other:?}"),

@@ -20,8 +20,7 @@ pub(super) fn of_json(head: &[u8]) -> (String, String) {
     };
     // If the end of the frame is cut off, the closing braces are missing too.
     let message = message.strip_suffix('}').unwrap_or(message);
-    let message =
-        message.strip_prefix('{').map_or(message, |rest| rest.strip_suffix('}').unwrap_or(rest));
+    let message = unwrapped(unwrapped(message, "{\"consensus\":"), "{");
     match message.strip_prefix("\"type\":") {
         Some(tagged) => {
             let (kind, rest) = tagged.split_once(',').unwrap_or((tagged, ""));
@@ -29,6 +28,11 @@ pub(super) fn of_json(head: &[u8]) -> (String, String) {
         }
         None => of_debug(&message.replacen(':', " ", 1)),
     }
+}
+
+/// Removes the opening of an object, and its closing brace if there is one.
+fn unwrapped<'a>(text: &'a str, opening: &str) -> &'a str {
+    text.strip_prefix(opening).map_or(text, |rest| rest.strip_suffix('}').unwrap_or(rest))
 }
 
 /// Returns the word at the start of the text.
@@ -50,7 +54,7 @@ fn kebab(name: &str) -> String {
 }
 
 /// Wrappers whose content is enough.
-const WRAPPERS: [&str; 5] = ["some", "number", "term", "index", "node-id"];
+const WRAPPERS: [&str; 6] = ["some", "consensus", "number", "term", "index", "node-id"];
 
 /// Converts debug text or JSON, possibly cut off, to words: `Vote { term: Term(2), by:
 /// Some(NodeId(3)) }` becomes `vote (term 2, by n3)`.
@@ -152,6 +156,7 @@ mod tests {
             ),
             ("Install { term: Term(2), round: 1 }", "install | term 2, round 1"),
             ("Append(Append { term: Term(3), entr\u{2026}", "append | term 3, entr\u{2026}"),
+            ("Consensus(Lead { round: 1 })", "lead | round 1"),
             ("Ping", "ping | "),
             ("Gossip(7)", "gossip | 7"),
             ("\"text\"", "text | "),
@@ -166,6 +171,7 @@ mod tests {
             ),
             (r#"{"from":1,"message":{"type":"append","term":3,"entr"#, "append | term 3, entr"),
             (r#"{"from":1,"message":{"Gossip":{"a":1}}}"#, "gossip | a 1"),
+            (r#"{"from":1,"message":{"consensus":{"type":"lead","round":1}}}"#, "lead | round 1"),
             (r#"{"from":1,"message":"Ping"}"#, "ping | "),
             ("\u{1}\u{2}", "message | \u{1}\u{2}"),
         ] {

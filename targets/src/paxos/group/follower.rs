@@ -5,11 +5,12 @@
 //! in the leader's ballot are the chosen ones (Lamport 2001, section 2.3, with the leader as the
 //! distinguished learner).
 
-use super::{GroupMessage, GroupOutput, GroupRecord, GroupTimer, Role};
+use super::{GroupMessage, GroupRecord, GroupTimer, Role};
 use crate::node::NodeId;
 use crate::paxos::{Ballot, Group, Slot};
+use crate::replica::{Action, Consensus, Data};
 
-impl<V: Clone> Group<V> {
+impl<V: Data> Group<V> {
     /// Phase 1b: promises a ballot, unless this node still hears from a leader.
     pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, slot: Slot) {
         if self.leader.is_some() {
@@ -17,12 +18,12 @@ impl<V: Clone> Group<V> {
         }
         if slot <= self.base() {
             // The promise would lack the slots that were discarded here.
-            return self.out.push(GroupOutput::Behind(from));
+            return self.out.push(Action::SendState(from, ()));
         }
         if !self.acceptor.promise(ballot) {
             return self.refuse(from);
         }
-        self.out.push(GroupOutput::Persist(GroupRecord::Promised(ballot)));
+        self.out.push(Action::Persist(GroupRecord::Promised(ballot)));
         // Gives the candidate time to become the leader before this node starts a ballot itself.
         self.start_timer(GroupTimer::StartBallot, 1, 2);
         let accepted = self.acceptor.accepted_from(slot);
@@ -46,7 +47,7 @@ impl<V: Clone> Group<V> {
         let count = values.len() as u64;
         for (slot, value) in (first.0..).map(Slot).zip(values) {
             if self.acceptor.accept(ballot, slot, value.clone()) {
-                self.out.push(GroupOutput::Persist(GroupRecord::Accepted(slot, ballot, value)));
+                self.out.push(Action::Persist(GroupRecord::Accepted(slot, ballot, value)));
             }
         }
         self.send(from, GroupMessage::Accepted { ballot, first, count });

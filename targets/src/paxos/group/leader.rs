@@ -17,11 +17,11 @@
 //! ballots, and a candidate asks its own acceptor last: if it returns from a partition while the
 //! others have a leader, nothing changes.
 
-use super::reads::Reads;
-use super::{GroupMessage, GroupOutput, GroupRecord, GroupTimer, Role};
+use super::{GroupMessage, GroupRecord, GroupTimer, Role};
 use crate::bugs::Bug;
 use crate::node::NodeId;
 use crate::paxos::{Ballot, Group, Proposal, Slot};
+use crate::replica::{Action, Consensus, Data, Rounds};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 
@@ -29,8 +29,8 @@ use std::ops::RangeBounds;
 const RESENT_MAX: usize = 256;
 
 /// The state of a member during phase 1.
-#[derive(Debug)]
-pub(in crate::paxos) struct Candidate<V> {
+#[derive(Clone, Debug)]
+pub(super) struct Candidate<V> {
     ballot: Ballot,
     promises: BTreeSet<NodeId>,
     /// For each slot, the proposal with the highest ballot among the promises.
@@ -38,16 +38,16 @@ pub(in crate::paxos) struct Candidate<V> {
 }
 
 /// The state of a leader.
-#[derive(Debug)]
-pub(in crate::paxos) struct LeaderState {
+#[derive(Clone, Debug)]
+pub(super) struct LeaderState {
     pub(super) ballot: Ballot,
     /// The last slot for which an earlier leader may have chosen a value.
     pub(super) floor: Slot,
     /// The last slot for which it has proposed a value.
     pub(super) last: Slot,
-    /// The nodes that have accepted each proposal not yet reported to the host.
+    /// The nodes that have accepted each proposal not yet reported to the replica.
     pub(super) votes: BTreeMap<Slot, BTreeSet<NodeId>>,
-    pub(super) reads: Reads,
+    pub(super) rounds: Rounds,
 }
 
 impl<V> Candidate<V> {
@@ -59,7 +59,7 @@ impl<V> Candidate<V> {
     }
 }
 
-impl<V: Clone> Group<V> {
+impl<V: Data> Group<V> {
     /// Handles the election timeout. A random delay decides which member starts a ballot first.
     pub(super) fn on_silence(&mut self) {
         if !self.is_leader() {
@@ -74,7 +74,7 @@ impl<V: Clone> Group<V> {
             return;
         }
         self.round += 1;
-        self.out.push(GroupOutput::Persist(GroupRecord::Called(self.round)));
+        self.out.push(Action::Persist(GroupRecord::Called(self.round)));
         let ballot = Ballot { round: self.round, node: self.config.id };
         let (promises, found) = (BTreeSet::new(), BTreeMap::new());
         self.role = Role::Candidate(Candidate { ballot, promises, found });
@@ -104,12 +104,12 @@ impl<V: Clone> Group<V> {
 
     /// With enough promises from others, asks this node's own acceptor and becomes the leader.
     fn count_promises(&mut self) {
-        let quorum = self.config.members.len() + 1 - self.accept_quorum();
+        let quorum = self.config.members.len() + 1 - self.accept_quorum;
         let Role::Candidate(candidate) = &mut self.role else { return };
         if candidate.promises.len() + 1 < quorum || !self.acceptor.promise(candidate.ballot) {
             return;
         }
-        self.out.push(GroupOutput::Persist(GroupRecord::Promised(candidate.ballot)));
+        self.out.push(Action::Persist(GroupRecord::Promised(candidate.ballot)));
         for (slot, proposal) in self.acceptor.accepted_from(self.chosen.next()) {
             candidate.learn(slot, proposal.clone());
         }
@@ -123,21 +123,21 @@ impl<V: Clone> Group<V> {
         let floor = found.last_key_value().map_or(last, |(slot, _)| last.max(*slot));
         self.leader = Some(self.config.id);
         self.role =
-            Role::Leader(LeaderState { ballot, floor, last, votes, reads: Reads::default() });
+            Role::Leader(LeaderState { ballot, floor, last, votes, rounds: Rounds::default() });
         let open = (last.0 + 1..=floor.0).map(Slot);
-        self.propose(open.map(|slot| found.remove(&slot)?.value).collect());
+        self.propose_all(open.map(|slot| found.remove(&slot)?.value).collect());
         self.on_heartbeat();
     }
 
     /// Phase 2a: proposes values for the next slots.
-    pub(super) fn propose(&mut self, values: Vec<Option<V>>) {
+    pub(super) fn propose_all(&mut self, values: Vec<Option<V>>) {
         let Role::Leader(leader) = &mut self.role else { return };
         let (ballot, first) = (leader.ballot, leader.last.next());
         leader.last = leader.last.plus(values.len());
         for (slot, value) in (first.0..).map(Slot).zip(&values) {
             leader.votes.insert(slot, BTreeSet::from([self.config.id]));
             self.acceptor.accept(ballot, slot, value.clone());
-            self.out.push(GroupOutput::Persist(GroupRecord::Accepted(slot, ballot, value.clone())));
+            self.out.push(Action::Persist(GroupRecord::Accepted(slot, ballot, value.clone())));
         }
         if !values.is_empty() {
             self.broadcast(&GroupMessage::Accept { ballot, first, values });
@@ -161,9 +161,9 @@ impl<V: Clone> Group<V> {
         self.count_votes();
     }
 
-    /// Reports chosen values to the host, up to the first slot that is still open.
+    /// Reports chosen values to the replica, up to the first slot that is still open.
     fn count_votes(&mut self) {
-        let quorum = self.accept_quorum();
+        let quorum = self.accept_quorum;
         loop {
             let has_bug = self.has(Bug::HalfSeen);
             let Role::Leader(leader) = &mut self.role else { return };
@@ -182,7 +182,7 @@ impl<V: Clone> Group<V> {
     pub(super) fn resend(&mut self, to: NodeId, first: Slot, last: Slot) {
         let Role::Leader(leader) = &self.role else { return };
         if first <= self.base() {
-            return self.out.push(GroupOutput::Behind(to));
+            return self.out.push(Action::SendState(to, ()));
         }
         let ballot = leader.ballot;
         let values = self.acceptor.accepted_from(first).take_while(|(slot, _)| *slot <= last);
@@ -202,7 +202,7 @@ impl<V: Clone> Group<V> {
     /// Becomes a follower without a known leader.
     pub(super) fn step_down(&mut self) {
         if self.is_leader() {
-            self.out.push(GroupOutput::Deposed);
+            self.out.push(Action::Deposed);
         }
         self.role = Role::Follower;
         self.leader = None;

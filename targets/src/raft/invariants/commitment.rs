@@ -5,24 +5,25 @@
 //! commitment that no other node can know of yet, and that is lost if the leader loses power. Such
 //! entries are held back until they are on the leader's disk.
 
-use super::super::{Entry, Index, RaftKv, Record, Term};
-use crate::node::NodeId;
+use super::super::{Index, RaftKv, Record, Term};
+use super::Entry;
+use crate::node::{Node, NodeId};
+use crate::replica;
 use crate::sim::View;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The committed entries in order, as applied by the first node to do so.
 #[derive(Debug, Default)]
 pub(super) struct Commitment {
-    entries: Vec<Arc<Entry>>,
+    entries: Vec<Entry>,
     /// The term in which each entry was committed, which may be later than its own.
     terms: Vec<Term>,
     /// Entries that leaders have applied but may not have on disk yet, in ascending order.
-    held: BTreeMap<NodeId, Vec<(Index, Term, Arc<Entry>)>>,
+    held: BTreeMap<NodeId, Vec<(Index, Term, Entry)>>,
 }
 
 impl Commitment {
-    pub(super) fn entries(&self) -> &[Arc<Entry>] {
+    pub(super) fn entries(&self) -> &[Entry] {
         &self.entries
     }
 
@@ -32,13 +33,13 @@ impl Commitment {
     }
 
     /// Returns an entry with the term in which it was committed.
-    pub(super) fn get(&self, index: Index) -> Option<(&Arc<Entry>, Term)> {
+    pub(super) fn get(&self, index: Index) -> Option<(&Entry, Term)> {
         let at = (index.0 as usize).checked_sub(1)?;
         Some((self.entries.get(at)?, self.terms[at]))
     }
 
     /// Records that a leader has applied an entry.
-    pub(super) fn hold(&mut self, leader: NodeId, index: Index, term: Term, entry: Arc<Entry>) {
+    pub(super) fn hold(&mut self, leader: NodeId, index: Index, term: Term, entry: Entry) {
         self.held.entry(leader).or_default().push((index, term, entry));
     }
 
@@ -64,10 +65,10 @@ impl Commitment {
         node: NodeId,
         index: Index,
         term: Term,
-        entry: Arc<Entry>,
+        entry: Entry,
     ) -> Result<(), String> {
         match self.get(index) {
-            Some((first, _)) if Arc::ptr_eq(first, &entry) || *first == entry => Ok(()),
+            Some((first, _)) if *first == entry => Ok(()),
             Some((first, _)) => Err(format!(
                 "{node} applies an entry of term {} at index {index}, where another node applied one \
                  of term {}",
@@ -87,14 +88,19 @@ impl Commitment {
 
 /// Checks whether a leader's journal contains this entry. Searches from the end, because the
 /// entry is among the last records.
-fn has<'a>(journal: impl DoubleEndedIterator<Item = &'a Record>, index: Index, term: Term) -> bool {
+fn has<'a>(
+    journal: impl DoubleEndedIterator<Item = &'a <RaftKv as Node>::Record>,
+    index: Index,
+    term: Term,
+) -> bool {
     for record in journal.rev() {
+        let replica::Record::Consensus(record) = record else { continue };
         match record {
-            Record::Entry { index: here, entry } if *here <= index => {
+            Record::Entry(here, entry) if *here <= index => {
                 return *here == index && entry.term == term;
             }
-            Record::Snapshot(snapshot) => return snapshot.index >= index,
-            Record::Entry { .. } | Record::Boot(_) | Record::Vote { .. } => {}
+            Record::Base { index: base, .. } => return *base >= index,
+            Record::Entry(..) | Record::Vote { .. } => {}
         }
     }
     false

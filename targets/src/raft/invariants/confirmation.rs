@@ -4,8 +4,8 @@
 //! arrived. An answer counts only for the confirmation round that it belongs to, and for earlier
 //! ones.
 
-use super::super::{AppendResult, Message, Role, Term};
-use super::Step;
+use super::super::{AppendResult, Role, Term};
+use super::{Message, Step};
 use crate::node::NodeId;
 use std::collections::BTreeMap;
 
@@ -26,12 +26,12 @@ impl Answers {
 
     pub(super) fn check(&self, step: &Step<'_>) -> Result<(), String> {
         let Role::Leader(leader) = &step.node.role else { return Ok(()) };
-        for (peer, progress) in &leader.peers {
+        for (peer, &round) in &leader.rounds.answered {
             let latest = self.0.get(&(step.id, *peer)).copied().unwrap_or_default();
-            if (step.node.term(), progress.round) > latest && progress.round > 0 {
+            if (step.node.term, round) > latest && round > 0 {
                 return Err(format!(
                     "{} treats round {} as confirmed by {peer}, which has not answered it",
-                    step.id, progress.round
+                    step.id, round
                 ));
             }
         }

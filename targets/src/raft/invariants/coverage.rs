@@ -1,9 +1,10 @@
 //! Counts how often a simulation reaches interesting states.
 
-use super::super::{AppendResult, Message, RaftKv, Record};
-use super::Step;
+use super::super::AppendResult;
 use super::commitment::Commitment;
-use crate::node::{Effect, Input};
+use super::{Member, Message, Step};
+use crate::node::Effect;
+use crate::replica::Consensus;
 use crate::sim::CoverageCounters;
 
 /// The states that a good hunt should reach.
@@ -20,9 +21,8 @@ pub(super) const STATES: &[&str] = &[
     "a late message from an earlier term arrived",
 ];
 
-pub(super) fn count_input(node: &RaftKv, input: &Input<RaftKv>, counters: &mut CoverageCounters) {
-    let Input::Message { message: Message::Append(append), .. } = input else { return };
-    if append.term < node.term() {
+pub(super) fn count_message(node: &Member, message: &Message, counters: &mut CoverageCounters) {
+    if matches!(message, Message::Append(append) if append.term < node.term) {
         counters.hit("a late message from an earlier term arrived");
     }
 }
@@ -36,47 +36,33 @@ pub(super) fn count(step: &Step<'_>, committed: &Commitment, counters: &mut Cove
         if before.last > committed.last() {
             counters.hit("a leader was deposed with uncommitted entries");
         }
-        if before.term == node.term() {
+        if before.term == node.term {
             counters.hit("a leader stepped down after losing its majority");
         }
     }
     if step.appended().any(|(index, _)| index <= before.last) {
         counters.hit("entries were overwritten");
     }
-    for effect in step.effects {
-        count_effect(step, effect, counters);
+    if step.effects.iter().any(|effect| matches!(effect, Effect::Rewrite(_))) {
+        let is_installed = node.base() > before.last && step.appended().next().is_none();
+        counters.hit(if is_installed {
+            "a snapshot was installed"
+        } else {
+            "a snapshot was taken"
+        });
     }
-}
-
-fn count_effect(step: &Step<'_>, effect: &Effect<RaftKv>, counters: &mut CoverageCounters) {
-    match effect {
-        Effect::Send { message: Message::VoteReply(vote), .. }
-            if !vote.granted && vote.term > step.before.term =>
-        {
-            counters.hit("a vote was refused because of an outdated log");
+    for (_, message) in step.sent() {
+        match message {
+            Message::VoteReply(vote) if !vote.granted && vote.term > before.term => {
+                counters.hit("a vote was refused because of an outdated log");
+            }
+            Message::PreVoteReply(vote) if !vote.granted && before.knows_leader => {
+                counters.hit("a pre-vote was refused because the leader was alive");
+            }
+            Message::AppendReply(it) if matches!(it.outcome, AppendResult::Rejected { .. }) => {
+                counters.hit("a follower rejected entries that did not match its log");
+            }
+            _ => {}
         }
-        Effect::Send { message: Message::PreVoteReply(vote), .. }
-            if !vote.granted && step.before.knows_leader =>
-        {
-            counters.hit("a pre-vote was refused because the leader was alive");
-        }
-        Effect::Send { message: Message::AppendReply(reply), .. }
-            if matches!(reply.outcome, AppendResult::Rejected { .. }) =>
-        {
-            counters.hit("a follower rejected entries that did not match its log");
-        }
-        Effect::Rewrite(records) if is_installed(step, records) => {
-            counters.hit("a snapshot was installed");
-        }
-        Effect::Rewrite(_) => counters.hit("a snapshot was taken"),
-        _ => {}
-    }
-}
-
-/// Checks whether the journal was rewritten because a leader's snapshot was installed.
-fn is_installed(step: &Step<'_>, records: &[Record]) -> bool {
-    match records.first() {
-        Some(Record::Snapshot(snapshot)) => snapshot.index > step.before.last,
-        _ => false,
     }
 }

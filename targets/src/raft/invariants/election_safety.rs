@@ -2,9 +2,10 @@
 //!
 //! Also checks the reason for it: a node votes at most once per term, even across restarts.
 
-use super::super::{Message, Term};
-use super::Step;
+use super::super::Term;
+use super::{Message, Step};
 use crate::node::NodeId;
+use crate::replica::Consensus;
 use std::collections::BTreeMap;
 
 /// The leader of each term, and all votes.
@@ -32,7 +33,7 @@ impl Votes {
             return Err(double);
         }
         if step.node.is_leader() {
-            let term = step.node.term();
+            let term = step.node.term;
             let first = *self.leaders.entry(term).or_insert(step.id);
             if first != step.id {
                 return Err(format!("{first} and {} are both leaders of term {term}", step.id));

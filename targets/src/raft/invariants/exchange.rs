@@ -1,14 +1,11 @@
 //! Terms are exchanged whenever nodes communicate (paper, 5.1): an answer carries its sender's
 //! term. Otherwise a node with an outdated term would be refused forever without learning why.
 
-use super::super::Message;
-use super::Step;
-use crate::node::Effect;
+use super::{Message, Step};
 
 pub(super) fn check(step: &Step<'_>) -> Result<(), String> {
-    let term = step.node.term();
-    for effect in step.effects {
-        let Effect::Send { to, message } = effect else { continue };
+    let term = step.node.term;
+    for (to, message) in step.sent() {
         let sent = match message {
             Message::PreVoteReply(vote) if vote.granted => continue,
             Message::PreVoteReply(vote) | Message::VoteReply(vote) => vote.term,

@@ -1,10 +1,11 @@
 //! Leader append-only: a leader never overwrites or deletes entries of its log (paper, 5.3).
 
 use super::Step;
+use crate::replica::Consensus;
 
 pub(super) fn check(step: &Step<'_>) -> Result<(), String> {
     let is_still_leader =
-        step.before.leads && step.node.is_leader() && step.before.term == step.node.term();
+        step.before.leads && step.node.is_leader() && step.before.term == step.node.term;
     let (id, last) = (step.id, step.before.last);
     if !is_still_leader {
         return Ok(());

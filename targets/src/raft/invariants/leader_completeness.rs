@@ -8,7 +8,7 @@ pub(super) fn check(step: &Step<'_>, committed: &Commitment) -> Result<(), Strin
     if !step.elected() {
         return Ok(());
     }
-    let (id, term, log) = (step.id, step.node.term(), step.node.log());
+    let (id, term, log) = (step.id, step.node.term, step.node.log());
     let mut index = log.base().next();
     while let Some((entry, committed_in)) = committed.get(index) {
         // Later leaders may have committed entries if this one learned late of its election.

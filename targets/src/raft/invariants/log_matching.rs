@@ -4,15 +4,14 @@
 //! This follows by induction from the check at each append: index and term determine both the
 //! entry and the term of the entry before it.
 
-use super::super::{Entry, Index, Term};
-use super::Step;
+use super::super::{Index, Term};
+use super::{Entry, Step};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// All entries that any node has ever appended, with the term of the preceding entry.
 #[derive(Debug, Default)]
 pub(super) struct Entries {
-    seen: BTreeMap<(Index, Term), (Option<Term>, Arc<Entry>)>,
+    seen: BTreeMap<(Index, Term), (Option<Term>, Entry)>,
 }
 
 impl Entries {
@@ -24,8 +23,8 @@ impl Entries {
                 _ => step.node.log().term_at(index.prev()),
             };
             appended = Some((index, entry.term));
-            let first = self.seen.entry((index, entry.term)).or_insert((before, Arc::clone(entry)));
-            if !Arc::ptr_eq(&first.1, entry) && first.1 != *entry {
+            let first = self.seen.entry((index, entry.term)).or_insert((before, entry.clone()));
+            if first.1 != *entry {
                 return Err(format!(
                     "{} has a different entry at index {index}, term {}, than another node",
                     step.id, entry.term

@@ -5,21 +5,19 @@ use super::Step;
 
 pub(super) fn check(step: &Step<'_>) -> Result<(), String> {
     let (id, node, before) = (step.id, step.node, &step.before);
-    if node.term() < before.term {
-        return Err(format!("the term of {id} decreases from {} to {}", before.term, node.term()));
+    if node.term < before.term {
+        return Err(format!("the term of {id} decreases from {} to {}", before.term, node.term));
     }
-    if node.commit() < before.commit {
+    if node.commit < before.commit {
         return Err(format!(
             "the commit index of {id} decreases from {} to {}",
-            before.commit,
-            node.commit()
+            before.commit, node.commit
         ));
     }
-    if node.applied() > node.commit() {
+    if step.applied > node.commit {
         return Err(format!(
             "{id} has applied entries up to {}, but only those up to {} are committed",
-            node.applied(),
-            node.commit()
+            step.applied, node.commit
         ));
     }
     Ok(())

@@ -12,15 +12,10 @@ use crate::bugs::Bug;
 use crate::node::{Context, RequestId};
 use crate::raft::command::{self, Command, Transact, Work, Write};
 use crate::raft::draft::Draft;
-use crate::raft::log::Index;
-use crate::raft::message::Timer;
-use crate::raft::requests::Origin;
-use crate::raft::store::UndoLog;
-use crate::raft::{MAX_PENDING, RaftKv};
+use crate::raft::{KvTimer, RaftKv};
+use crate::replica::{Index, OPEN_MAX};
+use crate::sessions::RequestStatus;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The maximum number of open transactions per node. Beyond it, the node refuses new ones.
-pub(super) const MAX_OPEN: usize = 4096;
 
 /// The number of sweeps per `txn-timeout-ms`. A transaction is dropped after more sweeps than this
 /// without a request.
@@ -33,8 +28,6 @@ pub(in crate::raft) struct Txns {
     begun: u64,
     /// Open and recently ended transactions, by number.
     open: BTreeMap<u64, OpenTxn>,
-    /// The old versions that they may read.
-    pub(in crate::raft) undo_log: UndoLog,
     /// Client requests that wait for an answer from the leader.
     leader_requests: BTreeMap<RequestId, LeaderRequest>,
     /// Transactions that begin once this node has applied the log up to an index.
@@ -55,15 +48,8 @@ enum LeaderRequest {
 }
 
 impl Txns {
-    /// Keeps only those old versions that active transactions may read.
-    fn discard_old_versions(&mut self) {
-        let active = self.open.values().filter(|open| matches!(open.state, State::Active));
-        let oldest = active.filter_map(|open| open.snapshot).min();
-        self.undo_log.keep(oldest);
-    }
-
     fn track_request(&mut self, id: RequestId, purpose: LeaderRequest) {
-        if self.leader_requests.len() >= MAX_PENDING {
+        if self.leader_requests.len() >= OPEN_MAX {
             // The oldest has waited longest and will most likely never be answered.
             self.leader_requests.pop_first();
         }
@@ -73,6 +59,10 @@ impl Txns {
 
 fn gone(reason: &str) -> Response {
     Response::Gone { reason: reason.to_owned() }
+}
+
+fn respond(id: RequestId, response: Response, cx: &mut Context<'_, RaftKv>) {
+    cx.reply(id, command::Response::Txn(response));
 }
 
 impl RaftKv {
@@ -85,8 +75,12 @@ impl RaftKv {
     ) {
         let Request { op, session } = request;
         match op {
-            Op::Txn { ops, .. } if self.options.isolation == Isolation::StrictSerializable => {
-                self.ask_leader(id, Work::Complete { ops }, session, cx);
+            Op::Txn { ops, .. } if self.isolation == Isolation::StrictSerializable => {
+                self.submit(
+                    id,
+                    Command::Txn(Transact { work: Work::Complete { ops }, session }),
+                    cx,
+                );
             }
             Op::Txn { .. } | Op::Begin => self.on_begin(id, cx),
             Op::Step { txn, number, step } => self.on_step(id, txn, number, step, cx),
@@ -104,59 +98,50 @@ impl RaftKv {
                     }
                     Err(gone) => gone,
                 };
-                self.txns.discard_old_versions();
-                self.respond(id, response, cx);
+                self.discard_old_versions();
+                respond(id, response, cx);
             }
         }
     }
 
-    fn ask_leader(
-        &mut self,
-        id: RequestId,
-        work: Work,
-        session: Option<Session>,
-        cx: &mut Context<'_, RaftKv>,
-    ) {
-        let command = Command::Txn(Transact { work, session });
-        self.request(Origin::Client(id), command, cx);
-    }
-
-    fn respond(&mut self, id: RequestId, response: Response, cx: &mut Context<'_, RaftKv>) {
-        self.answer(Origin::Client(id), command::Response::Txn(response), cx);
+    /// Keeps only those old versions that active transactions may read.
+    fn discard_old_versions(&mut self) {
+        let active = self.txns.open.values().filter(|open| matches!(open.state, State::Active));
+        let oldest = active.filter_map(|open| open.snapshot).min();
+        self.replica.state.machine.undo_log.keep(oldest);
     }
 
     fn find_open(&mut self, txn: TxnId) -> Result<&mut OpenTxn, Response> {
-        let open = self.txns.open.get_mut(&txn.number).filter(|_| txn.boot == self.boots);
+        let open = self.txns.open.get_mut(&txn.number).filter(|_| txn.boot == self.replica.boots());
         let open = open.ok_or_else(|| gone("there is no such transaction"))?;
         open.idle = 0;
         Ok(open)
     }
 
     fn on_begin(&mut self, id: RequestId, cx: &mut Context<'_, RaftKv>) {
-        if self.txns.open.len() >= MAX_OPEN {
+        if self.txns.open.len() >= OPEN_MAX {
             let reason = "too many transactions are open".to_owned();
-            return self.respond(id, Response::Refused { reason }, cx);
+            return respond(id, Response::Refused { reason }, cx);
         }
         let stale = [Bug::StaleSnapshot, Bug::LongFork].iter().any(|bug| self.config.has(*bug));
-        if !self.options.isolation.is_fresh() || stale {
-            let begun = self.begin();
-            self.set_sweep(cx);
-            return self.respond(id, begun, cx);
+        if !self.isolation.is_fresh() || stale {
+            return self.begin(id, cx);
         }
         self.txns.track_request(id, LeaderRequest::Begin);
-        self.ask_leader(id, Work::ReadIndex, None, cx);
+        self.submit(id, Command::Txn(Transact { work: Work::ReadIndex, session: None }), cx);
     }
 
     /// Begins a transaction on the state that this node has applied.
-    fn begin(&mut self) -> Response {
-        let snapshot = self.options.isolation.has_snapshot().then_some(self.applied);
+    fn begin(&mut self, id: RequestId, cx: &mut Context<'_, RaftKv>) {
+        let snapshot = self.isolation.has_snapshot().then_some(self.replica.applied());
         let early =
             if self.config.has(Bug::LongFork) { self.commits_in_progress() } else { Vec::new() };
         self.txns.begun += 1;
         let number = self.txns.begun;
         self.txns.open.insert(number, OpenTxn::new(snapshot, early));
-        self.txns.discard_old_versions();
-        Response::Begun { txn: TxnId { boot: self.boots, number } }
+        self.discard_old_versions();
+        self.set_sweep(cx);
+        respond(id, Response::Begun { txn: TxnId { boot: self.replica.boots(), number } }, cx);
     }
 
     /// Returns the writes of this node's transactions whose commit is under way (bug
@@ -169,13 +154,13 @@ impl RaftKv {
 
     /// Checks whether a requested commit is not applied here yet.
     fn is_unapplied(&self, transact: &Transact) -> bool {
-        transact.session.is_some_and(|session| self.machine.is_new(session))
+        let sessions = &self.replica.state.sessions;
+        transact.session.is_some_and(|session| sessions.look_up(session) == RequestStatus::New)
     }
 
     /// Returns the drafts of other transactions if they are visible.
     fn visible_drafts(&self, own: u64) -> Vec<Draft> {
-        let seen =
-            self.options.isolation == Isolation::ReadUncommitted || self.config.has(Bug::DirtyRead);
+        let seen = self.isolation == Isolation::ReadUncommitted || self.config.has(Bug::DirtyRead);
         let others = self.txns.open.iter().filter(|(number, open)| match &open.state {
             _ if !seen || **number == own => false,
             State::Active => true,
@@ -198,16 +183,16 @@ impl RaftKv {
             Err(gone) => Err(gone),
         };
         match known {
-            Ok(Some(answer)) | Err(answer) => return self.respond(id, answer, cx),
+            Ok(Some(answer)) | Err(answer) => return respond(id, answer, cx),
             Ok(None) => {}
         }
         let others = self.visible_drafts(txn.number);
         let context = TxnContext {
             config: &self.config,
-            isolation: self.options.isolation,
-            store: self.machine.store(),
-            undo_log: &self.txns.undo_log,
-            applied: self.applied,
+            isolation: self.isolation,
+            store: &self.replica.machine().values,
+            undo_log: &self.replica.machine().undo_log,
+            applied: self.replica.applied(),
             others: others.iter().collect(),
         };
         let Some(open) = self.txns.open.get_mut(&txn.number) else { return };
@@ -221,10 +206,10 @@ impl RaftKv {
             self.txns.track_request(id, LeaderRequest::Write(step));
             let (unchanged, unchanged_below) = (BTreeMap::new(), BTreeMap::new());
             let work = Work::Commit { unchanged, unchanged_below, writes };
-            return self.ask_leader(id, work, None, cx);
+            return self.submit(id, Command::Txn(Transact { work, session: None }), cx);
         }
-        self.txns.discard_old_versions();
-        self.respond(id, answer, cx);
+        self.discard_old_versions();
+        respond(id, answer, cx);
     }
 
     fn on_commit(
@@ -234,15 +219,15 @@ impl RaftKv {
         session: Option<Session>,
         cx: &mut Context<'_, RaftKv>,
     ) {
-        let (isolation, config) = (self.options.isolation, self.config.clone());
+        let (isolation, config) = (self.isolation, self.config.clone());
         let open = match self.find_open(txn) {
             Ok(open) => open,
-            Err(gone) => return self.respond(id, gone, cx),
+            Err(gone) => return respond(id, gone, cx),
         };
         let transact = match &open.state {
             State::Ended(end) => {
                 let end = end.clone();
-                return self.respond(id, end, cx);
+                return respond(id, end, cx);
             }
             // A retry of the commit; the session ensures that it is applied once.
             State::Committing(transact) => transact.clone(),
@@ -252,13 +237,13 @@ impl RaftKv {
             // A read-only transaction took effect at its snapshot.
             let end = Response::Committed { ops: Vec::new() };
             open.state = State::Ended(end.clone());
-            self.txns.discard_old_versions();
-            return self.respond(id, end, cx);
+            self.discard_old_versions();
+            return respond(id, end, cx);
         }
         open.state = State::Committing(transact.clone());
-        self.txns.discard_old_versions();
+        self.discard_old_versions();
         self.txns.track_request(id, LeaderRequest::Commit(txn.number));
-        self.request(Origin::Client(id), Command::Txn(transact), cx);
+        self.submit(id, Command::Txn(transact), cx);
     }
 
     /// Translates the answer to a client's request. Returns `None` if the client has to wait.
@@ -266,20 +251,15 @@ impl RaftKv {
         &mut self,
         id: RequestId,
         response: command::Response,
-        cx: &mut Context<'_, RaftKv>,
     ) -> Option<command::Response> {
         let Some(request) = self.txns.leader_requests.remove(&id) else { return Some(response) };
         let response = match (request, response) {
             (LeaderRequest::Begin, command::Response::ReadIndex { index }) => {
-                if self.applied < index {
-                    if self.txns.waiting.len() >= MAX_PENDING {
-                        self.txns.waiting.pop_first();
-                    }
-                    self.txns.waiting.insert((index, id));
-                    return None;
+                if self.txns.waiting.len() >= OPEN_MAX {
+                    self.txns.waiting.pop_first();
                 }
-                self.set_sweep(cx);
-                self.begin()
+                self.txns.waiting.insert((index, id));
+                return None;
             }
             (LeaderRequest::Commit(number), command::Response::Txn(response)) => {
                 let over =
@@ -300,20 +280,18 @@ impl RaftKv {
     /// Begins the transactions that were waiting for the entries applied so far.
     pub(in crate::raft) fn begin_waiting(&mut self, cx: &mut Context<'_, RaftKv>) {
         while let Some((index, id)) = self.txns.waiting.first().copied() {
-            if index > self.applied {
+            if index > self.replica.applied() {
                 return;
             }
             self.txns.waiting.pop_first();
-            self.set_sweep(cx);
-            let begun = self.begin();
-            self.respond(id, begun, cx);
+            self.begin(id, cx);
         }
     }
 
-    /// Discards all old versions, because a snapshot from the leader has replaced the state.
+    /// Discards all old versions, because a snapshot has replaced the state.
     /// Active transactions that need them are aborted.
     pub(in crate::raft) fn trim_undo_log(&mut self) {
-        self.txns.undo_log = UndoLog::default();
+        self.replica.state.machine.undo_log.keep(None);
         for open in self.txns.open.values_mut() {
             if matches!(open.state, State::Active) && open.snapshot.is_some() {
                 let reason = "its node lagged too far behind".to_owned();
@@ -325,7 +303,7 @@ impl RaftKv {
     fn set_sweep(&mut self, cx: &mut Context<'_, RaftKv>) {
         if !self.txns.sweeping {
             self.txns.sweeping = true;
-            cx.set_timer(Timer::Sweep, self.options.txn_timeout / IDLE_MAX);
+            cx.set_timer(KvTimer::Sweep, self.txn_timeout / IDLE_MAX);
         }
     }
 
@@ -336,7 +314,7 @@ impl RaftKv {
             open.idle += 1;
             open.idle <= IDLE_MAX
         });
-        self.txns.discard_old_versions();
+        self.discard_old_versions();
         if !self.txns.open.is_empty() {
             self.set_sweep(cx);
         }

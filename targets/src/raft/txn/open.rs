@@ -6,8 +6,8 @@ use crate::bugs::Bug;
 use crate::node::Config;
 use crate::raft::command::{Transact, Work, Write};
 use crate::raft::draft::{Draft, ReadView};
-use crate::raft::log::Index;
 use crate::raft::store::{Store, UndoLog};
+use crate::replica::Index;
 use std::collections::BTreeMap;
 
 /// An interactive transaction.

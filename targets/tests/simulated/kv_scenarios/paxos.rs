@@ -4,11 +4,10 @@ use super::commands::ScenarioNode;
 use super::words::{self, command, response, state};
 use quorate_targets::api::queue::Response;
 use quorate_targets::node::Node;
-use quorate_targets::paxos::{
-    Ballot, Entry, GroupMessage, GroupTimer, Message, Replica, Slot, StateMachine,
-};
+use quorate_targets::paxos::{Ballot, GroupMessage, GroupTimer, PaxosReplica, Slot};
 use quorate_targets::queue::{self, Location, Queues};
 use quorate_targets::raft::{self, Machine};
+use quorate_targets::replica::{Consensus, Entry, Message, StateMachine};
 use std::sync::Arc;
 
 /// A state machine with short descriptions.
@@ -59,7 +58,7 @@ impl Describe for Queues {
     }
 }
 
-impl<M: Describe> ScenarioNode for Replica<M>
+impl<M: Describe> ScenarioNode for PaxosReplica<M>
 where
     M::Request: TryFrom<quorate_targets::api::Request>,
     M::Response: Into<quorate_targets::api::Response>,
@@ -73,18 +72,18 @@ where
         })
     }
 
-    fn message(message: &Message<M>) -> String {
+    fn message(message: &Self::Message) -> String {
         match message {
-            Message::Group { message } => describe_group::<M>(message),
-            Message::State { state } => format!("state up to {}", state.slot),
-            Message::Forward { entry } => format!("forward {}", M::show_command(&entry.command)),
+            Message::Consensus(message) => describe_group::<M>(message),
+            Message::State(state, ()) => format!("state up to {}", state.applied),
+            Message::Forward(entry) => format!("forward {}", M::show_command(&entry.command)),
             Message::Answer { response: what, .. } => format!("answer {}", M::show_response(what)),
         }
     }
 
     /// Describes a node: `leader, promised 1.n1, log 1@1.n1(k=1), chosen 1, state {k=1}`.
     fn describe(&self) -> String {
-        let (role, group) = (self.status().role, self.group());
+        let (role, group) = (self.status().role, self.consensus());
         let log = group.acceptor().accepted_from(Slot(0));
         let log = log.map(|(slot, known)| {
             format!(" {}", entry::<M>(slot, known.ballot, known.value.as_ref()))
@@ -92,7 +91,7 @@ where
         let (log, base) = (log.collect::<String>(), group.base());
         let base = if base == Slot(0) { String::new() } else { format!(" ...{base}") };
         let promised = group.acceptor().promised();
-        let (chosen, state) = (group.chosen(), self.machine().show());
+        let (chosen, state) = (self.applied(), self.machine().show());
         format!("{role}, promised {promised}, log{base}{log}, chosen {chosen}, {state}")
     }
 }

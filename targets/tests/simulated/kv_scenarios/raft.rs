@@ -2,33 +2,40 @@
 
 use super::commands::ScenarioNode;
 use super::words::{command, response, state};
-use quorate_targets::node::Node;
+use quorate_targets::node::{Node, Status};
 use quorate_targets::raft::invariants::Invariants;
 use quorate_targets::raft::{
-    AppendResult, Entry, Index, Message, RaftKv, Timer, Vote, VoteRequest,
+    Append, AppendResult, Entry, Index, KvTimer, Machine, Message, RaftKv, Timer, Vote, VoteRequest,
 };
+use quorate_targets::replica::{self, Consensus, LogValue};
 use quorate_targets::sim::Observer;
-use std::fmt::Write as _;
 
 impl ScenarioNode for RaftKv {
     fn invariants() -> Box<dyn Observer<RaftKv>> {
         Box::new(Invariants::default())
     }
 
-    fn timer(command: &str) -> Option<Timer> {
-        Some(match command {
+    fn timer(command: &str) -> Option<KvTimer> {
+        Some(KvTimer::Raft(match command {
             "silence" => Timer::Silence,
             "campaign" => Timer::Campaign,
             "heartbeat" => Timer::Heartbeat,
             "check-quorum" => Timer::CheckQuorum,
-            "sweep" => Timer::Sweep,
+            "sweep" => return Some(KvTimer::Sweep),
             "late-sync" => Timer::LateSync,
             _ => return None,
-        })
+        }))
     }
 
-    fn message(message: &Message) -> String {
-        describe_message(message)
+    fn message(message: &Self::Message) -> String {
+        match message {
+            replica::Message::Consensus(message) => describe_message(message),
+            replica::Message::State(_, Append { prev, term, round, .. }) => {
+                format!("install the state up to {prev}, term {term}, round {round}")
+            }
+            replica::Message::Forward(entry) => format!("forward {}", command(&entry.command)),
+            replica::Message::Answer { response: it, .. } => format!("answer {}", response(it)),
+        }
     }
 
     fn describe(&self) -> String {
@@ -36,7 +43,7 @@ impl ScenarioNode for RaftKv {
     }
 }
 
-fn describe_message(message: &Message) -> String {
+fn describe_message(message: &Message<LogValue<Machine>>) -> String {
     match message {
         Message::PreVote(request) => format!("pre-vote {}", describe_vote_request(request)),
         Message::PreVoteReply(vote) => format!("pre-vote-reply {}", describe_vote(vote)),
@@ -66,13 +73,6 @@ fn describe_message(message: &Message) -> String {
             };
             format!("append-reply {outcome}, term {}, round {}", reply.term, reply.round)
         }
-        Message::Install { term, round, snapshot } => {
-            format!("install the state up to {}, term {term}, round {round}", snapshot.index)
-        }
-        Message::Forward { term, command: what, .. } => {
-            format!("forward {}, term {term}", command(what))
-        }
-        Message::Answer { response: what, .. } => format!("answer {}", response(what)),
     }
 }
 
@@ -84,31 +84,24 @@ fn describe_vote(vote: &Vote) -> String {
     format!("{}, term {}", if vote.granted { "yes" } else { "no" }, vote.term)
 }
 
-fn entry(index: Index, entry: &Entry) -> String {
-    match &entry.request {
+fn entry(index: Index, entry: &Entry<LogValue<Machine>>) -> String {
+    match &entry.value {
         None => format!("{index}@{}", entry.term),
-        Some(request) => format!("{index}@{}({})", entry.term, command(request)),
+        Some(request) => format!("{index}@{}({})", entry.term, command(&request.command)),
     }
 }
 
 /// Describes the role, term, log and state of a node:
 /// `leader, term 1, log 1@1 2@1(k=1), commit 2, {k: 1}`.
 fn node(node: &RaftKv) -> String {
-    let status = node.status();
-    let mut text = format!("{}, term {}", status.role, status.term);
-    match status.leader {
-        Some(leader) if !node.is_leader() => write!(text, " of {leader}"),
-        _ => Ok(()),
+    let (Status { role, term, leader, commit, .. }, raft) =
+        (node.status(), node.replica.consensus());
+    let of = leader.filter(|_| !raft.is_leader()).map_or(String::new(), |it| format!(" of {it}"));
+    let mut log = vec!["log".to_owned()];
+    if raft.base() > Index(0) {
+        log.push(format!("...{}@{}", raft.base(), raft.log().base_term()));
     }
-    .and_then(|()| write!(text, ", log"))
-    .and_then(|()| match node.log().base() {
-        Index(0) => Ok(()),
-        base => write!(text, " ...{base}@{}", node.log().base_term()),
-    })
-    .and_then(|()| {
-        node.log().iter().try_for_each(|(index, item)| write!(text, " {}", entry(index, item)))
-    })
-    .and_then(|()| write!(text, ", commit {}", node.commit()))
-    .unwrap_or_default();
-    format!("{text}, {}", state(node.machine()))
+    log.extend(raft.log().iter().map(|(index, item)| entry(index, item)));
+    let (log, state) = (log.join(" "), state(node.replica.machine()));
+    format!("{role}, term {term}{of}, {log}, commit {commit}, {state}")
 }

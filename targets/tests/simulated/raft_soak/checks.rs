@@ -7,11 +7,11 @@
 
 use super::clients::{Operation, OperationResult};
 use quorate_targets::api::kv::{Op, Request, Response, Session};
-use quorate_targets::raft::{self, Command, Entry, Index, Machine, Rules, UndoLog};
+use quorate_targets::raft::{self, Command, Entry, Index, Machine};
+use quorate_targets::replica::{LogValue, State};
 use quorate_targets::sim::Nanos;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The effects of the log. Each request counts once, and not at all if its session had expired.
 #[derive(Default)]
@@ -25,7 +25,7 @@ struct LogEffects {
 /// Checks the operations. `sessions` is the number of sessions that the nodes keep.
 pub(crate) fn check(
     operations: &[Operation],
-    committed: &[Arc<Entry>],
+    committed: &[Entry<LogValue<Machine>>],
     sessions: usize,
 ) -> Result<(), String> {
     let log = LogEffects::of(committed, sessions);
@@ -62,18 +62,18 @@ pub(crate) fn check(
 }
 
 impl LogEffects {
-    fn of(committed: &[Arc<Entry>], sessions: usize) -> LogEffects {
+    fn of(committed: &[Entry<LogValue<Machine>>], sessions: usize) -> LogEffects {
         let mut log = LogEffects::default();
-        let mut machine = Machine::default();
+        let mut state = State::<Machine>::default();
         for (position, entry) in (1..).zip(committed) {
-            let Some(command @ Command::Kv(request)) = &entry.request else { continue };
+            let Some(value) = &entry.value else { continue };
+            let command @ Command::Kv(request) = &value.command else { continue };
             let Request { session: Some(session), .. } = *request else { continue };
-            let before = machine.clone();
-            let (rules, past) = (Rules::correct(sessions), &mut UndoLog::default());
-            let response = machine.apply(command, Index(position), rules, past);
+            let before = state.machine.clone();
+            let response = state.apply(command, Index(position), &Vec::new(), sessions);
             if log.effects.contains_key(&session) {
                 // A retry changes nothing, no matter how late it is.
-                let (values, now) = (before.values(), machine.values());
+                let (values, now) = (before.values(), state.machine.values());
                 assert_eq!(values, now, "{request:?} was applied twice");
                 continue;
             }

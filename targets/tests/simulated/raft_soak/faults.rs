@@ -1,8 +1,7 @@
 //! Random faults for the soak test, and their healing.
 
 use super::{Alarm, Cluster, alarm};
-use quorate_targets::node::NodeId;
-use quorate_targets::raft::RaftKv;
+use quorate_targets::node::{Node, NodeId};
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{Delay, Fault, Gate, Link, Nanos, Ppm};
 use rand::RngExt;
@@ -145,7 +144,8 @@ fn pairs(world: &Cluster) -> Vec<(NodeId, NodeId)> {
 
 /// Returns the leader of the latest term.
 fn leader(world: &Cluster) -> Option<NodeId> {
-    let leads = |node: &NodeId| world.node(*node).is_some_and(RaftKv::is_leader);
-    let term = |node: &NodeId| world.node(*node).map(RaftKv::term);
+    let leads =
+        |node: &NodeId| world.node(*node).is_some_and(|node| node.status().role == "leader");
+    let term = |node: &NodeId| world.node(*node).map(|node| node.status().term);
     world.members().filter(leads).max_by_key(term)
 }
