@@ -20,6 +20,7 @@ mod failure;
 mod from_calls;
 mod grow_only_set;
 mod guess;
+mod initial;
 mod key;
 mod kind;
 mod lock;
@@ -132,6 +133,12 @@ where
     M::Input: Clone + Send,
     M::Output: Clone + Send,
 {
+    if let Some(at) =
+        calls.iter().position(|call| call.complete.is_some_and(|end| end < call.invoke))
+    {
+        let why = Unknown::Input(format!("call {at} completes before it is invoked"));
+        return Explanation { outcome: Outcome::Unknown(why), failure: None };
+    }
     let mut parts: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
     for (index, call) in calls.iter().enumerate() {
         parts.entry(model.object(&call.input)).or_default().push(index);

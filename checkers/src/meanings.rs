@@ -45,6 +45,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ("duplicate-increment", "two increments returned the same number"),
     ("duplicated", "an item that was added once is there twice, or was taken twice"),
     ("duplicated-element", "a read shows an element more than once"),
+    ("falling-token", "a lock returned a fencing token that is not greater than an earlier one"),
     (
         "false-empty",
         "a container was reported empty although it was never empty during the operation",

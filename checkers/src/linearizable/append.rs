@@ -23,7 +23,7 @@ use crate::history::{EventType, OpIndex, OpView};
 use crate::model::{AppendList, ListInput, ListOutput};
 use crate::value::Value;
 use crate::verdict::Anomaly;
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 
 /// The element before this one is unknown.
@@ -91,9 +91,12 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
             append.outcome == EventType::Ok
                 && append.complete.is_some_and(|end| end.index < read.invoke.index)
         };
-        let is_named = named.contains(&read.invoke.index);
-        let lacks = appends.values().filter(|_| is_named).filter(earlier);
-        let lacks = lacks.filter(|append| !seen.contains(append.input()));
+        if !named.contains(&read.invoke.index) {
+            continue;
+        }
+        let seen: HashSet<&Value, FxBuildHasher> = seen.iter().collect();
+        let lacks =
+            appends.values().filter(earlier).filter(|append| !seen.contains(append.input()));
         if let Some(append) = lacks.min_by_key(|append| append.invoke.index) {
             let element = append.input();
             let text = format!(

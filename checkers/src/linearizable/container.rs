@@ -33,10 +33,10 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> KeyRep
         Err(unknown) => return undecided(unknown),
     };
     let algorithm = Algorithm::Intervals;
-    // With deadlines for crashed takes the search must decide, because the intervals cannot
-    // represent them.
-    let lifetimes = if context.deadlines.is_some() { None } else { by_lifetimes(&container, kind) };
-    match lifetimes {
+    // The intervals cannot represent deadlines, but a violation without them is also one with them.
+    match by_lifetimes(&container, kind)
+        .filter(|found| found.is_err() || context.deadlines.is_none())
+    {
         Some(Ok(())) => KeyReport { outcome: Outcome::Linearizable, algorithm, anomaly: None },
         Some(Err(fault)) => {
             let anomaly = Some(explain::explain(context, &container, kind, &fault));
@@ -72,25 +72,28 @@ fn by_lifetimes(
     let decide = |lifetimes: &Lifetimes| {
         order(container, lifetimes).or_else(|| lifetimes::false_empty(container, lifetimes))
     };
-    let found = match decide(&lifetimes) {
-        Some(fault) if !lifetimes.unknown.is_empty() => {
-            let untaken = lifetimes.all.clone();
-            match kind {
-                ModelKind::Queue => queue::assign(container, &mut lifetimes),
-                _ => oldest_first(container, &mut lifetimes),
-            }
-            if decide(&lifetimes).is_some() {
-                lifetimes.all = untaken;
-                let checks = WORK_MAX / (container.calls.len() + 1);
-                let mut takes = UnknownTakes { container, decide: &decide, checks };
-                if takes.can_fit(&mut lifetimes, 0)? { Ok(()) } else { Err(fault) }
-            } else {
-                Ok(())
-            }
+    let mut fault = decide(&lifetimes);
+    if fault.is_some()
+        && let Some(first) = lifetimes.unknown.first().copied()
+    {
+        let untaken = lifetimes.all.clone();
+        match kind {
+            ModelKind::Queue => queue::assign(container, &mut lifetimes),
+            _ => oldest_first(container, &mut lifetimes),
         }
-        Some(fault) => Err(fault),
-        None => Ok(()),
-    };
+        // The first contradiction may be one that these takes explain, so it is not reported.
+        fault = decide(&lifetimes);
+        if fault.is_some() {
+            lifetimes.all = untaken;
+            let checks = WORK_MAX / (container.calls.len() + 1);
+            let mut takes = UnknownTakes { container, decide: &decide, checks };
+            fault = match takes.unavoidable(&mut lifetimes, first) {
+                None if takes.can_fit(&mut lifetimes, 0)? => None,
+                unavoidable => unavoidable.or(fault),
+            };
+        }
+    }
+    let found = fault.map_or(Ok(()), Err);
     // Whether a stack had an item on top when somebody peeked at it, only the search decides.
     let is_open = kind == ModelKind::Stack && !lifetimes.peeks.is_empty() && found.is_ok();
     (!is_open).then_some(found)
@@ -108,6 +111,17 @@ struct UnknownTakes<'a> {
 }
 
 impl UnknownTakes<'_> {
+    /// Returns a contradiction that remains even if this take can take all remaining items.
+    fn unavoidable(&self, lifetimes: &mut Lifetimes, take: u32) -> Option<Contradiction> {
+        let known = lifetimes.all.clone();
+        for lifetime in lifetimes.all.iter_mut().filter(|lifetime| lifetime.take == NONE) {
+            *lifetime = lifetime.taken_after(self.container.calls[take as usize].invoke);
+        }
+        let found = (self.decide)(lifetimes);
+        lifetimes.all = known;
+        found
+    }
+
     /// Returns whether the takes from number `next` on can have taken such items that there is a
     /// linearization; `None` if that needs too many checks.
     fn can_fit(&mut self, lifetimes: &mut Lifetimes, next: usize) -> Option<bool> {
@@ -119,21 +133,14 @@ impl UnknownTakes<'_> {
         let invoke = self.container.calls[take as usize].invoke;
         let waiting = (0..lifetimes.all.len()).filter(|at| lifetimes.all[*at].take == NONE);
         let waiting: Vec<usize> = waiting.collect();
-        // If there is no linearization even if this take can take all remaining items, there is
-        // none at all.
-        let known = lifetimes.all.clone();
-        for at in &waiting {
-            lifetimes.all[*at] = known[*at].taken_after(invoke);
-        }
-        let hopeless = (self.decide)(lifetimes).is_some();
-        lifetimes.all.clone_from(&known);
-        if hopeless {
+        if self.unavoidable(lifetimes, take).is_some() {
             return Some(false);
         }
         for at in waiting {
-            lifetimes.all[at] = Lifetime { take, ..known[at].taken_after(invoke) };
+            let known = lifetimes.all[at];
+            lifetimes.all[at] = Lifetime { take, ..known.taken_after(invoke) };
             let fits = self.can_fit(lifetimes, next + 1)?;
-            lifetimes.all[at] = known[at];
+            lifetimes.all[at] = known;
             if fits {
                 return Some(true);
             }

@@ -14,7 +14,7 @@
 //! has no last gap.
 //!
 //! If steps differ in size, the search decides, because choosing the steps that make up a
-//! difference is a subset-sum problem.
+//! difference is a subset-sum problem. It also decides if crashed steps have deadlines.
 
 use super::Outcome;
 use super::by_model::ModelCalls;
@@ -34,12 +34,46 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
         Ok(calls) => calls,
         Err(unknown) => return undecided(unknown),
     };
-    let Some(steps) = Steps::of(&calls) else { return counter_by_search(context, &calls) };
-    let (outcome, anomaly) = match steps.decide() {
-        Ok(()) => (Outcome::Linearizable, None),
-        Err(violation) => (Outcome::Violation, Some(explain(context, &calls, &violation))),
+    let steps = Steps::of(&calls).filter(|_| context.deadlines.is_none());
+    let report = |outcome, anomaly| KeyReport { outcome, algorithm: Algorithm::Levels, anomaly };
+    let report = match steps.map(Steps::decide) {
+        None => counter_by_search(context, &calls),
+        Some(Ok(())) => report(Outcome::Linearizable, None),
+        Some(Err(violation)) => {
+            report(Outcome::Violation, Some(explain(context, &calls, &violation)))
+        }
     };
-    KeyReport { outcome, algorithm: Algorithm::Levels, anomaly }
+    if report.outcome != Outcome::Linearizable {
+        return report;
+    }
+    with_sums(context, calls).unwrap_or(report)
+}
+
+/// Checks the numbers that steps returned; `None` if they only repeat the arguments. They must be
+/// the sums after each step, as for `INCR`, or those before it, as for fetch-and-add.
+fn with_sums(
+    context: &mut KeyContext<'_, '_>,
+    mut calls: ModelCalls<Counter>,
+) -> Option<KeyReport> {
+    let result = |at: usize| {
+        let CounterInput::Add(delta) = calls.calls[at].input else { return None };
+        Some((at, delta, context.op(calls.ops[at] as usize).output()?.as_int()?))
+    };
+    let results: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
+    if results.iter().all(|(_, delta, result)| delta.unsigned_abs() == result.unsigned_abs()) {
+        return None;
+    }
+    let mut check = |is_before: bool| {
+        for (at, delta, result) in &results {
+            calls.calls[*at].output = Some(result.checked_add(if is_before { *delta } else { 0 }));
+        }
+        counter_by_search(context, &calls)
+    };
+    let (after, before) = (check(false), check(true));
+    Some(match (&after.outcome, &before.outcome) {
+        (Outcome::Linearizable, _) | (_, Outcome::Violation) => after,
+        _ => before,
+    })
 }
 
 /// Checks one counter by the search, whatever its steps.

@@ -48,8 +48,10 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
         Some(kind) => vec![kind],
         None if within(&["txn"]) && uses_long_names(history) => vec![ModelKind::MultiRegister],
         None if within(&["add", "read"]) => {
-            let mut read = history.ops().filter(|op| op.f().as_str() == "read");
-            let number = read.any(|op| op.output().is_some_and(|value| value.as_int().is_some()));
+            let number = history.ops().any(|op| match op.verb() {
+                "read" => op.output().is_some_and(|value| value.as_int().is_some()),
+                _ => op.f().as_str() != "add",
+            });
             vec![if number { ModelKind::Counter } else { ModelKind::GrowOnlySet }]
         }
         None => Vec::new(),
@@ -79,9 +81,14 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
             "no type of object supports all of these operations".to_owned(),
         );
     };
-    let Some((other, _)) = reports.find(|(_, other)| other.valid != report.valid) else {
+    let Some((other, second)) = reports.find(|(_, other)| other.valid != report.valid) else {
         return report;
     };
+    match (report.valid, second.valid) {
+        (Valid::Unknown, _) => return report,
+        (_, Valid::Unknown) => return second,
+        _ => {}
+    }
     let why = format!(
         "Undecided: the operations fit both {} and {}, but the results fit only one of them.",
         first.with_article(),
@@ -115,11 +122,11 @@ fn registers(history: &History) -> Vec<ModelKind> {
 }
 
 /// Returns the objects that `acquire` and `release` may be about. The value of a lock's operation
-/// is null or the client; that of a semaphore's is the number of permits. Only a semaphore
-/// reports whether permits were available, because a lock makes its clients wait. If no operation
-/// has a value, a semaphore is possible only if a release came first.
+/// is null or the client; that of a semaphore's is the number of permits. A semaphore reports
+/// whether permits were available, but so does `try_lock`. If no operation has a value or such a
+/// result, a semaphore is possible only if a release came first.
 fn locks(history: &History) -> Vec<ModelKind> {
-    if history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_)))) {
+    if history.initial().as_int().is_some_and(|permits| permits > 0) {
         return vec![ModelKind::Semaphore];
     }
     let mut crashed: BTreeMap<u64, &crate::history::Event> = BTreeMap::new();
@@ -146,8 +153,10 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let acquired = acquired.filter_map(|op| Some(op.complete?.index)).min();
     let counts = history.ops().any(|op| !op.input().is_null());
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
-    let semaphore = history.ops().all(permits) && (counts || empty);
-    let lock = history.ops().all(own) || !semaphore;
+    let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
+    let is_named_lock = history.ops().any(|op| op.f().as_str() != op.verb());
+    let semaphore = !is_named_lock && history.ops().all(permits) && (counts || empty || tries);
+    let lock = history.ops().all(own) && !(tries && empty) || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
         (ModelKind::OwnedLock, lock && !is_released_by_others(history)),
@@ -228,6 +237,6 @@ mod tests {
         expect(&[release, acquire], &[Mutex, Semaphore]);
         expect(&[("acquire", "0", "0")], &[Mutex, OwnedLock]);
         expect(&[("acquire", "1", "1")], &[Semaphore]);
-        expect(&[("acquire", "null", "true")], &[Semaphore]);
+        expect(&[("acquire", "null", "true")], &[Mutex, OwnedLock, Semaphore]);
     }
 }

@@ -31,7 +31,8 @@ crate::named_enum! {
         PriorityQueue = "priority-queue",
         /// Like a queue, but in any order.
         UnorderedQueue = "unordered-queue",
-        /// `add` of a number and `read`; initially 0.
+        /// `add` of a number and `read`; initially 0. Adds that do not repeat their argument must
+        /// all return the sum after them, or all the sum before them.
         Counter = "counter",
         /// `release` and `acquire` of as many permits as the value says, or one if it is `null`. An
         /// `acquire` that is `ok` with `false` found too few. Initially there are no permits.

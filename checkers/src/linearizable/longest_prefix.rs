@@ -9,7 +9,7 @@ use super::kind::ModelKind;
 use super::meter::{Meter, SharedBudget};
 use super::options::Options;
 use super::{
-    append, container, counter, grow_only_set, minimize, objects, register, set, strings,
+    append, container, counter, grow_only_set, initial, minimize, objects, register, set, strings,
     transactional,
 };
 use crate::evidence::Evidence;
@@ -21,7 +21,8 @@ const BYTES_MAX: usize = 256 << 20;
 
 /// Returns the longest prefix of a key's operations that can be ordered, and the operation after
 /// it that fits no order. Returns `None` if the search does not finish within `steps` or before
-/// `stop` returns true, or if it finds an order of all operations.
+/// `stop` returns true, if it finds an order of all operations, or if the object had contents at
+/// first.
 pub fn longest_prefix(
     history: &History,
     kind: ModelKind,
@@ -29,6 +30,9 @@ pub fn longest_prefix(
     steps: u64,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<Evidence> {
+    if !initial::filling(history, kind).1.is_empty() {
+        return None;
+    }
     let partition = history.by_key();
     let group = partition.groups().find(|group| group.key == key)?;
     let options =

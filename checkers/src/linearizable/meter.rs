@@ -24,7 +24,7 @@ pub(crate) struct Meter<'a> {
     stop: Option<&'a (dyn Fn() -> bool + Sync)>,
     bytes_max: usize,
     /// The limit on the steps of this key, whatever is left in the shared budget.
-    steps_max: u64,
+    pub(crate) steps_max: u64,
     /// Steps taken from the shared budget but not yet used.
     reserved: u64,
     /// Steps used.
@@ -38,12 +38,6 @@ impl<'a> Meter<'a> {
         bytes_max: usize,
     ) -> Meter<'a> {
         Meter { budget, stop: options.stop, bytes_max, steps_max: u64::MAX, reserved: 0, steps: 0 }
-    }
-
-    /// Limits the steps of this key.
-    pub(crate) fn at_most(mut self, steps_max: u64) -> Meter<'a> {
-        self.steps_max = steps_max;
-        self
     }
 
     /// Counts a step, during which `bytes` are in use. Fails if a budget is exhausted.

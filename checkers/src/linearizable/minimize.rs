@@ -10,11 +10,10 @@
 //! 4. The remaining operations are removed one by one.
 //!
 //! Removing a write can also make a history invalid, because reads of its value remain. So a part
-//! counts only if it fails in the same way: the completion that ends the shortest failing prefix
-//! still contradicts everything before it, and that is valid without it. Finally, the remaining
-//! operations are moved to as few processes as possible, unless the verdict depends on the
-//! processes. (Delta debugging: Zeller and Hildebrandt, "Simplifying and isolating failure-inducing
-//! input", 2002.)
+//! counts only if it fails in the same way: with the same type of anomaly, and only because of the
+//! event that ends the shortest such prefix. Finally, the remaining operations are moved to as few
+//! processes as possible, unless the verdict depends on the processes. (Delta debugging: Zeller and
+//! Hildebrandt, "Simplifying and isolating failure-inducing input", 2002.)
 
 use super::kind::ModelKind;
 use super::options::Options;
@@ -123,10 +122,13 @@ struct Minimizer<'a, 'b> {
     /// The number of checks left.
     checks: usize,
     best: History,
-    /// The types of anomaly of the whole history.
-    kinds: BTreeSet<String>,
+    /// The type of the first anomaly of the whole history.
+    anomaly: Option<String>,
     /// The original index of the last event of the shortest failing prefix, once it is known.
     last: Option<i64>,
+    /// Whether that prefix fails in another way without its last event. For example, a read from
+    /// the future is a read from thin air until the write begins.
+    fails_earlier: bool,
 }
 
 /// Types of anomaly that also occur if an operation is missing that another one depends on.
@@ -141,8 +143,8 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         checks: usize,
         report: &CheckerReport,
     ) -> Self {
-        let kinds = report.anomalies.iter().map(|anomaly| anomaly.kind.clone()).collect();
-        Minimizer { kind, options, checks, best, kinds, last: None }
+        let anomaly = report.anomalies.first().map(|anomaly| anomaly.kind.clone());
+        Minimizer { kind, options, checks, best, anomaly, last: None, fails_earlier: false }
     }
 
     /// Returns whether the checks or the time are used up.
@@ -157,30 +159,46 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         }
         self.checks -= 1;
         let report = check(&part, self.kind, self.options);
-        let fails = report.valid == Valid::False && self.is_alike(&part, &report);
+        let fails = self.is_alike(&report) && self.has_same_end(&part);
         if fails {
             self.best = part;
         }
         fails
     }
 
-    /// Returns whether a part fails because of the same event as the whole history.
-    fn is_alike(&self, part: &History, report: &CheckerReport) -> bool {
-        let depends = |kind: &str| DEPENDENT.contains(&kind) && !self.kinds.contains(kind);
-        let Some(last) = self.last else { return true };
-        let Some((end, before)) = part.events().split_last() else { return false };
-        original_index(end) == last
-            && !report.anomalies.iter().any(|anomaly| depends(&anomaly.kind))
-            && History::from_events(before.to_vec())
-                .is_ok_and(|before| check(&before, self.kind, self.options).valid != Valid::False)
-            && !self.is_over()
+    /// Returns whether a report shows the same type of anomaly as that of the whole history. The
+    /// search often names no type.
+    fn is_alike(&self, report: &CheckerReport) -> bool {
+        let part = report.anomalies.first().map(|anomaly| anomaly.kind.as_str());
+        report.valid == Valid::False
+            && match (self.anomaly.as_deref(), part) {
+                (None | Some("nonlinearizable"), Some(part)) => !DEPENDENT.contains(&part),
+                (whole, part) => whole == part,
+            }
+    }
+
+    /// Returns whether a part fails because of the same event as the shortest failing prefix.
+    fn has_same_end(&self, part: &History) -> bool {
+        let is_needed = |before: CheckerReport| {
+            before.valid != Valid::False || self.fails_earlier && !self.is_alike(&before)
+        };
+        self.last.is_none()
+            || part.events().last().map(original_index) == self.last
+                && is_needed(self.without_end(part))
+                && !self.is_over()
+    }
+
+    /// Checks a part without its last event.
+    fn without_end(&self, part: &History) -> CheckerReport {
+        let before = part.events().split_last().map_or(&[][..], |(_, before)| before);
+        check(&History::from_events(before.to_vec()).unwrap_or_default(), self.kind, self.options)
     }
 
     /// Finds the shortest failing prefix by bisection.
     fn shortest_prefix(&mut self) {
         let all = self.best.events().to_vec();
         let (mut passes, mut fails) = (0, all.len());
-        while fails - passes > 1 {
+        while fails - passes > 1 && !self.is_over() {
             let middle = usize::midpoint(passes, fails);
             let prefix = History::from_events(all[..middle].to_vec()).unwrap_or_default();
             if self.attempt(prefix) {
@@ -190,6 +208,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
             }
         }
         self.last = self.best.events().last().map(original_index);
+        self.fails_earlier = self.without_end(&self.best).valid == Valid::False;
     }
 
     /// Tries to keep only the clusters of the operations that the evidence names. Usually these

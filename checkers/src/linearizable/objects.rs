@@ -20,18 +20,18 @@ pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<C
             (_, EventType::Fail) => None,
             ("add" | "increment" | "inc", _) => {
                 let delta = delta(op)?;
-                // The completion of an add repeats its argument, not the new sum.
+                // The completion of an add usually repeats its argument, not the new sum.
                 Some((CounterInput::Add(delta), result.map(|_| None)))
             }
             ("decrement" | "dec", _) => {
                 let delta = delta(op)?.checked_neg().ok_or_else(|| malformed_input(op, INTEGER))?;
                 Some((CounterInput::Add(delta), result.map(|_| None)))
             }
-            ("read", EventType::Ok) => match result.flatten() {
+            ("read" | "get", EventType::Ok) => match result.flatten() {
                 Some(result) => Some((CounterInput::Read, Some(Some(result)))),
                 None => return Err(malformed_output(op, INTEGER)),
             },
-            ("read", _) => None,
+            ("read" | "get", _) => None,
             _ => return Err(unsupported(op, "a counter")),
         })
     };
@@ -129,13 +129,16 @@ pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> KeyReport {
 /// explanation: the second began after the first had ended, but its token is not greater.
 pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<([OpView<'a>; 2], String)> {
     let is_acquire = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
-    // The lock repeats the client, or the argument, if it has no tokens.
-    let token = |op: &OpView<'a>| {
-        let own = lock_client(op).ok().flatten().map(Value::from);
-        op.output().filter(|token| token.as_int().is_some() && own.as_ref() != Some(token))
+    let token = |op: OpView<'a>| Some((op.output().filter(|token| token.as_int().is_some())?, op));
+    let acquires: Vec<_> = group.ops().filter(is_acquire).filter_map(token).collect();
+    // A lock without tokens repeats the client, or the argument.
+    let repeats = |(token, op): &(&Value, OpView<'_>)| {
+        *token == op.input()
+            || lock_client(op).ok().flatten().map(Value::from).as_ref() == Some(token)
     };
-    let acquires = group.ops().filter(is_acquire);
-    let acquires: Vec<_> = acquires.filter_map(|op| Some((token(&op)?, op))).collect();
+    if acquires.iter().all(repeats) {
+        return None;
+    }
     let mut ended = acquires.clone();
     ended.sort_by_key(|(_, op)| op.complete.map(|event| event.index));
     let mut ended = ended.into_iter().peekable();
@@ -196,12 +199,7 @@ pub(crate) fn set_operation<'a>(
         "contains" => Contains,
         _ => return Err(unsupported(op, "a set of single elements")),
     };
-    let result = op.output().and_then(|output| match (output, output.as_list()) {
-        (_, Some([element, Value::Bool(result)])) if element == op.input() => Some(*result),
-        (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
-        _ => None,
-    });
-    let output = match (input, result, op.outcome) {
+    let output = match (input, success(op), op.outcome) {
         (_, _, EventType::Fail) | (Contains, _, EventType::Info | EventType::Invoke) => {
             return Ok(None);
         }
@@ -214,6 +212,17 @@ pub(crate) fn set_operation<'a>(
         (Contains | Remove, Some(false), _) | (Add, Some(true), _) => Some(Absent),
     };
     Ok(Some((op.input(), (input, output))))
+}
+
+/// Returns the result of an operation that completed with `true`, `[argument, true]`, or the same
+/// with `false`.
+pub(super) fn success(op: &OpView<'_>) -> Option<bool> {
+    let output = op.output()?;
+    match (output, output.as_list()) {
+        (_, Some([element, Value::Bool(result)])) if element == op.input() => Some(*result),
+        (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
+        _ => None,
+    }
 }
 
 /// Formats the state of one element.

@@ -1,6 +1,6 @@
 //! Checks a recorded history: splits it by key, decides each key, and merges the results.
 
-use super::describe::{CHECKER, of_key};
+use super::describe::{CHECKER, of_key, on_key};
 use super::key::{KeyContext, KeyReport};
 use super::kind::ModelKind;
 use super::meter::{Meter, SharedBudget};
@@ -9,7 +9,7 @@ use super::variant::{Deadlines, Variant, clients};
 use super::{
     Outcome, append, container, counter, grow_only_set, in_parallel, lock, objects, register, set,
 };
-use super::{strings, transactional};
+use super::{initial, strings, transactional};
 use crate::history::{History, KeyGroup};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -34,6 +34,9 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
     if !history.has_real_time() {
         let why = "the history has no real-time order, so linearizability does not apply";
         return CheckerReport::unknown(why.into());
+    }
+    if let Some(report) = initial::check_filled(history, kind, options) {
+        return report;
     }
     if kind == ModelKind::AppendString
         && let Some(lists) = strings::as_lists(history)
@@ -112,7 +115,8 @@ fn check_until(
     let budget = SharedBudget::new(options);
     let groups: Vec<KeyGroup<'_>> = partition.groups().collect();
     let decide = |at: usize, bytes: usize, steps_max: u64| {
-        let meter = Meter::new(options, &budget, bytes).at_most(steps_max);
+        let mut meter = Meter::new(options, &budget, bytes);
+        meter.steps_max = steps_max;
         check_key(history, groups[at], kind, meter, deadlines)
     };
     let all = (0..groups.len()).collect();
@@ -141,12 +145,15 @@ fn check_key<'a>(
     meter: Meter<'_>,
     deadlines: Option<&'a Deadlines>,
 ) -> KeyReport {
+    let has_one =
+        |all: &&Deadlines| group.positions.iter().any(|at| all.get(*at as usize).is_some());
+    let deadlines = deadlines.filter(has_one);
     let mut context = KeyContext { history, group, meter, deadlines };
     match kind {
-        // The special algorithms for these objects do not support deadlines, so the search
-        // decides.
-        ModelKind::OwnedLock if deadlines.is_some() => objects::owned_lock(&mut context),
-        ModelKind::Counter if deadlines.is_some() => counter::search(&mut context),
+        // The special algorithm does not support deadlines, so the search decides.
+        ModelKind::OwnedLock if deadlines.is_some() => {
+            lock::with_tokens(&mut context, objects::owned_lock)
+        }
         ModelKind::Register => register::check(&mut context),
         ModelKind::AppendList => append::check(&mut context),
         ModelKind::AppendString => strings::check(&mut context),
@@ -187,7 +194,7 @@ fn assemble(
         match report.outcome {
             Outcome::Linearizable => {}
             Outcome::Violation => bad.push(*key),
-            Outcome::Unknown(why) => open.push(format!("{why}{}", of_key(*key))),
+            Outcome::Unknown(why) => open.push(format!("{why}{}", on_key(*key))),
         }
         anomalies.extend(report.anomaly);
     }

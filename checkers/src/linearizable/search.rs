@@ -116,7 +116,8 @@ fn sized<const N: usize>(
         Ok(Some(_)) => {
             drop(search);
             // Repeat the search and record every step. This needs memory that the verdict alone
-            // does not.
+            // does not, and as many steps again.
+            meter.steps_max = u64::MAX;
             let mut search = Search::<N>::new(states, timeline, meter, true);
             match search.run() {
                 Ok(Some(at)) => SearchOutcome::Violation(Some(Box::new(search.explain(at)))),

@@ -1,6 +1,6 @@
 //! Measures how stale the reads of a history are, key by key.
 
-use super::describe::{Millis, counted};
+use super::describe::{Millis, counted, is_timed};
 use super::options::Options;
 use super::register::{KeyStaleness, staleness as of_key};
 use crate::history::{History, Nanos};
@@ -21,13 +21,16 @@ pub struct Staleness {
     pub invalid: usize,
     /// The number of keys that could not be measured, usually because their values repeat.
     pub undecided: usize,
+    /// Whether the history has times, and not only an order.
+    is_timed: bool,
 }
 
 /// Measures how stale reads are. Takes about forty times as long as a check by zones for keys with
 /// stale reads, and twice as long for others.
 pub fn staleness(history: &History, options: &Options<'_>) -> Staleness {
     let stop = || options.stop.is_some_and(|stop| stop());
-    let mut found = Staleness { stale: Vec::new(), fresh: 0, invalid: 0, undecided: 0 };
+    let is_timed = history.events().last().is_some_and(is_timed);
+    let mut found = Staleness { stale: Vec::new(), fresh: 0, invalid: 0, undecided: 0, is_timed };
     for group in history.by_key().groups() {
         match of_key(history, &group, &stop) {
             KeyStaleness::By(Nanos(0)) => found.fresh += 1,
@@ -59,12 +62,15 @@ impl Staleness {
 impl fmt::Display for Staleness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.stale.first() {
+            None if self.invalid + self.undecided > 0 => {
+                write!(f, "{} without stale reads", counted(self.fresh, "key"))?
+            }
             None => write!(f, "no stale read")?,
             Some((_, delta)) => write!(
                 f,
                 "reads are {}stale, on {} of {}",
                 // Without times, only the order shows that a read was stale.
-                if *delta > Nanos(1) {
+                if self.is_timed && *delta >= Nanos(1000) {
                     format!("up to {} ", Millis(*delta))
                 } else {
                     String::new()

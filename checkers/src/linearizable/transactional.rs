@@ -86,7 +86,7 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<(Vec<ModelCalls<Model>>, Value
         groups[number].ops.push(op);
     }
     let initial = context.history.initial();
-    Ok((groups, if zeros && !nulls { Value::Int(0) } else { initial.clone() }))
+    Ok((groups, if zeros && !nulls && initial.is_null() { Value::Int(0) } else { initial.clone() }))
 }
 
 /// The reads and writes of a transaction, in order.

@@ -106,9 +106,7 @@ macro_rules! listed {
             ) -> Option<Vec<V>> {
                 match (input, output) {
                     (ContainerInput::Add(item), Some(ContainerOutput::Added) | None) => {
-                        let mut items = state.clone();
-                        items.push(item.clone());
-                        Some(items)
+                        Some([state, std::slice::from_ref(item)].concat())
                     }
                     (ContainerInput::Add(_), Some(ContainerOutput::Item(_))) => None,
                     (ContainerInput::Take, _) => state_after(state.$next(), output, || {

@@ -53,6 +53,6 @@ impl Model for GrowingSet {
     }
 
     fn state_bytes(&self, state: &Vec<u32>) -> usize {
-        size_of::<Vec<u32>>() + state.len() * size_of::<u32>()
+        size_of::<Vec<u32>>() + state.capacity() * size_of::<u32>()
     }
 }

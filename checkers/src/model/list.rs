@@ -54,9 +54,7 @@ impl<V: Clone + Eq + Hash + Debug + Send + Sync> Model for AppendList<V> {
     ) -> Option<Vec<V>> {
         match (input, output) {
             (ListInput::Append(element), Some(ListOutput::Done) | None) => {
-                let mut list = state.clone();
-                list.push(element.clone());
-                Some(list)
+                Some([state, std::slice::from_ref(element)].concat())
             }
             (ListInput::Write(list), Some(ListOutput::Done) | None) => Some(list.clone()),
             (ListInput::Read, Some(ListOutput::Seen(seen))) => {

@@ -68,6 +68,12 @@ where
         }
     }
 
+    fn state_bytes(&self, state: &Self::State) -> usize {
+        // A node of the tree has room for 11 entries.
+        let tree = state.len().next_multiple_of(11) * size_of::<(K, M::State)>();
+        tree + state.values().map(|one| self.each.state_bytes(one)).sum::<usize>()
+    }
+
     fn object(&self, (key, _): &(K, M::Input)) -> u64 {
         let mut hasher = FxHasher::default();
         key.hash(&mut hasher);

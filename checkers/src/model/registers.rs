@@ -75,6 +75,8 @@ where
     }
 
     fn state_bytes(&self, state: &BTreeMap<K, V>) -> usize {
-        size_of_val(state) + state.len() * (size_of::<K>() + size_of::<V>() + 16)
+        // A node of the tree has room for 11 entries.
+        size_of_val(state)
+            + state.len().next_multiple_of(11) * (size_of::<K>() + size_of::<V>() + 16)
     }
 }

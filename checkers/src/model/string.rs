@@ -51,6 +51,6 @@ impl Model for AppendString {
     }
 
     fn state_bytes(&self, state: &String) -> usize {
-        size_of::<String>() + state.len()
+        size_of::<String>() + state.capacity()
     }
 }

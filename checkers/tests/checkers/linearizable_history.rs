@@ -1,7 +1,9 @@
 //! Checks whole histories in a readable notation: valid ones pass, and violations are explained.
 
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process};
-use quorate_checkers::linearizable::{ModelKind, Options, Variant, check};
+use quorate_checkers::linearizable::{
+    ModelKind, Options, Variant, check, check_each, guess, minimize,
+};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
 
@@ -276,4 +278,70 @@ fn malformed_values_are_reported_with_the_expected_type() {
     let start =
         object(ModelKind::Counter, "0 invoke read\n0 ok read 1\n0 invoke add 2\n0 ok add 2");
     assert!(!start.why.unwrap().contains("the 0 operations"));
+}
+
+/// Parses successive operations of the form `process f argument result`, separated by `;`. The
+/// result `?` is unknown.
+fn successive(text: &str) -> History {
+    let events = |op: &str| match op.split_whitespace().collect::<Vec<_>>()[..] {
+        [p, f, input, "?"] => format!("{p} invoke {f} {input}\n{p} info {f} {input}\n"),
+        [p, f, input, output] => format!("{p} invoke {f} {input}\n{p} ok {f} {output}\n"),
+        _ => panic!("not an operation: {op}"),
+    };
+    history(&text.split(';').map(events).collect::<String>())
+}
+
+/// Returns the type of the first anomaly, or the verdict if there is none.
+fn outcome(report: &CheckerReport) -> String {
+    report.anomalies.first().map_or(format!("{:?}", report.valid), |anomaly| anomaly.kind.clone())
+}
+
+#[test]
+fn initial_values_and_unusual_results_count() {
+    // The model (`-` is guessed), the initial value, the outcome, and the operations.
+    let cases = r#"counter 5 True 0 add 1 1; 0 read null 6
+        counter 5 nonlinearizable 0 add 1 1; 0 read null 1
+        append-list [1] True 0 append 2 2; 0 read null [1,2]
+        append-text "a" True 0 append "b" "b"; 0 get null "ab"
+        stack [1,2] True 0 pop null 2
+        queue [1,2] lost 0 dequeue null 2
+        - 2 True 0 acquire null null; 1 acquire null null
+        multi-register 5 True 0 txn [["r",1,5],["w",1,0],["r",1,0]] [["r",1,5],["w",1,0],["r",1,0]]
+        lock null falling-token 0 acquire null 5; 0 release null ?; 2 acquire null 4
+        lock null falling-token 0 acquire null 5; 0 release null null; 1 acquire null 1
+        - null Unknown 0 acquire null true; 1 acquire null false; 0 release null null
+        - null True 0 lock null true; 1 lock null false; 0 unlock null null
+        - null True 0 inc null 1; 0 inc null 2; 0 get null 2
+        - null True 0 inc null 0; 0 inc null 1
+        - null nonlinearizable 0 inc null 1; 0 inc null 2; 0 inc null 2
+        queue null True 0 offer 1 false; 0 poll null null
+        queue null Unknown 0 enqueue null null; 0 dequeue null null
+        queue null phantom 0 dequeue null 1; 0 dequeue null 1
+        queue [1,2,3] reordered 1 deq null ?; 0 deq null 3; 0 deq null 2"#;
+    for case in cases.lines() {
+        let words: Vec<&str> = case.trim().splitn(4, ' ').collect();
+        let mut history = successive(words[3]);
+        history.set_initial(json(words[1]));
+        let kinds = words[0].parse().map_or_else(|_| guess(&history), |kind| vec![kind]);
+        for variant in [Variant::Plain, Variant::Strict] {
+            let report = check_each(&history, &kinds, &Options { variant, ..Options::default() });
+            assert_eq!(outcome(&report), words[2], "{case}, {variant}: {:?}", report.why);
+            let mut named = report.anomalies.iter().flat_map(|anomaly| &anomaly.ops);
+            assert!(named.all(|at| (at.0 as usize) < history.events().len()), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_minimal_history_shows_the_same_anomaly_as_the_whole() {
+    let queue = "0 enq 7 7; 0 deq null 7; 0 enq 1 1; 0 enq 2 2; 0 deq null 2; 0 deq null 1";
+    let register = "0 write 7 7; 0 read null 7; 0 read null 1; 0 write 1 1";
+    for (kind, text, expected) in [
+        (ModelKind::Queue, queue, ("reordered", 4)),
+        (ModelKind::Register, register, ("future-read", 2)),
+    ] {
+        let small = minimize(&successive(text), kind, &Options::default()).unwrap();
+        let found = outcome(&check(&small, kind, &Options::default()));
+        assert_eq!((found.as_str(), small.operations().len()), expected);
+    }
 }

@@ -1,9 +1,10 @@
 //! Compact operations of one container: items are numbers, and times are ranks of events.
 
 use crate::history::{EventType, OpView};
-use crate::linearizable::by_model::unsupported;
+use crate::linearizable::by_model::{malformed_input, unsupported};
 use crate::linearizable::call::Call;
 use crate::linearizable::key::KeyContext;
+use crate::linearizable::objects::success;
 use crate::linearizable::options::Unknown;
 use crate::model::{ContainerInput, ContainerOutput};
 use crate::value::Value;
@@ -121,7 +122,11 @@ impl<'a> Names<'a> {
     fn action(&mut self, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
         let takes = match op.f().as_str() {
             "enqueue" | "enq" | "push" | "insert" | "add" | "offer" => {
-                let failed = op.outcome == EventType::Fail;
+                if op.input().is_null() {
+                    return Err(malformed_input(op, "an item: null means that there is none"));
+                }
+                // A container that is full refuses items.
+                let failed = op.outcome == EventType::Fail || success(op) == Some(false);
                 return Ok((!failed).then(|| Action::Add(self.id(op.input()))));
             }
             "dequeue" | "deq" | "pop" | "poll" | "take" => true,

@@ -117,7 +117,7 @@ fn order(
         words(first.add),
         words(second.add),
         words(second.found.0),
-        words(first.found.1),
+        words(if first.take_after > first.seen_after { first.take } else { first.found.1 }),
     );
     ("reordered", calls, text)
 }

@@ -100,7 +100,8 @@ impl Lifetimes {
                 Action::Take(item) => {
                     let known = &mut takes[item as usize];
                     if *known != NONE {
-                        duplicate = duplicate.or(Some(Contradiction::Duplicate(*known, index)));
+                        duplicate =
+                            duplicate.or(Some((item, Contradiction::Duplicate(*known, index))));
                     }
                     *known = index;
                 }
@@ -109,7 +110,9 @@ impl Lifetimes {
                 Action::TakeUnknown => unknown.push(index),
             }
         }
-        if let Some(fault) = duplicate {
+        if let Some((item, fault)) = duplicate
+            && adds[item as usize] != NONE
+        {
             return Some(Err(fault));
         }
         peeks.sort_unstable();

@@ -35,7 +35,7 @@ pub(in crate::linearizable) fn staleness(
         ZoneVerdict::Open => None,
     };
     // Events can have equal times, so only 1 ns more moves a read before all of them.
-    let last = history.events().last().map_or(0, |event| event.time.0) + 1;
+    let last = history.events().last().map_or(0, |event| event.time.0).saturating_add(1);
     match (fits(0), fits(last)) {
         (None, _) | (_, None) => return KeyStaleness::Undecided,
         (Some(true), _) => return KeyStaleness::By(Nanos(0)),

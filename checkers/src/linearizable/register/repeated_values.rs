@@ -28,6 +28,7 @@ use crate::linearizable::search::{Failure, SearchOutcome, search};
 use crate::model::Register;
 use crate::verdict::Anomaly;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 /// Checks a register that zones could not decide as a whole.
 pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'_>) -> KeyReport {
@@ -176,6 +177,14 @@ fn near_linear(
         RenameResult::Overwritten(why) => return violation(register, &overwritten(&why)),
         RenameResult::Unique(versions) => versions,
     };
+    let violation = |register: &RegisterCalls<'_>, conflict: &Conflict| {
+        let mut anomaly = Explainer { context, register }.explain(conflict);
+        anomaly.explanation.push_str(
+            " Equal values of different writes count as different here, because each operation \
+             can have seen only one of these writes.",
+        );
+        Some(Err(Box::new(anomaly)))
+    };
     if versions.refused.is_empty() {
         return match by_zones(&versions.register) {
             ZoneVerdict::Linearizable => Some(Ok(())),
@@ -216,16 +225,13 @@ fn thin_air(register: &RegisterCalls<'_>) -> Option<u32> {
 
 /// Returns the calls of a segment as a register whose initial value is the segment's first value.
 fn part<'a>(register: &RegisterCalls<'a>, segment: &Segment) -> RegisterCalls<'a> {
-    let mut names = vec![NONE; register.values.len()];
+    let mut names = BTreeMap::from([(segment.start, INITIAL)]);
     let mut values = vec![register.values[segment.start as usize]];
-    names[segment.start as usize] = INITIAL;
     let mut name = |value: ValueId| {
-        let known = &mut names[value as usize];
-        if *known == NONE {
-            *known = values.len() as ValueId;
+        *names.entry(value).or_insert_with(|| {
             values.push(register.values[value as usize]);
-        }
-        *known
+            values.len() as ValueId - 1
+        })
     };
     let calls = segment
         .calls

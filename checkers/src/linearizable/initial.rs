@@ -1,0 +1,70 @@
+//! Checks objects that were not empty at first, as if a client had filled them before the history.
+//!
+//! So no algorithm has to know about initial contents. Only registers have an initial value of
+//! their own.
+
+use super::{ModelKind, Options, check};
+use crate::evidence::Evidence;
+use crate::history::{Event, EventType, History, Nanos, OpIndex, OpView};
+use crate::value::Value;
+use crate::verdict::{CheckerReport, Valid};
+
+/// Returns the operation that fills an object, and its arguments; none if the object starts empty.
+pub(super) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Value]) {
+    use ModelKind::{
+        AppendList, AppendString, Counter, MultiRegister, Mutex, OwnedLock, Register, Semaphore,
+    };
+    let initial = history.initial();
+    let is_empty = initial.is_null() || initial.as_int() == Some(0) || initial.as_str() == Some("");
+    let whole = if is_empty { &[] } else { std::slice::from_ref(initial) };
+    match kind {
+        Register | MultiRegister | Mutex | OwnedLock => ("write", &[]),
+        AppendList => ("append", initial.as_items().unwrap_or(whole)),
+        AppendString => ("append", whole),
+        Semaphore => ("release", whole),
+        Counter => ("add", whole),
+        _ => ("add", initial.as_items().unwrap_or(whole)),
+    }
+}
+
+/// Checks a history after the operations that fill its objects; `None` if they start empty.
+pub(super) fn check_filled(
+    history: &History,
+    kind: ModelKind,
+    options: &Options<'_>,
+) -> Option<CheckerReport> {
+    let (f, values) = filling(history, kind);
+    let first = history.ops().next().filter(|_| !values.is_empty())?.invoke;
+    let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.clone() };
+    let mut events = Vec::new();
+    for group in history.by_key().groups() {
+        for value in values {
+            let invoke = Event { key: group.key.cloned(), value: value.clone(), ..first.clone() };
+            events.extend([invoke.clone(), Event { kind: EventType::Ok, ..invoke }]);
+        }
+    }
+    let added = events.len() as u32;
+    events.extend_from_slice(history.events());
+    for (at, event) in events.iter_mut().enumerate() {
+        event.index = OpIndex(at as u32);
+    }
+    let mut report = match History::from_events(events) {
+        Ok(filled) => check(&filled, kind, options),
+        Err(error) => return Some(CheckerReport::unknown(error.to_string())),
+    };
+    report.details.insert("operations".into(), history.operations().len().into());
+    let note = format!(" The initial value {} counts as an earlier {f}.", history.initial());
+    for anomaly in &mut report.anomalies {
+        anomaly.ops =
+            anomaly.ops.iter().filter_map(|at| at.0.checked_sub(added)).map(OpIndex).collect();
+        let invoked = |at: &OpIndex| history.op_at(*at).filter(|op| op.invoke.index == *at);
+        let ops: Vec<OpView<'_>> = anomaly.ops.iter().filter_map(invoked).collect();
+        anomaly.evidence = Evidence::of_operations(ops.first().and_then(OpView::key), &ops);
+        anomaly.explanation.push_str(&note);
+    }
+    report.why = report.why.map(|why| match report.valid {
+        Valid::Unknown => format!("{why}{note} It raises each index by {added}."),
+        _ => why + &note,
+    });
+    Some(report)
+}
