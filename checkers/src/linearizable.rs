@@ -146,12 +146,12 @@ where
     let budget = SharedBudget::new(options);
     let found = if parts.len() <= 1 {
         let mut meter = Meter::new(options, &budget, options.bytes);
-        vec![search::search(model, calls, &mut meter, evidence)]
+        vec![search::search(model, calls, &[], &mut meter, evidence)]
     } else {
         in_parallel(options, parts.values().collect(), |part: &Vec<usize>, bytes| {
             let own: Vec<_> = part.iter().map(|index| calls[*index].clone()).collect();
             let mut meter = Meter::new(options, &budget, bytes);
-            let mut found = search::search(model, &own, &mut meter, evidence);
+            let mut found = search::search(model, &own, &[], &mut meter, evidence);
             if let SearchOutcome::Violation(Some(failure)) = &mut found {
                 failure.rename(part);
             }

@@ -5,7 +5,7 @@ use super::call::Call;
 use super::failure;
 use super::key::{Algorithm, KeyContext, KeyReport};
 use super::options::Unknown;
-use super::search::{SearchOutcome, search, search_until};
+use super::search::{SearchOutcome, search};
 use crate::history::{EventType, OpView, Process};
 use crate::model::Model;
 use serde_json::Value as Json;
@@ -57,9 +57,9 @@ where
         let report = |outcome| KeyReport { outcome, algorithm: Algorithm::Search, anomaly: None };
         let found = if context.deadlines.is_some() {
             let (calls, deadlines) = self.with_deadlines(context);
-            search_until(model, &calls, &deadlines, &mut context.meter, true)
+            search(model, &calls, &deadlines, &mut context.meter, true)
         } else {
-            search(model, &self.calls, &mut context.meter, true)
+            search(model, &self.calls, &[], &mut context.meter, true)
         };
         match found {
             SearchOutcome::Linearizable => report(Outcome::Linearizable),

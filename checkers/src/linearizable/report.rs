@@ -5,7 +5,7 @@ use super::key::{KeyContext, KeyReport};
 use super::kind::ModelKind;
 use super::meter::{Meter, SharedBudget};
 use super::options::Options;
-use super::variant::{Deadlines, Variant, clients};
+use super::variant::{Deadlines, Variant};
 use super::{
     Outcome, append, container, counter, grow_only_set, in_parallel, lock, objects, register, set,
 };
@@ -45,15 +45,10 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
         report.details.insert("model".into(), json!(kind.to_string()));
         return report;
     }
-    if options.variant == Variant::Plain {
-        return check_until(history, kind, options, None);
-    }
     let mut report = match options.variant {
         Variant::Durable => durable(history, kind, options),
-        variant => {
-            let deadlines = Deadlines::of(history, variant, &[]);
-            check_until(history, kind, options, deadlines.as_ref())
-        }
+        Variant::Plain => return check_until(history, kind, options, None),
+        Variant::Strict => check_until(history, kind, options, Some(&Deadlines::strict(history))),
     };
     let name = options.variant.to_string();
     report.models = BTreeMap::from([(name.clone(), report.valid)]);
@@ -64,17 +59,14 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
 /// Checks durable linearizability, for which the process that continues after a crash depends on
 /// the number of clients.
 fn durable(history: &History, kind: ModelKind, options: &Options<'_>) -> CheckerReport {
-    let until = |clients: &[u64]| {
-        let deadlines = Deadlines::of(history, Variant::Durable, clients);
-        check_until(history, kind, options, deadlines.as_ref())
-    };
+    let until = |deadlines| check_until(history, kind, options, Some(&deadlines));
     let (mut report, by) = if let Some(count) = options.clients {
-        (until(&[count]), "as given")
+        (until(Deadlines::durable(history, count)), "as given")
     } else {
         let plain = check_until(history, kind, options, None);
-        let possible = clients(history);
+        let (deadlines, possible) = Deadlines::earliest(history);
         let report = match plain.valid {
-            Valid::True if !possible.is_empty() => for_all(until(&possible), &possible),
+            Valid::True if !possible.is_empty() => for_all(until(deadlines), &possible),
             _ => plain,
         };
         (report, "not in the history")

@@ -64,19 +64,9 @@ pub(crate) enum SearchOutcome<S> {
     Unknown(Unknown),
 }
 
-/// Searches for a linearization of `calls`.
+/// Searches for a linearization of `calls`. `deadlines` has, by call index, the last position at
+/// which a crashed call may take effect, and is empty if there are no such limits.
 pub(crate) fn search<M: Model>(
-    model: &M,
-    calls: &[Call<M::Input, M::Output>],
-    meter: &mut Meter<'_>,
-    explain: bool,
-) -> SearchOutcome<M::State> {
-    search_until(model, calls, &[], meter, explain)
-}
-
-/// Searches for a linearization in which some crashed calls have a deadline. `deadlines` has, by
-/// call index, the last position at which the call may take effect.
-pub(crate) fn search_until<M: Model>(
     model: &M,
     calls: &[Call<M::Input, M::Output>],
     deadlines: &[Option<u64>],

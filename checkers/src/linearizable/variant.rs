@@ -20,7 +20,7 @@
 //! violates plain linearizability, and others can be undecided.
 
 use crate::history::{EventType, History, OpView, Process};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The time limit for operations with an unknown outcome.
@@ -57,26 +57,64 @@ const NEVER: u32 = u32::MAX;
 pub(crate) struct Deadlines(Vec<u32>);
 
 impl Deadlines {
-    /// Returns the earliest deadlines that follow from any of these numbers of clients; `None` if
-    /// the variant has no deadlines.
-    pub(crate) fn of(history: &History, variant: Variant, clients: &[u64]) -> Option<Deadlines> {
-        let next = match variant {
-            Variant::Plain => return None,
-            Variant::Strict => None,
-            Variant::Durable => Some(Continuations { clients, first: first_events(history) }),
+    /// Computes the deadline of each crashed operation from its process and the event of its crash.
+    fn of(history: &History, mut last: impl FnMut(u64, u32) -> Option<u32>) -> Deadlines {
+        let deadline = |op| crash(op).and_then(|(process, at)| last(process, at)).unwrap_or(NEVER);
+        Deadlines(history.ops().map(deadline).collect())
+    }
+
+    /// Returns the deadlines of strict linearizability.
+    pub(crate) fn strict(history: &History) -> Deadlines {
+        Deadlines::of(history, |_, crash| Some(crash))
+    }
+
+    /// Returns the deadlines of durable linearizability. A process that began before a crash does
+    /// not continue the crashed one.
+    pub(crate) fn durable(history: &History, clients: u64) -> Deadlines {
+        let first = first_events(history);
+        Deadlines::of(history, |process, crash| {
+            let begin = *first.get(&process.checked_add(clients)?)?;
+            (begin > crash).then(|| begin - 1)
+        })
+    }
+
+    /// Returns the earliest deadlines of durable linearizability for any number of clients that
+    /// fits the process numbers, and the numbers from which they follow. With n clients, each
+    /// process from number n on must continue the crashed process whose number is smaller by n.
+    pub(crate) fn earliest(history: &History) -> (Deadlines, Vec<u64>) {
+        let first = first_events(history);
+        let crashes: BTreeMap<u64, u32> = history.ops().filter_map(crash).collect();
+        let fits = |clients: &u64| {
+            first.range(*clients..).all(|(process, begins)| {
+                crashes.get(&(process - clients)).is_some_and(|crash| crash < begins)
+            })
         };
-        let deadline = |op: OpView<'_>| {
-            let crash = op.complete.filter(|_| op.outcome == EventType::Info);
-            let last = match (&next, crash, op.process()) {
-                (None, Some(crash), _) => Some(crash.index.0),
-                (Some(next), Some(crash), Process::Client(process)) => {
-                    next.begins(process, crash.index.0)
+        // The last process must continue some crashed one.
+        let last = first.keys().next_back().copied().unwrap_or(0);
+        let mut open: BTreeSet<u64> =
+            crashes.range(..last).map(|(crashed, _)| last - crashed).collect();
+        while open.first().is_some_and(|clients| !fits(clients)) {
+            open.pop_first();
+        }
+        if open.is_empty() {
+            return (Deadlines(Vec::new()), Vec::new());
+        }
+        // Thousands of numbers can fit, and each takes linear time to confirm. So only those that
+        // would set a deadline are examined.
+        let mut confirmed = BTreeSet::new();
+        let by_begin: BTreeMap<u32, u64> =
+            first.iter().map(|(process, at)| (*at, *process)).collect();
+        let deadlines = Deadlines::of(history, |process, crash| {
+            for (begin, next) in by_begin.range(crash..) {
+                let clients = next.saturating_sub(process);
+                if confirmed.contains(&clients) || open.remove(&clients) && fits(&clients) {
+                    confirmed.insert(clients);
+                    return Some(begin - 1);
                 }
-                _ => None,
-            };
-            last.unwrap_or(NEVER)
-        };
-        Some(Deadlines(history.ops().map(deadline).collect()))
+            }
+            None
+        });
+        (deadlines, confirmed.into_iter().collect())
     }
 
     /// Returns the last event at which the operation at this position may take effect, if it has a
@@ -86,27 +124,10 @@ impl Deadlines {
     }
 }
 
-/// Returns the numbers of clients that fit the process numbers: with n clients, each process from
-/// number n on must continue the crashed process whose number is smaller by n. Greater numbers of
-/// clients, with which no client continued, are omitted.
-pub(crate) fn clients(history: &History) -> Vec<u64> {
-    let first = first_events(history);
-    let mut crashes: BTreeMap<u64, u32> = BTreeMap::new();
-    for op in history.ops() {
-        if let (Process::Client(process), EventType::Info, Some(event)) =
-            (op.process(), op.outcome, op.complete)
-        {
-            crashes.insert(process, event.index.0);
-        }
-    }
-    let Some(last) = first.keys().next_back() else { return Vec::new() };
-    let keeps = |clients: &u64| {
-        first.range(*clients..).all(|(process, begins)| {
-            crashes.get(&(process - clients)).is_some_and(|crash| crash < begins)
-        })
-    };
-    // The last process must continue some crashed one.
-    crashes.range(..last).map(|(crashed, _)| last - crashed).filter(keeps).collect()
+/// Returns the process and the event, if the operation completed with `info`.
+fn crash(op: OpView<'_>) -> Option<(u64, u32)> {
+    let Process::Client(process) = op.process() else { return None };
+    Some((process, op.complete.filter(|_| op.outcome == EventType::Info)?.index.0))
 }
 
 /// Returns the first event of each process.
@@ -117,22 +138,4 @@ fn first_events(history: &History) -> BTreeMap<u64, u32> {
         first.entry(process).or_insert(op.invoke.index.0);
     }
     first
-}
-
-/// Finds the event at which a client continues after a crash.
-struct Continuations<'a> {
-    clients: &'a [u64],
-    /// The first event of each process.
-    first: BTreeMap<u64, u32>,
-}
-
-impl Continuations<'_> {
-    /// Returns the last event before the client of a process that crashed at this event continues.
-    /// If this depends on the number of clients, returns the earliest such event. A process that
-    /// began before the crash does not continue the crashed one.
-    fn begins(&self, process: u64, crash: u32) -> Option<u32> {
-        let next = self.clients.iter().filter_map(|clients| process.checked_add(*clients));
-        let begins = next.filter_map(|next| self.first.get(&next).copied());
-        begins.filter(|begin| *begin > crash).map(|begin| begin - 1).min()
-    }
 }

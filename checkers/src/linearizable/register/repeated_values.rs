@@ -27,6 +27,8 @@ use crate::linearizable::options::Span;
 use crate::linearizable::search::{Failure, SearchOutcome, search};
 use crate::model::Register;
 use crate::verdict::Anomaly;
+use hashbrown::HashSet;
+use rustc_hash::FxBuildHasher;
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -111,9 +113,36 @@ fn explain(
     failure::anomaly(&context.group, failure, op, state)
 }
 
+/// The number of different crashed calls from which the search first tries deadlines.
+const CRASHED_MANY: usize = 32;
+/// The number of calls between a crash and such a deadline.
+const CALLS_SOON: usize = 64;
+/// The budget of this attempt for each call.
+const STEPS_PER_CALL: u64 = 500;
+
+/// Searches a segment. Crashed calls stay open forever, so many different ones overwhelm the
+/// search. But most take effect soon or never, and an order in which all do is a linearization too.
 fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> SearchOutcome<ValueId> {
-    let model = Register { initial: INITIAL };
-    search(&model, &part.for_model(), &mut context.meter, true)
+    let (model, calls) = (Register { initial: INITIAL }, part.for_model());
+    let crashed: HashSet<_, FxBuildHasher> =
+        calls.iter().filter(|call| call.is_crashed()).map(|call| &call.input).collect();
+    if crashed.len() >= CRASHED_MANY {
+        let soon = |call: &RegisterCall| {
+            let crash =
+                context.op(call.op as usize).complete.map_or(call.invoke, |end| end.index.0);
+            let next = part.calls.partition_point(|other| other.invoke <= crash);
+            calls.get(next + CALLS_SOON).map(|later| later.invoke)
+        };
+        let deadlines: Vec<Option<u64>> = part.calls.iter().map(soon).collect();
+        let (limit, meter) = (context.meter.steps_max, &mut context.meter);
+        meter.steps_max = limit.min(meter.steps + STEPS_PER_CALL * calls.len() as u64);
+        let found = search(&model, &calls, &deadlines, meter, false);
+        meter.steps_max = limit;
+        if matches!(found, SearchOutcome::Linearizable) {
+            return found;
+        }
+    }
+    search(&model, &calls, &[], &mut context.meter, true)
 }
 
 /// Removes refused compare-and-sets that another call within them explains.
