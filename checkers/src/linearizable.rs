@@ -37,7 +37,7 @@ mod set;
 mod staleness;
 mod strings;
 mod transactional;
-mod value_groups;
+mod values;
 mod variant;
 
 pub use call::Call;
@@ -61,7 +61,6 @@ pub use variant::Variant;
 use crate::model::Model;
 use meter::{Meter, SharedBudget};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
-use search::SearchOutcome;
 use std::collections::BTreeMap;
 
 /// The verdict on a list of calls.
@@ -83,6 +82,12 @@ pub struct Explanation<S> {
     /// Why there is no order, if there is none and the budget allowed the search to explain it.
     /// Its indices are positions in the list of calls.
     pub failure: Option<Failure<S>>,
+}
+
+impl<S> From<Outcome> for Explanation<S> {
+    fn from(outcome: Outcome) -> Self {
+        Explanation { outcome, failure: None }
+    }
 }
 
 /// Returns whether `calls` are linearizable, without limits. Also returns false if that cannot be
@@ -137,7 +142,7 @@ where
         calls.iter().position(|call| call.complete.is_some_and(|end| end < call.invoke))
     {
         let why = Unknown::Input(format!("call {at} completes before it is invoked"));
-        return Explanation { outcome: Outcome::Unknown(why), failure: None };
+        return Outcome::Unknown(why).into();
     }
     let mut parts: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
     for (index, call) in calls.iter().enumerate() {
@@ -152,35 +157,18 @@ where
             let own: Vec<_> = part.iter().map(|index| calls[*index].clone()).collect();
             let mut meter = Meter::new(options, &budget, bytes);
             let mut found = search::search(model, &own, &[], &mut meter, evidence);
-            if let SearchOutcome::Violation(Some(failure)) = &mut found {
+            if let Some(failure) = &mut found.failure {
                 failure.rename(part);
             }
             found
         })
     };
-    merge(found)
-}
-
-/// Merges the results of independent parts: a violation overrides unknown, which overrides
-/// linearizable.
-fn merge<S>(found: Vec<SearchOutcome<S>>) -> Explanation<S> {
-    let mut outcome = Outcome::Linearizable;
-    for found in found {
-        match found {
-            SearchOutcome::Violation(failure) => {
-                let failure = failure.map(|failure| *failure);
-                return Explanation { outcome: Outcome::Violation, failure };
-            }
-            SearchOutcome::Unknown(unknown) => outcome = Outcome::Unknown(unknown),
-            SearchOutcome::Linearizable => {}
-        }
-    }
-    Explanation { outcome, failure: None }
+    key::worst(found.into_iter(), |found| &found.outcome).unwrap_or(Outcome::Linearizable.into())
 }
 
 /// Applies `work` to all items in parallel, on as many threads as the options allow. Each thread
 /// gets an equal share of the memory budget.
-fn in_parallel<T: Send, R: Send>(
+pub(crate) fn in_parallel<T: Send, R: Send>(
     options: &Options<'_>,
     items: Vec<T>,
     work: impl Fn(T, usize) -> R + Sync,

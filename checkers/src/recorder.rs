@@ -82,12 +82,13 @@
 
 mod check;
 mod evidence;
+mod record;
 
-use crate::history::{Event, EventType, History, Names, Nanos, OpIndex, Process};
+use crate::history::{EventType, History};
 use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
 use check::ExpectedModel;
-use std::collections::BTreeMap;
+use record::{Record, request_of};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 #[cfg(doc)]
@@ -102,94 +103,6 @@ use crate::linearizable::ModelKind;
 pub struct Recorder {
     record: Arc<Mutex<Record>>,
     client: usize,
-}
-
-/// The recorded events, and the state of the clients.
-#[derive(Debug, Default)]
-struct Record {
-    events: Vec<Event>,
-    names: Names,
-    /// For each client, its processes without a pending operation; usually one.
-    idle: Vec<Vec<u64>>,
-    /// The number of processes so far.
-    processes: u64,
-    /// The reads and writes of pending transactions so far, by the position of their invocation.
-    accesses: BTreeMap<usize, Vec<Value>>,
-}
-
-impl Record {
-    fn client(&mut self) -> usize {
-        self.idle.push(Vec::new());
-        self.idle.len() - 1
-    }
-
-    fn push(&mut self, event: Event) -> usize {
-        let at = self.events.len();
-        self.events.push(Event { index: OpIndex(at as u32), ..event });
-        at
-    }
-
-    fn invoke(&mut self, client: usize, f: &str, key: Option<Value>, value: Value) -> usize {
-        let process = self.idle[client].pop().unwrap_or_else(|| {
-            self.processes += 1;
-            self.processes - 1
-        });
-        let f = self.names.get(f);
-        self.push(Event {
-            index: OpIndex(0),
-            time: Nanos(0), // Only the order matters.
-            process: Process::Client(process),
-            kind: EventType::Invoke,
-            f,
-            key,
-            value,
-            error: None,
-            node: None,
-            extra: None,
-        })
-    }
-
-    fn complete(&mut self, client: usize, invoke: usize, kind: EventType, answer: Value) {
-        let mut event = self.events[invoke].clone();
-        if let (Process::Client(process), EventType::Ok | EventType::Fail) = (event.process, kind) {
-            self.idle[client].push(process); // After `info` a process is retired.
-        }
-        event.kind = kind;
-        if let Some(accesses) = self.accesses.remove(&invoke) {
-            self.events[invoke].value = request_of(&accesses);
-            event.value = accesses.into();
-        } else if kind == EventType::Ok {
-            apply_answer(&mut event, answer);
-        }
-        self.push(event);
-    }
-}
-
-/// Turns an invocation into its completion, according to the value that the method returned.
-fn apply_answer(event: &mut Event, answer: Value) {
-    match (&*event.f, answer) {
-        ("cas", Value::Bool(false)) => {
-            event.kind = EventType::Fail;
-            event.error = Some(Value::list([Value::str("precondition-failed")]));
-        }
-        // Without a result, the completion repeats the argument, as usual in histories.
-        ("cas", Value::Bool(true)) | (_, Value::Null) => {}
-        ("add" | "insert" | "remove" | "delete" | "contains", result @ Value::Bool(_)) => {
-            event.value = Value::list([std::mem::take(&mut event.value), result]);
-        }
-        (_, answer) => event.value = answer,
-    }
-}
-
-/// Returns the request of a transaction: all its accesses, without the results of reads.
-fn request_of(accesses: &[Value]) -> Value {
-    let access = |access: &Value| match access.as_list() {
-        Some([f, key, _]) if f.as_str() == Some("r") => {
-            Value::list([f.clone(), key.clone(), Value::Null])
-        }
-        _ => access.clone(),
-    };
-    accesses.iter().map(access).collect::<Vec<_>>().into()
 }
 
 fn lock(record: &Mutex<Record>) -> MutexGuard<'_, Record> {

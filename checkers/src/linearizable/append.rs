@@ -12,13 +12,12 @@
 //! This takes time linear in the total length of the lists, plus O(n log n) for n operations. If
 //! elements repeat, the search decides.
 
-use super::Outcome;
-use super::by_model::{InputOutput, ModelCalls, malformed_input, malformed_output, unsupported};
-use super::describe::{CHECKER, describe, events, on_key};
-use super::key::{Algorithm, KeyContext, KeyReport, undecided};
+use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
+use super::describe::describe;
+use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::options::Unknown;
-use super::register::{self, Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId};
-use crate::evidence::Evidence;
+use super::register::{self, Action, INITIAL, RegisterCall, RegisterCalls, ValueId};
+use super::values::Numbers;
 use crate::history::{EventType, OpIndex, OpView};
 use crate::model::{AppendList, ListInput, ListOutput};
 use crate::value::Value;
@@ -30,24 +29,19 @@ use rustc_hash::FxBuildHasher;
 const UNKNOWN: ValueId = u32::MAX;
 
 /// Checks one list.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    let mut lists = Lists::new();
-    match lists.read(context) {
-        Err(unknown) => undecided(unknown),
-        Ok(Some((first, second))) => {
-            let anomaly = Some(incompatible(context, first, second));
-            KeyReport { outcome: Outcome::Violation, algorithm: Algorithm::Zones, anomaly }
-        }
-        Ok(None) => {
-            let register = lists.into_register(context);
-            let report = register.and_then(|register| register::unique(context, &register));
-            let mut report = report.unwrap_or_else(|| search(context));
-            if let Some(anomaly) = &mut report.anomaly {
-                *anomaly = wrong_element(context, &anomaly.ops).unwrap_or_else(|| anomaly.clone());
-            }
-            report
-        }
+pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    if context.must_search {
+        return search(context);
     }
+    let mut lists = Lists::new();
+    if let Some((first, second)) = lists.read(context)? {
+        return Ok(decided(Algorithm::Zones, Some(incompatible(context, first, second))));
+    }
+    let report = lists.into_register(context).and_then(|calls| register::unique(context, &calls));
+    let mut report = report.map_or_else(|| search(context), Ok)?;
+    report.anomaly =
+        report.anomaly.map(|found| wrong_element(context, &found.ops).unwrap_or(found));
+    Ok(report)
 }
 
 /// Returns the violation that is easiest to understand: a read with an element that nobody
@@ -74,7 +68,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
                         "{} contains {element}, which was never appended.",
                         describe(&read)
                     );
-                    return Some(anomaly(context, "thin-air-read", &text, &[read]));
+                    return Some(context.anomaly("thin-air-read", &[read], &text));
                 }
                 Some(append) if append.outcome == EventType::Fail => {
                     let text = format!(
@@ -82,7 +76,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
                         describe(&read),
                         describe(append)
                     );
-                    return Some(anomaly(context, "aborted-read", &text, &[*append, read]));
+                    return Some(context.anomaly("aborted-read", &[*append, read], &text));
                 }
                 Some(_) => {}
             }
@@ -104,14 +98,14 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
                 describe(&read),
                 describe(append)
             );
-            return Some(anomaly(context, "stale-read", &text, &[*append, read]));
+            return Some(context.anomaly("stale-read", &[*append, read], &text));
         }
     }
     None
 }
 
 /// Checks one list by the search, which also allows repeated elements.
-pub(super) fn search(context: &mut KeyContext<'_, '_>) -> KeyReport {
+fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendList<Value>>>, Unknown> {
         let output = op.output().map(|_| ListOutput::Done);
         let list = |value| items(value).map(<[Value]>::to_vec);
@@ -129,12 +123,8 @@ pub(super) fn search(context: &mut KeyContext<'_, '_>) -> KeyReport {
             }
         })
     };
-    match ModelCalls::<AppendList<Value>>::of(context, read) {
-        Ok(calls) => calls.search(context, &AppendList::new(), |list| {
-            list.iter().map(serde_json::Value::from).collect()
-        }),
-        Err(unknown) => undecided(unknown),
-    }
+    let state = |list: &Vec<Value>| list.iter().map(serde_json::Value::from).collect();
+    check_as(context, &AppendList::new(), read, state)
 }
 
 fn incompatible(context: &KeyContext<'_, '_>, first: u32, second: u32) -> Anomaly {
@@ -148,40 +138,27 @@ fn incompatible(context: &KeyContext<'_, '_>, first: u32, second: u32) -> Anomal
             describe(&ops[1])
         )
     };
-    anomaly(context, "incompatible-order", &text, &ops)
-}
-
-fn anomaly(context: &KeyContext<'_, '_>, kind: &str, text: &str, ops: &[OpView<'_>]) -> Anomaly {
-    Anomaly {
-        kind: kind.into(),
-        checker: CHECKER.into(),
-        explanation: format!("{text}{}", on_key(context.group.key)),
-        ops: events(ops.iter().copied()),
-        evidence: Evidence::of_operations(context.group.key, ops),
-    }
+    context.anomaly("incompatible-order", &ops, &text)
 }
 
 /// The order of elements, as reads and writes of whole lists show it.
 struct Lists<'a> {
-    values: Vec<&'a Value>,
-    numbers: HashMap<&'a Value, ValueId, FxBuildHasher>,
+    numbers: Numbers<'a>,
     /// For each element, the element before it, and the operation that shows this.
     before: Vec<(ValueId, u32)>,
 }
 
-const NULL: &Value = &Value::Null;
-
 impl<'a> Lists<'a> {
     fn new() -> Lists<'a> {
-        Lists { values: vec![NULL], numbers: HashMap::default(), before: vec![(UNKNOWN, 0)] }
+        let mut numbers = Numbers::default();
+        numbers.values.push(&Value::Null); // The empty list, which is not an element.
+        Lists { numbers, before: vec![(UNKNOWN, 0)] }
     }
 
     fn id(&mut self, element: &'a Value) -> ValueId {
-        *self.numbers.entry(element).or_insert_with(|| {
-            self.values.push(element);
-            self.before.push((UNKNOWN, 0));
-            self.values.len() as ValueId - 1
-        })
+        let id = self.numbers.id(element);
+        self.before.resize(self.numbers.values.len(), (UNKNOWN, 0));
+        id
     }
 
     /// Collects the order of elements from all lists. Returns two operations that contradict each
@@ -217,7 +194,7 @@ impl<'a> Lists<'a> {
 
     /// Returns whether each element is added by at most one operation.
     fn is_unique(&mut self, context: &KeyContext<'a, '_>) -> bool {
-        let mut added = vec![false; self.values.len()];
+        let mut added = vec![false; self.numbers.values.len()];
         for op in context.group.ops().filter(|op| op.outcome != EventType::Fail) {
             let elements = match op.f().as_str() {
                 "append" => std::slice::from_ref(op.input()),
@@ -256,14 +233,10 @@ impl<'a> Lists<'a> {
                 _ => None,
             };
             let Some(action) = action else { continue };
-            let complete = match (op.outcome, op.complete) {
-                (EventType::Ok, Some(event)) => event.index.0 + 1,
-                _ => OPEN,
-            };
-            let invoke = op.invoke.index.0 + 1;
+            let (invoke, complete) = register::positions(&context.group, at);
             calls.push(RegisterCall { op: at as u32, invoke, complete, action });
         }
-        Some(RegisterCalls { calls, values: self.values })
+        Some(RegisterCalls { calls, values: self.numbers.values })
     }
 
     fn last(&mut self, list: &'a Value) -> ValueId {

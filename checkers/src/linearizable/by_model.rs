@@ -1,12 +1,11 @@
 //! Checks keys by the search, if no special algorithm decides them.
 
-use super::Outcome;
 use super::call::Call;
 use super::failure;
 use super::key::{Algorithm, KeyContext, KeyReport};
 use super::options::Unknown;
-use super::search::{SearchOutcome, search};
-use crate::history::{EventType, OpView, Process};
+use super::search::search;
+use crate::history::{EventType, KeyGroup, OpView};
 use crate::model::Model;
 use serde_json::Value as Json;
 
@@ -19,32 +18,42 @@ pub(crate) struct ModelCalls<M: Model> {
     pub(crate) ops: Vec<u32>,
 }
 
-impl<M: Model> ModelCalls<M>
-where
-    M::Input: Clone,
-    M::Output: Clone,
-{
+/// Checks a key by the search. `read` converts an operation, or returns `None` if it cannot matter;
+/// `state` formats a state.
+pub(crate) fn check_as<'a, M: Model>(
+    context: &mut KeyContext<'a, '_>,
+    model: &M,
+    read: impl FnMut(&OpView<'a>) -> Result<Option<InputOutput<M>>, Unknown>,
+    state: impl Fn(&M::State) -> Json,
+) -> Result<KeyReport, Unknown> {
+    Ok(ModelCalls::of(&context.group, read)?.search(context, model, state))
+}
+
+impl<M: Model> ModelCalls<M> {
+    pub(crate) fn new() -> Self {
+        ModelCalls { calls: Vec::new(), ops: Vec::new() }
+    }
+
     /// Converts the operations of a key. `read` returns `None` for operations that cannot matter.
-    pub(crate) fn of(
-        context: &KeyContext<'_, '_>,
-        mut read: impl FnMut(&OpView<'_>) -> Result<Option<InputOutput<M>>, Unknown>,
+    pub(crate) fn of<'a>(
+        group: &KeyGroup<'a>,
+        mut read: impl FnMut(&OpView<'a>) -> Result<Option<InputOutput<M>>, Unknown>,
     ) -> Result<Self, Unknown> {
-        let mut this = ModelCalls { calls: Vec::new(), ops: Vec::new() };
-        for (at, op) in context.group.ops().enumerate() {
-            let Some((input, output)) = read(&op)? else { continue };
-            let complete = match (op.outcome, op.complete) {
-                (EventType::Info, _) | (_, None) => None,
-                (_, Some(event)) => Some(u64::from(event.index.0)),
-            };
-            let process = match op.process() {
-                Process::Client(number) => number,
-                Process::Nemesis => u64::MAX,
-            };
-            let invoke = u64::from(op.invoke.index.0);
-            this.calls.push(Call { process, input, output, invoke, complete });
-            this.ops.push(at as u32);
+        let mut this = Self::new();
+        for (at, op) in group.ops().enumerate() {
+            if let Some(call) = read(&op)? {
+                this.push(group, at as u32, call);
+            }
         }
         Ok(this)
+    }
+
+    /// Adds the operation at this position of the key. If it crashed, the output is ignored.
+    pub(crate) fn push(&mut self, group: &KeyGroup<'_>, at: u32, (input, output): InputOutput<M>) {
+        let (invoke, complete) = interval(group, at);
+        let (invoke, complete) = (u64::from(invoke), complete.map(u64::from));
+        self.calls.push(Call { process: 0, input, output: complete.and(output), invoke, complete });
+        self.ops.push(at);
     }
 
     /// Checks the calls by the search.
@@ -54,48 +63,21 @@ where
         model: &M,
         state: impl Fn(&M::State) -> Json,
     ) -> KeyReport {
-        let report = |outcome| KeyReport { outcome, algorithm: Algorithm::Search, anomaly: None };
-        let found = if context.deadlines.is_some() {
-            let (calls, deadlines) = self.with_deadlines(context);
-            search(model, &calls, &deadlines, &mut context.meter, true)
-        } else {
-            search(model, &self.calls, &[], &mut context.meter, true)
-        };
-        match found {
-            SearchOutcome::Linearizable => report(Outcome::Linearizable),
-            SearchOutcome::Unknown(unknown) => report(Outcome::Unknown(unknown)),
-            SearchOutcome::Violation(failure) => {
-                let anomaly = failure.map(|failure| {
-                    let op = |call: usize| context.op(self.ops[call] as usize);
-                    failure::anomaly(&context.group, &failure, op, state)
-                });
-                KeyReport { anomaly, ..report(Outcome::Violation) }
-            }
-        }
+        let deadline = |at: &u32| context.deadline(*at as usize).map(u64::from);
+        let deadlines: Vec<Option<u64>> = self.ops.iter().map(deadline).collect();
+        let found = search(model, &self.calls, &deadlines, &mut context.meter, true);
+        let op = |call: usize| context.op(self.ops[call] as usize);
+        let anomaly = found.failure.map(|why| failure::anomaly(&context.group, &why, op, state));
+        KeyReport { outcome: found.outcome, algorithm: Algorithm::Search, anomaly }
     }
 }
 
-/// Calls positioned by event index, and the deadline of each.
-type CallsWithDeadlines<M> =
-    (Vec<Call<<M as Model>::Input, <M as Model>::Output>>, Vec<Option<u64>>);
-
-impl<M: Model> ModelCalls<M>
-where
-    M::Input: Clone,
-    M::Output: Clone,
-{
-    /// Returns the calls with event indices as positions, whatever their positions were, and the
-    /// deadline until which each crashed call may take effect.
-    fn with_deadlines(&self, context: &KeyContext<'_, '_>) -> CallsWithDeadlines<M> {
-        let place = |(call, at): (&Call<M::Input, M::Output>, &u32)| {
-            let op = context.op(*at as usize);
-            let complete = call.complete.and(op.complete).map(|event| u64::from(event.index.0));
-            let invoke = u64::from(op.invoke.index.0);
-            let deadline = context.deadline(*at as usize).filter(|_| complete.is_none());
-            (Call { invoke, complete, ..call.clone() }, deadline.map(u64::from))
-        };
-        self.calls.iter().zip(&self.ops).map(place).unzip()
-    }
+/// Returns the indices of the events at which the operation at this position of a key began and
+/// ended. It has no end if its outcome is unknown.
+pub(crate) fn interval(group: &KeyGroup<'_>, at: u32) -> (u32, Option<u32>) {
+    let operation = group.operation(at as usize);
+    let end = operation.complete.filter(|_| operation.outcome != EventType::Info);
+    (operation.invoke.0, end.map(|index| index.0))
 }
 
 /// Describes an operation that a model does not have.

@@ -16,42 +16,33 @@ mod priority;
 mod queue;
 mod stack;
 
-use super::by_model::ModelCalls;
-use super::key::{Algorithm, KeyContext, KeyReport, undecided};
-use super::{ModelKind, Outcome};
-use crate::model::{
-    ContainerInput, ContainerOutput, Model, PriorityQueue, Queue, Stack, UnorderedQueue,
-};
-use calls::{ContainerCalls, Item};
+use super::ModelKind;
+use super::key::{Algorithm, KeyContext, KeyReport, decided};
+use super::options::Unknown;
+use crate::model::{PriorityQueue, Queue, Stack, UnorderedQueue};
+use calls::ContainerCalls;
 use lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
-use serde_json::Value as Json;
 
 /// Checks one container.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> KeyReport {
-    let container = match ContainerCalls::of(context) {
-        Ok(container) => container,
-        Err(unknown) => return undecided(unknown),
-    };
-    let algorithm = Algorithm::Intervals;
+pub(crate) fn check(
+    context: &mut KeyContext<'_, '_>,
+    kind: ModelKind,
+) -> Result<KeyReport, Unknown> {
+    let container = ContainerCalls::of(context)?;
     // The intervals cannot represent deadlines, but a violation without them is also one with them.
-    match by_lifetimes(&container, kind)
-        .filter(|found| found.is_err() || context.deadlines.is_none())
+    if !context.must_search
+        && let Some(found) = by_lifetimes(&container, kind)
+        && (found.is_err() || context.deadlines.is_none())
     {
-        Some(Ok(())) => KeyReport { outcome: Outcome::Linearizable, algorithm, anomaly: None },
-        Some(Err(fault)) => {
-            let anomaly = Some(explain::explain(context, &container, kind, &fault));
-            KeyReport { outcome: Outcome::Violation, algorithm, anomaly }
-        }
-        None => by_search(context, &container, kind),
+        let anomaly = found.err().map(|fault| explain::explain(context, &container, kind, &fault));
+        return Ok(decided(Algorithm::Intervals, anomaly));
     }
-}
-
-/// Checks one container by the search.
-pub(super) fn search(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> KeyReport {
-    match ContainerCalls::of(context) {
-        Ok(container) => by_search(context, &container, kind),
-        Err(unknown) => undecided(unknown),
-    }
+    Ok(match kind {
+        ModelKind::Stack => container.search(context, &Stack::new()),
+        ModelKind::PriorityQueue => container.search(context, &PriorityQueue::new()),
+        ModelKind::UnorderedQueue => container.search(context, &UnorderedQueue::new()),
+        _ => container.search(context, &Queue::new()),
+    })
 }
 
 /// Decides by the intervals of the items, if that is possible.
@@ -79,7 +70,7 @@ fn by_lifetimes(
         let untaken = lifetimes.all.clone();
         match kind {
             ModelKind::Queue => queue::assign(container, &mut lifetimes),
-            _ => oldest_first(container, &mut lifetimes),
+            _ => assign_unknown_takes(container, &mut lifetimes, |_| 0),
         }
         // The first contradiction may be one that these takes explain, so it is not reported.
         fault = decide(&lifetimes);
@@ -149,61 +140,19 @@ impl UnknownTakes<'_> {
     }
 }
 
-/// Assigns the takes of unknown items to the items that were added first.
-fn oldest_first(container: &ContainerCalls<'_>, lifetimes: &mut Lifetimes) {
-    let mut waiting: Vec<usize> =
-        (0..lifetimes.all.len()).filter(|at| lifetimes.all[*at].take == NONE).collect();
-    waiting.sort_by_key(|at| lifetimes.all[*at].add_before);
-    assign_unknown_takes(container, lifetimes, &waiting);
-}
-
-/// Assigns the takes of unknown items, by invocation, to these items in order.
+/// Assigns the takes of unknown items, by invocation, to the items that nobody is known to have
+/// taken: by their deadlines, and then the oldest first.
 fn assign_unknown_takes(
     container: &ContainerCalls<'_>,
     lifetimes: &mut Lifetimes,
-    waiting: &[usize],
+    deadline: impl Fn(&Lifetime) -> u32,
 ) {
-    for (at, take) in waiting.iter().zip(&lifetimes.unknown) {
+    let mut waiting: Vec<_> = lifetimes.all.iter_mut().filter(|item| item.take == NONE).collect();
+    waiting.sort_by_key(|item| (deadline(item), item.add_before));
+    for (item, take) in waiting.into_iter().zip(&lifetimes.unknown) {
         let invoke = container.calls[*take as usize].invoke;
-        lifetimes.all[*at] = Lifetime { take: *take, ..lifetimes.all[*at].taken_after(invoke) };
+        *item = Lifetime { take: *take, ..item.taken_after(invoke) };
     }
-}
-
-fn by_search(
-    context: &mut KeyContext<'_, '_>,
-    container: &ContainerCalls<'_>,
-    kind: ModelKind,
-) -> KeyReport {
-    match kind {
-        ModelKind::Stack => searched(context, container, &Stack::new(), list(container)),
-        ModelKind::PriorityQueue => {
-            let state = |items: &std::collections::BTreeMap<Item, u32>| {
-                items.keys().map(|item| Json::from(container.items[*item as usize])).collect()
-            };
-            searched(context, container, &PriorityQueue::new(), state)
-        }
-        ModelKind::UnorderedQueue => {
-            searched(context, container, &UnorderedQueue::new(), list(container))
-        }
-        _ => searched(context, container, &Queue::new(), list(container)),
-    }
-}
-
-fn list(container: &ContainerCalls<'_>) -> impl Fn(&Vec<Item>) -> Json {
-    |items| items.iter().map(|item| Json::from(container.items[*item as usize])).collect()
-}
-
-fn searched<M>(
-    context: &mut KeyContext<'_, '_>,
-    container: &ContainerCalls<'_>,
-    model: &M,
-    state: impl Fn(&M::State) -> Json,
-) -> KeyReport
-where
-    M: Model<Input = ContainerInput<Item>, Output = ContainerOutput<Item>>,
-{
-    let ops = container.calls.iter().map(|call| call.op).collect();
-    ModelCalls { calls: container.for_model(), ops }.search(context, model, state)
 }
 
 /// Returns the calls that added, saw and took an item, if they exist.

@@ -18,10 +18,10 @@
 
 use super::Outcome;
 use super::by_model::ModelCalls;
-use super::describe::{CHECKER, counted, describe, events, on_key};
-use super::key::{Algorithm, KeyContext, KeyReport, undecided};
+use super::describe::{counted, describe};
+use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::objects::{counter_by_search, counter_calls};
-use crate::evidence::Evidence;
+use super::options::Unknown;
 use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
 use crate::verdict::Anomaly;
@@ -29,24 +29,15 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 /// Checks one counter.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    let calls = match counter_calls(context) {
-        Ok(calls) => calls,
-        Err(unknown) => return undecided(unknown),
-    };
-    let steps = Steps::of(&calls).filter(|_| context.deadlines.is_none());
-    let report = |outcome, anomaly| KeyReport { outcome, algorithm: Algorithm::Levels, anomaly };
-    let report = match steps.map(Steps::decide) {
+pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let calls = counter_calls(context)?;
+    let steps = Steps::of(&calls).filter(|_| context.deadlines.is_none() && !context.must_search);
+    let report = match steps.map(|steps| steps.decide().err()) {
         None => counter_by_search(context, &calls),
-        Some(Ok(())) => report(Outcome::Linearizable, None),
-        Some(Err(violation)) => {
-            report(Outcome::Violation, Some(explain(context, &calls, &violation)))
-        }
+        Some(found) => decided(Algorithm::Levels, found.map(|why| explain(context, &calls, &why))),
     };
-    if report.outcome != Outcome::Linearizable {
-        return report;
-    }
-    with_sums(context, calls).unwrap_or(report)
+    let is_open = report.outcome == Outcome::Linearizable;
+    Ok(if is_open { with_sums(context, calls).unwrap_or(report) } else { report })
 }
 
 /// Checks the numbers that steps returned; `None` if they only repeat the arguments. They must be
@@ -74,14 +65,6 @@ fn with_sums(
         (Outcome::Linearizable, _) | (_, Outcome::Violation) => after,
         _ => before,
     })
-}
-
-/// Checks one counter by the search, whatever its steps.
-pub(crate) fn search(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    match counter_calls(context) {
-        Ok(calls) => counter_by_search(context, &calls),
-        Err(unknown) => undecided(unknown),
-    }
 }
 
 /// The reason why there is no linearization. Calls are given by index.
@@ -353,12 +336,5 @@ fn explain(
         }
     };
     let ops: Vec<OpView<'_>> = shown.into_iter().map(op).collect();
-    let evidence = Evidence::of_operations(context.group.key, &ops);
-    Anomaly {
-        kind: kind.into(),
-        checker: CHECKER.into(),
-        explanation: format!("{text}{}", on_key(context.group.key)),
-        ops: events(ops),
-        evidence,
-    }
+    context.anomaly(kind, &ops, &text)
 }

@@ -16,16 +16,14 @@
 //! have made the element appear. So for each element, the checker takes the first addition that is
 //! still possible, because only a late start can contradict later levels.
 
-use super::Outcome;
-use super::by_model::{InputOutput, ModelCalls, malformed_output, unsupported};
-use super::describe::{CHECKER, describe, events, on_key};
-use super::key::{Algorithm, KeyContext, KeyReport, undecided};
+use super::by_model::{ModelCalls, interval, malformed_output, unsupported};
+use super::describe::describe;
+use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::options::Unknown;
-use crate::evidence::Evidence;
+use super::values::Numbers;
 use crate::history::{EventType, OpView};
 use crate::model::{GrowingInput, GrowingSet};
 use crate::value::Value;
-use crate::verdict::Anomaly;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use serde_json::Value as Json;
@@ -50,65 +48,36 @@ struct Element {
 }
 
 /// Checks one set.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    match decide(context) {
-        Err(unknown) => undecided(unknown),
-        Ok(None) => report(Outcome::Linearizable, None),
-        Ok(Some((kind, ops, text))) => {
-            let ops: Vec<OpView<'_>> = ops.iter().map(|op| context.op(*op as usize)).collect();
-            let evidence = Evidence::of_operations(context.group.key, &ops);
-            let anomaly = Anomaly {
-                kind: kind.into(),
-                checker: CHECKER.into(),
-                explanation: format!("{text}{}", on_key(context.group.key)),
-                ops: events(ops),
-                evidence,
-            };
-            report(Outcome::Violation, Some(anomaly))
-        }
+pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    if context.must_search {
+        return search(context);
     }
+    let anomaly = decide(context)?.map(|(kind, ops, text)| {
+        let ops: Vec<OpView<'_>> = ops.iter().map(|op| context.op(*op as usize)).collect();
+        context.anomaly(kind, &ops, &text)
+    });
+    Ok(decided(Algorithm::Levels, anomaly))
 }
 
 /// Checks one set by the search.
-pub(super) fn search(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    let (mut elements, mut numbers) =
-        (Vec::new(), HashMap::<&Value, u32, FxBuildHasher>::default());
-    for op in context.group.ops() {
-        let seen = op.output().and_then(Value::as_items).unwrap_or_default();
-        let added = (op.f().as_str() == "add").then(|| op.input());
-        for element in added.into_iter().chain(seen) {
-            numbers.entry(element).or_insert_with(|| {
-                elements.push(element);
-                elements.len() as u32 - 1
-            });
-        }
-    }
-    let number = |element: &Value| numbers.get(element).copied();
-    let read = |op: &OpView<'_>| -> Result<Option<InputOutput<GrowingSet>>, Unknown> {
+fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let mut numbers = Numbers::default();
+    let calls = ModelCalls::<GrowingSet>::of(&context.group, |op| {
         Ok(match (op.f().as_str(), op.outcome) {
             (_, EventType::Fail) | ("read", EventType::Info | EventType::Invoke) => None,
-            ("add", _) => number(op.input())
-                .map(|element| (GrowingInput::Add(element), op.output().map(|_| None))),
+            ("add", _) => Some((GrowingInput::Add(numbers.id(op.input())), Some(None))),
             ("read", EventType::Ok) => {
                 let seen = op.output().and_then(Value::as_items);
                 let seen = seen.ok_or_else(|| malformed_output(op, "a list"))?;
-                let mut seen: Vec<u32> = seen.iter().filter_map(number).collect();
+                let mut seen: Vec<u32> = seen.iter().map(|element| numbers.id(element)).collect();
                 seen.sort_unstable();
                 Some((GrowingInput::Read, Some(Some(seen))))
             }
             _ => return Err(unsupported(op, "a grow-only set")),
         })
-    };
-    match ModelCalls::<GrowingSet>::of(context, read) {
-        Ok(calls) => calls.search(context, &GrowingSet, |set| {
-            set.iter().map(|element| Json::from(elements[*element as usize])).collect()
-        }),
-        Err(unknown) => undecided(unknown),
-    }
-}
-
-fn report(outcome: Outcome, anomaly: Option<Anomaly>) -> KeyReport {
-    KeyReport { outcome, algorithm: Algorithm::Levels, anomaly }
+    })?;
+    let element = |number: &u32| Json::from(numbers.values[*number as usize]);
+    Ok(calls.search(context, &GrowingSet, |set| set.iter().map(element).collect()))
 }
 
 /// An anomaly type, the operations that show it, and an explanation.
@@ -273,11 +242,7 @@ fn begin(context: &KeyContext<'_, '_>, op: u32) -> u32 {
 
 /// Returns the last event at which an operation may take effect.
 fn end(context: &KeyContext<'_, '_>, op: u32) -> u32 {
-    let view = context.op(op as usize);
-    match (view.outcome, view.complete) {
-        (EventType::Ok, Some(event)) => event.index.0,
-        _ => context.deadline(op as usize).unwrap_or(u32::MAX),
-    }
+    interval(&context.group, op).1.or(context.deadline(op as usize)).unwrap_or(u32::MAX)
 }
 
 /// Describes the conflict that `early` ended before `late` began, but must come after it

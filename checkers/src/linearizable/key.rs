@@ -1,9 +1,10 @@
 //! The result for one key, and the algorithm that decided it.
 
 use super::Outcome;
+use super::describe::{CHECKER, events, on_key};
 use super::meter::Meter;
-use super::options::Unknown;
 use super::variant::Deadlines;
+use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup, OpView};
 use crate::verdict::Anomaly;
 use std::fmt;
@@ -50,11 +51,24 @@ pub(crate) struct KeyReport {
     pub(crate) anomaly: Option<Anomaly>,
 }
 
-/// Returns the report on a key that cannot be checked, for example because its model lacks some
-/// of the operations.
-pub(crate) fn undecided(unknown: Unknown) -> KeyReport {
-    let outcome = Outcome::Unknown(unknown);
-    KeyReport { outcome, algorithm: Algorithm::Search, anomaly: None }
+/// Returns the report of an algorithm that decided: it found this anomaly, or there is none.
+pub(crate) fn decided(algorithm: Algorithm, anomaly: Option<Anomaly>) -> KeyReport {
+    let outcome = if anomaly.is_some() { Outcome::Violation } else { Outcome::Linearizable };
+    KeyReport { outcome, algorithm, anomaly }
+}
+
+/// Returns the first violation among the reports on independent parts, or else the first that is
+/// undecided, or else any. Parts after a violation are not checked.
+pub(crate) fn worst<T>(reports: impl Iterator<Item = T>, outcome: fn(&T) -> &Outcome) -> Option<T> {
+    let mut worst = None;
+    for report in reports {
+        match (worst.as_ref().map(outcome), outcome(&report)) {
+            (_, Outcome::Violation) => return Some(report),
+            (Some(Outcome::Unknown(_)), _) => {}
+            _ => worst = Some(report),
+        }
+    }
+    worst
 }
 
 /// The input of the check of one key.
@@ -65,12 +79,25 @@ pub(crate) struct KeyContext<'a, 'b> {
     /// The last event at which each crashed operation may take effect; `None` if there is no
     /// limit.
     pub(crate) deadlines: Option<&'a Deadlines>,
+    /// Whether to skip the special algorithms, because only the search finds the longest prefix.
+    pub(crate) must_search: bool,
 }
 
 impl<'a> KeyContext<'a, '_> {
     /// Returns the operation at this position among those of the key.
     pub(crate) fn op(&self, at: usize) -> OpView<'a> {
         self.history.op(self.group.positions[at] as usize)
+    }
+
+    /// Creates an anomaly that these operations show. The explanation is `text` and the key.
+    pub(crate) fn anomaly(&self, kind: &str, ops: &[OpView<'_>], text: &str) -> Anomaly {
+        Anomaly {
+            kind: kind.into(),
+            checker: CHECKER.into(),
+            explanation: format!("{text}{}", on_key(self.group.key)),
+            ops: events(ops.iter().copied()),
+            evidence: Evidence::of_operations(self.group.key, ops),
+        }
     }
 
     /// Returns the last event at which the operation at this position may take effect, if it

@@ -7,51 +7,36 @@
 //! have happened.
 
 use super::Outcome;
-use super::describe::{CHECKER, events};
-use super::key::{KeyContext, KeyReport, undecided};
+use super::key::{KeyContext, KeyReport, decided};
 use super::objects::{falling_tokens, lock_client, lock_input, owned_lock};
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
-use crate::evidence::Evidence;
-use crate::history::EventType;
 use crate::model::MutexInput;
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// Checks one lock by `check`, and whether its fencing tokens rise, if it returns any.
-pub(crate) fn with_tokens(
-    context: &mut KeyContext<'_, '_>,
-    check: fn(&mut KeyContext<'_, '_>) -> KeyReport,
-) -> KeyReport {
-    let report = check(context);
+/// Adds to the report on a lock whether its fencing tokens rise, if it returns any.
+pub(crate) fn with_tokens(context: &KeyContext<'_, '_>, report: KeyReport) -> KeyReport {
     let falling = falling_tokens(&context.group).filter(|_| report.outcome != Outcome::Violation);
     let Some((ops, explanation)) = falling else { return report };
-    let anomaly = Anomaly {
-        kind: "falling-token".into(),
-        checker: CHECKER.into(),
-        explanation,
-        ops: events(ops),
-        evidence: Evidence::of_operations(context.group.key, &ops),
-    };
-    KeyReport { outcome: Outcome::Violation, anomaly: Some(anomaly), ..report }
+    let anomaly = Anomaly { explanation, ..context.anomaly("falling-token", &ops, "") };
+    decided(report.algorithm, Some(anomaly))
 }
 
 /// Checks one lock.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    let register = match holds(context) {
-        Ok(Some(register)) => register,
-        Ok(None) => return owned_lock(context),
-        Err(unknown) => return undecided(unknown),
-    };
-    let Some(report) = register::unique(context, &register) else { return owned_lock(context) };
-    if report.anomaly.is_none() {
-        return report;
+pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    // Holds cannot represent deadlines.
+    let holds = holds(context)?.filter(|_| context.deadlines.is_none() && !context.must_search);
+    match holds.and_then(|register| register::unique(context, &register)) {
+        None => owned_lock(context),
+        Some(report) if report.anomaly.is_none() => Ok(report),
+        // The search explains the failure by holders; zones would explain it by values.
+        Some(report) => {
+            Ok(KeyReport { anomaly: owned_lock(context)?.anomaly.or(report.anomaly), ..report })
+        }
     }
-    // The search explains the failure by holders; zones would explain it by values.
-    let searched = owned_lock(context);
-    KeyReport { anomaly: searched.anomaly.or(report.anomaly), ..report }
 }
 
 /// The latest hold of a client.
@@ -71,11 +56,7 @@ fn holds<'a>(context: &KeyContext<'a, '_>) -> Result<Option<RegisterCalls<'a>>, 
     let (mut calls, mut values) = (Vec::new(), vec![NULL]);
     for (at, op) in context.group.ops().enumerate() {
         let (Some(input), Some(client)) = (lock_input(&op)?, lock_client(&op)?) else { continue };
-        let complete = match (op.outcome, op.complete) {
-            (EventType::Ok, Some(event)) => event.index.0 + 1,
-            _ => OPEN,
-        };
-        let invoke = op.invoke.index.0 + 1;
+        let (invoke, complete) = register::positions(&context.group, at);
         let known = clients.get_mut(&client);
         if known.as_ref().is_some_and(|known| known.until > invoke) {
             return Ok(None); // The client made two calls at once.

@@ -4,14 +4,12 @@
 //! The search stops at the shortest failing prefix. If its budget does not suffice to get there,
 //! the search runs again on a few operations that fail on their own ([`minimize`]).
 
-use super::key::{KeyContext, KeyReport};
+use super::key::KeyContext;
 use super::kind::ModelKind;
 use super::meter::{Meter, SharedBudget};
 use super::options::Options;
-use super::{
-    append, container, counter, grow_only_set, initial, minimize, objects, register, set, strings,
-    transactional,
-};
+use super::report::check_key;
+use super::{initial, minimize};
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup};
 use crate::value::Value;
@@ -57,27 +55,7 @@ fn searched(
 ) -> Option<Evidence> {
     let budget = SharedBudget::new(options);
     let meter = Meter::new(options, &budget, options.bytes);
-    let mut context = KeyContext { history, group, meter, deadlines: None };
-    let evidence = by_search(&mut context, kind).anomaly?.evidence;
+    let mut context = KeyContext { history, group, meter, deadlines: None, must_search: true };
+    let evidence = check_key(&mut context, kind).anomaly?.evidence;
     evidence.longest_prefix.is_some().then_some(evidence)
-}
-
-/// Checks a key by the search, even if the object has a special algorithm.
-fn by_search(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> KeyReport {
-    match kind {
-        ModelKind::Register => register::search(context),
-        ModelKind::AppendList => append::search(context),
-        ModelKind::AppendString => strings::check(context),
-        ModelKind::MultiRegister => transactional::check(context),
-        ModelKind::Set => set::check(context),
-        ModelKind::GrowOnlySet => grow_only_set::search(context),
-        ModelKind::Queue
-        | ModelKind::Stack
-        | ModelKind::PriorityQueue
-        | ModelKind::UnorderedQueue => container::search(context, kind),
-        ModelKind::Counter => counter::search(context),
-        ModelKind::Semaphore => objects::semaphore(context),
-        ModelKind::Mutex => objects::mutex(context),
-        ModelKind::OwnedLock => objects::owned_lock(context),
-    }
 }

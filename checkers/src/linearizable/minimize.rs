@@ -19,14 +19,12 @@ use super::kind::ModelKind;
 use super::options::Options;
 use super::register::refusal;
 use super::report::check;
-use super::value_groups::ValueGroups;
+use super::values::ValueGroups;
 use super::variant::Variant;
 use crate::ddmin::ddmin;
 use crate::history::{Event, EventType, History, KeyGroup, OpIndex, OpView, Process};
 use crate::value::{Name, Value};
 use crate::verdict::{CheckerReport, Valid};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
 
 /// The maximum number of checks, for a minimal history and for a core.
@@ -235,22 +233,17 @@ impl<'a, 'b> Minimizer<'a, 'b> {
             return; // Here the verdict depends on the processes.
         }
         let mut events = self.best.events().to_vec();
-        let mut ends: Vec<(u32, usize, bool)> = Vec::new();
-        for op in self.best.ops() {
-            ends.push((op.invoke.index.0, op.position, false));
-            ends.extend(op.complete.map(|event| (event.index.0, op.position, true)));
-        }
-        ends.sort_unstable();
         let mut free: Vec<u64> = Vec::new();
         let mut next = 0..;
         let mut clients = vec![0; self.best.operations().len()];
-        for (index, position, completes) in ends {
-            if !completes {
+        for event in &mut events {
+            let Some(OpView { position, .. }) = self.best.op_at(event.index) else { continue };
+            if event.kind == EventType::Invoke {
                 clients[position] = free.pop().or_else(|| next.next()).unwrap_or_default();
-            } else if events[index as usize].kind != EventType::Info {
+            } else if event.kind != EventType::Info {
                 free.push(clients[position]); // After "info" a process is retired.
             }
-            events[index as usize].process = Process::Client(clients[position]);
+            event.process = Process::Client(clients[position]);
         }
         self.attempt(History::from_events(events).unwrap_or_default());
     }
@@ -299,7 +292,7 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
             _ => None,
         })
         .collect();
-    dense(&mut groups, &of_op)
+    of_op.into_iter().map(|member| Some(groups.group(member?))).collect()
 }
 
 /// Returns whether an operation only observes the object.
@@ -341,16 +334,4 @@ fn of_register(groups: &mut ValueGroups, op: &OpView<'_>) -> Option<u32> {
         _ => op.input(),
     };
     Some(groups.member(value))
-}
-
-/// Returns the final group of each operation. These groups are numbered from 0 without gaps.
-fn dense(groups: &mut ValueGroups, of_op: &[Option<u32>]) -> Vec<Option<u32>> {
-    let mut numbers: HashMap<u32, u32, FxBuildHasher> = HashMap::default();
-    let number = |member: &Option<u32>| {
-        member.map(|member| {
-            let next = numbers.len() as u32;
-            *numbers.entry(groups.group(member)).or_insert(next)
-        })
-    };
-    of_op.iter().map(number).collect()
 }

@@ -1,8 +1,10 @@
 //! Translates recorded operations into calls of a model, for objects other than registers.
 
-use super::by_model::{InputOutput, ModelCalls, malformed_input, malformed_output, unsupported};
+use super::by_model::{
+    InputOutput, ModelCalls, check_as, malformed_input, malformed_output, unsupported,
+};
 use super::describe::{describe, on_key};
-use super::key::{KeyContext, KeyReport, undecided};
+use super::key::{KeyContext, KeyReport};
 use super::options::Unknown;
 use crate::history::{EventType, KeyGroup, OpView, Process};
 use crate::model::{
@@ -15,19 +17,15 @@ use serde_json::{Value as Json, json};
 /// Returns the calls of a counter: `add` of a number and `read`.
 pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<Counter>, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Counter>>, Unknown> {
-        let result = op.output().map(Value::as_int);
         Ok(match (op.f().as_str(), op.outcome) {
             (_, EventType::Fail) => None,
-            ("add" | "increment" | "inc", _) => {
-                let delta = delta(op)?;
-                // The completion of an add usually repeats its argument, not the new sum.
-                Some((CounterInput::Add(delta), result.map(|_| None)))
-            }
+            // The completion of an add usually repeats its argument, not the new sum.
+            ("add" | "increment" | "inc", _) => Some((CounterInput::Add(delta(op)?), Some(None))),
             ("decrement" | "dec", _) => {
                 let delta = delta(op)?.checked_neg().ok_or_else(|| malformed_input(op, INTEGER))?;
-                Some((CounterInput::Add(delta), result.map(|_| None)))
+                Some((CounterInput::Add(delta), Some(None)))
             }
-            ("read" | "get", EventType::Ok) => match result.flatten() {
+            ("read" | "get", EventType::Ok) => match op.output().and_then(Value::as_int) {
                 Some(result) => Some((CounterInput::Read, Some(Some(result)))),
                 None => return Err(malformed_output(op, INTEGER)),
             },
@@ -35,7 +33,7 @@ pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<C
             _ => return Err(unsupported(op, "a counter")),
         })
     };
-    ModelCalls::of(context, read)
+    ModelCalls::of(&context.group, read)
 }
 
 /// The type of the numbers that counters add and return.
@@ -83,7 +81,7 @@ fn permits_were_available(op: &OpView<'_>) -> Result<Option<bool>, Unknown> {
 }
 
 /// Checks a semaphore: `release` and `acquire` of permits.
-pub(crate) fn semaphore(context: &mut KeyContext<'_, '_>) -> KeyReport {
+pub(crate) fn semaphore(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Semaphore>>, Unknown> {
         let input = match (op.f().as_str(), op.outcome) {
             (_, EventType::Fail) => return Ok(None),
@@ -93,36 +91,25 @@ pub(crate) fn semaphore(context: &mut KeyContext<'_, '_>) -> KeyReport {
         };
         Ok(Some((input, permits_were_available(op)?)))
     };
-    match ModelCalls::<Semaphore>::of(context, read) {
-        Ok(calls) => calls.search(context, &Semaphore, |permits| json!(permits)),
-        Err(unknown) => undecided(unknown),
-    }
+    check_as(context, &Semaphore, read, |permits| json!(permits))
 }
 
 /// Checks a lock that any client may release: `acquire` and `release`.
-pub(crate) fn mutex(context: &mut KeyContext<'_, '_>) -> KeyReport {
+pub(crate) fn mutex(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Mutex>>, Unknown> {
-        Ok(lock_input(op)?.map(|input| (input, op.output().map(|_| ()))))
+        Ok(lock_input(op)?.map(|input| (input, Some(()))))
     };
-    match ModelCalls::<Mutex>::of(context, read) {
-        Ok(calls) => {
-            calls.search(context, &Mutex, |held| json!(if *held { "held" } else { "free" }))
-        }
-        Err(unknown) => undecided(unknown),
-    }
+    check_as(context, &Mutex, read, |held| json!(if *held { "held" } else { "free" }))
 }
 
 /// Checks a lock that only its holder may release. The holder is the process, or the value of the
 /// operation if it has one.
-pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> KeyReport {
+pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<OwnedLock>>, Unknown> {
         let Some(client) = lock_client(op)? else { return Ok(None) };
-        Ok(lock_input(op)?.map(|input| ((client, input), op.output().map(|_| ()))))
+        Ok(lock_input(op)?.map(|input| ((client, input), Some(()))))
     };
-    match ModelCalls::<OwnedLock>::of(context, read) {
-        Ok(calls) => calls.search(context, &OwnedLock, |holder| json!(holder)),
-        Err(unknown) => undecided(unknown),
-    }
+    check_as(context, &OwnedLock, read, |holder| json!(holder))
 }
 
 /// Returns two acquires whose fencing tokens, the numbers that they returned, do not rise, with an
@@ -223,9 +210,4 @@ pub(super) fn success(op: &OpView<'_>) -> Option<bool> {
         (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
         _ => None,
     }
-}
-
-/// Formats the state of one element.
-pub(crate) fn membership(present: bool) -> Json {
-    json!(if present { "in the set" } else { "not in the set" })
 }

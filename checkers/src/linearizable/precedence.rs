@@ -12,7 +12,7 @@
 //! they only compare pairs of chains, so they never produce an order.
 
 use super::options::Unknown;
-use super::register::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls};
+use super::register::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, Zone};
 use crate::graph::{self, Graph, components};
 use crate::history::{History, KeyGroup, OpIndex};
 use crate::value::Value;
@@ -141,40 +141,35 @@ impl Precedence {
         let chain =
             |value: &&Value| Chain { value: (*value).clone(), write: None, reads: Vec::new() };
         let mut all: Vec<(Chain, Zone)> =
-            register.values.iter().map(|value| (chain(value), Zone::default())).collect();
-        for call in &register.calls {
+            register.values.iter().map(|value| (chain(value), Zone::EMPTY)).collect();
+        all[INITIAL as usize].1 = Zone::START;
+        let mut early = None;
+        let position = |index: u32| register.calls.get(index as usize).map(position);
+        for (index, call) in (0..).zip(&register.calls) {
             let at = OpIndex(call.invoke - 1);
-            match call.action {
-                Action::Read(value) => {
-                    let (chain, zone) = &mut all[value as usize];
-                    chain.reads.push(position(call));
-                    zone.add_read(call);
-                }
-                Action::Write(value) => {
-                    let (chain, zone) = &mut all[value as usize];
-                    if value == INITIAL || chain.write.is_some() {
-                        return Err(NoPrecedence::Repeated { value: chain.value.clone(), at });
-                    }
-                    chain.write = Some(position(call));
-                    zone.write = Some(*call);
-                }
-                Action::Cas(..) | Action::Refused(_) | Action::Contradiction(_) => {
-                    return Err(NoPrecedence::Other { f: "cas".into(), at });
-                }
+            let (Action::Read(value) | Action::Write(value)) = call.action else {
+                return Err(NoPrecedence::Other { f: "cas".into(), at });
+            };
+            let (chain, zone) = &mut all[value as usize];
+            if call.action == Action::Read(value) {
+                chain.reads.extend(position(index));
+            } else if value == INITIAL || chain.write.is_some() {
+                return Err(NoPrecedence::Repeated { value: chain.value.clone(), at });
+            } else {
+                chain.write = position(index);
+                let read = position(zone.ends).filter(|_| zone.first_end < call.invoke);
+                early = early.or(read.zip(chain.write));
             }
+            zone.add(index, call);
         }
         // A crashed write whose value nobody read may never have happened.
-        all.retain(|(chain, zone)| chain.value.is_null() || !zone.is_open());
+        all.retain(|(_, zone)| zone.first_end != OPEN);
         let (chains, zones): (Vec<Chain>, Vec<Zone>) = all.into_iter().unzip();
-        let early = zones.iter().find_map(Zone::early);
-        let early = early.map(|(read, write)| (position(&read), position(&write)));
-        let intervals: Vec<(u32, u32)> =
-            zones.iter().enumerate().map(|(at, zone)| zone.interval(at == 0)).collect();
+        let intervals: Vec<_> =
+            zones.iter().map(|zone| (zone.first_end, zone.last_begin)).collect();
         let edge = |(from, to): (u32, u32)| {
-            let ended = zones[from as usize].first_end().filter(|_| from != 0);
-            let began = zones[to as usize].last_begin()?;
-            let ended = ended.as_ref().map(position);
-            Some((from, PrecedenceEdge { to, ended, began: position(&began) }))
+            let ended = position(zones[from as usize].ends);
+            Some((from, PrecedenceEdge { to, ended, began: position(zones[to as usize].begins)? }))
         };
         let edges: Vec<_> = graph::precedence(&intervals).into_iter().filter_map(edge).collect();
         Ok(Precedence { graph: Graph::new(chains.len(), &edges), chains, early })
@@ -202,49 +197,5 @@ impl Precedence {
             chain.write.into_iter().chain(chain.reads.iter().copied()).collect::<Vec<_>>()
         };
         Ok(chains.into_iter().flat_map(operations).collect())
-    }
-}
-
-/// The calls of a chain that determine its place in time.
-#[derive(Clone, Copy, Default)]
-struct Zone {
-    write: Option<RegisterCall>,
-    /// The read that ended first.
-    first_read: Option<RegisterCall>,
-    /// The read that began last.
-    last_read: Option<RegisterCall>,
-}
-
-impl Zone {
-    fn add_read(&mut self, call: &RegisterCall) {
-        if self.first_read.is_none_or(|first| call.complete < first.complete) {
-            self.first_read = Some(*call);
-        }
-        // Calls are sorted by their start.
-        self.last_read = Some(*call);
-    }
-
-    /// Returns whether none of its calls completed.
-    fn is_open(&self) -> bool {
-        self.first_end().is_none_or(|call| call.complete == OPEN)
-    }
-
-    fn first_end(&self) -> Option<RegisterCall> {
-        self.write.into_iter().chain(self.first_read).min_by_key(|call| call.complete)
-    }
-
-    fn last_begin(&self) -> Option<RegisterCall> {
-        self.write.into_iter().chain(self.last_read).max_by_key(|call| call.invoke)
-    }
-
-    /// Returns the first end and the last start. The initial value was present before all events.
-    fn interval(&self, initial: bool) -> (u32, u32) {
-        let end = self.first_end().filter(|_| !initial).map_or(0, |call| call.complete);
-        (end, self.last_begin().map_or(0, |call| call.invoke))
-    }
-
-    fn early(&self) -> Option<(RegisterCall, RegisterCall)> {
-        let (read, write) = (self.first_read?, self.write?);
-        (read.complete < write.invoke).then_some((read, write))
     }
 }

@@ -14,31 +14,23 @@ mod stale;
 mod versions;
 mod zones;
 
-use super::Outcome;
-use super::key::{Algorithm, KeyContext, KeyReport};
+use super::key::{Algorithm, KeyContext, KeyReport, decided};
+use super::options::Unknown;
 use crate::history::KeyGroup;
-pub(super) use calls::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId};
+pub(super) use calls::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId, positions};
 pub(crate) use calls::{no_other_value, refusal};
 use explain::Explainer;
-use refused::Refusals;
 pub(super) use relaxed::{KeyStaleness, staleness};
+pub(super) use zones::Zone;
 use zones::{Clusters, Conflict};
 
-/// The result of the zones for a key.
-enum ZoneVerdict {
-    Linearizable,
-    Violation(Conflict),
-    /// Undecided: values repeat, or refused compare-and-sets leave it open.
-    Open,
-}
-
 /// Checks one key.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    let register = match RegisterCalls::of(&context.group) {
-        Ok(register) => register,
-        Err(unknown) => return report(Outcome::Unknown(unknown), Algorithm::Zones),
-    };
-    unique(context, &register).unwrap_or_else(|| repeated_values::check(context, &register))
+pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let register = RegisterCalls::of(&context.group)?;
+    if context.must_search {
+        return Ok(repeated_values::whole(context, &register));
+    }
+    Ok(unique(context, &register).unwrap_or_else(|| repeated_values::check(context, &register)))
 }
 
 /// Checks one key if its values are unique. Returns `None` if they are not, or if refused
@@ -53,55 +45,25 @@ pub(super) fn unique(
         Some(Some(settled)) => settled,
         Some(None) => return None,
     };
-    match by_zones(register) {
-        ZoneVerdict::Linearizable => Some(report(Outcome::Linearizable, Algorithm::Zones)),
-        ZoneVerdict::Violation(conflict) => {
-            let explainer = Explainer { context, register };
-            // Prefer a stale read, because it is the easiest violation to understand.
-            let anomaly = match stale::first(register) {
-                Some((read, write)) => explainer.stale_read(read, write),
-                None => explainer.explain(&conflict),
-            };
-            let anomaly = Some(anomaly);
-            Some(KeyReport { anomaly, ..report(Outcome::Violation, Algorithm::Zones) })
-        }
-        ZoneVerdict::Open => None,
-    }
+    let explainer = Explainer { context, register };
+    // Prefer a stale read, because it is the easiest violation to understand.
+    let anomaly = by_zones(register)?.err().map(|conflict| match stale::first(register) {
+        Some((read, write)) => explainer.stale_read(read, write),
+        None => explainer.explain(&conflict),
+    });
+    Some(decided(Algorithm::Zones, anomaly))
 }
 
-fn by_zones(register: &RegisterCalls<'_>) -> ZoneVerdict {
-    let Ok(mut clusters) = Clusters::new(&register.calls, register.values.len()) else {
-        return ZoneVerdict::Open;
-    };
+/// Decides by zones. Returns `None` if values repeat, or refused compare-and-sets leave it open.
+fn by_zones(register: &RegisterCalls<'_>) -> Option<Result<(), Conflict>> {
+    let mut clusters = Clusters::new(&register.calls, register.values.len())?;
     match clusters.decide() {
-        Err(conflict) => ZoneVerdict::Violation(conflict),
-        Ok(zones) => match refused::decide(&clusters, &register.calls, &zones) {
-            Refusals::Fit => ZoneVerdict::Linearizable,
-            Refusals::Impossible(call, before, after) => {
-                ZoneVerdict::Violation(Conflict::Refusal(call, before, after))
-            }
-            Refusals::Open => ZoneVerdict::Open,
-        },
-    }
-}
-
-/// Checks one key by the search.
-pub(super) fn search(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    match RegisterCalls::of(&context.group) {
-        Ok(register) => repeated_values::whole(context, &register),
-        Err(unknown) => report(Outcome::Unknown(unknown), Algorithm::Search),
+        Err(conflict) => Some(Err(conflict)),
+        Ok(zones) => refused::decide(&clusters, &register.calls, &zones),
     }
 }
 
 /// Returns whether a key is linearizable, if zones alone can decide it.
 pub(crate) fn linearizable_by_zones(group: &KeyGroup<'_>) -> Option<bool> {
-    match by_zones(&RegisterCalls::of(group).ok()?) {
-        ZoneVerdict::Linearizable => Some(true),
-        ZoneVerdict::Violation(_) => Some(false),
-        ZoneVerdict::Open => None,
-    }
-}
-
-fn report(outcome: Outcome, algorithm: Algorithm) -> KeyReport {
-    KeyReport { outcome, algorithm, anomaly: None }
+    Some(by_zones(&RegisterCalls::of(group).ok()?)?.is_ok())
 }

@@ -1,8 +1,9 @@
 //! Checks a recorded history: splits it by key, decides each key, and merges the results.
 
 use super::describe::{CHECKER, of_key, on_key};
-use super::key::{KeyContext, KeyReport};
+use super::key::{Algorithm, KeyContext, KeyReport};
 use super::kind::ModelKind;
+use super::lock::with_tokens;
 use super::meter::{Meter, SharedBudget};
 use super::options::Options;
 use super::variant::{Deadlines, Variant};
@@ -109,7 +110,11 @@ fn check_until(
     let decide = |at: usize, bytes: usize, steps_max: u64| {
         let mut meter = Meter::new(options, &budget, bytes);
         meter.steps_max = steps_max;
-        check_key(history, groups[at], kind, meter, deadlines)
+        let group = groups[at];
+        let has_one =
+            |all: &&Deadlines| group.positions.iter().any(|at| all.get(*at as usize).is_some());
+        let deadlines = deadlines.filter(has_one);
+        check_key(&mut KeyContext { history, group, meter, deadlines, must_search: false }, kind)
     };
     let all = (0..groups.len()).collect();
     let mut reports = in_parallel(options, all, |at, bytes| decide(at, bytes, FIRST_ROUND_STEPS));
@@ -128,39 +133,30 @@ fn check_until(
     assemble(kind, &keys, reports, history.operations().len())
 }
 
-/// Checks one key by the cheapest algorithm that is exact for it. Crashed operations may have
-/// deadlines.
-fn check_key<'a>(
-    history: &'a History,
-    group: KeyGroup<'a>,
-    kind: ModelKind,
-    meter: Meter<'_>,
-    deadlines: Option<&'a Deadlines>,
-) -> KeyReport {
-    let has_one =
-        |all: &&Deadlines| group.positions.iter().any(|at| all.get(*at as usize).is_some());
-    let deadlines = deadlines.filter(has_one);
-    let mut context = KeyContext { history, group, meter, deadlines };
-    match kind {
-        // The special algorithm does not support deadlines, so the search decides.
-        ModelKind::OwnedLock if deadlines.is_some() => {
-            lock::with_tokens(&mut context, objects::owned_lock)
-        }
-        ModelKind::Register => register::check(&mut context),
-        ModelKind::AppendList => append::check(&mut context),
-        ModelKind::AppendString => strings::check(&mut context),
-        ModelKind::MultiRegister => transactional::check(&mut context),
-        ModelKind::Set => set::check(&mut context),
-        ModelKind::GrowOnlySet => grow_only_set::check(&mut context),
+/// Checks one key by the cheapest algorithm that is exact for it.
+pub(super) fn check_key(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> KeyReport {
+    let checked = match kind {
+        ModelKind::Register => register::check(context),
+        ModelKind::AppendList => append::check(context),
+        ModelKind::AppendString => strings::check(context),
+        ModelKind::MultiRegister => transactional::check(context),
+        ModelKind::Set => set::check(context),
+        ModelKind::GrowOnlySet => grow_only_set::check(context),
         ModelKind::Queue
         | ModelKind::Stack
         | ModelKind::PriorityQueue
-        | ModelKind::UnorderedQueue => container::check(&mut context, kind),
-        ModelKind::Counter => counter::check(&mut context),
-        ModelKind::Semaphore => objects::semaphore(&mut context),
-        ModelKind::Mutex => lock::with_tokens(&mut context, objects::mutex),
-        ModelKind::OwnedLock => lock::with_tokens(&mut context, lock::check),
-    }
+        | ModelKind::UnorderedQueue => container::check(context, kind),
+        ModelKind::Counter => counter::check(context),
+        ModelKind::Semaphore => objects::semaphore(context),
+        ModelKind::Mutex => objects::mutex(context).map(|found| with_tokens(context, found)),
+        ModelKind::OwnedLock => lock::check(context).map(|found| with_tokens(context, found)),
+    };
+    // An error means that the object lacks some of the operations, or that they are malformed.
+    checked.unwrap_or_else(|why| KeyReport {
+        outcome: Outcome::Unknown(why),
+        algorithm: Algorithm::Search,
+        anomaly: None,
+    })
 }
 
 /// The maximum number of keys that a report lists for each algorithm.

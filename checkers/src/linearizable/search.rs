@@ -7,6 +7,10 @@
 //! completion, there is no linearization, and the prefix up to this completion is the shortest
 //! one without a linearization.
 //!
+//! For example, let `write 1`, `write 2` and a read that returns 1 be open. When the read
+//! completes, `write 1` must have taken effect, with or without `write 2` before it. If a later
+//! read returns 2, only the configuration in which `write 2` can still take effect survives.
+//!
 //! Several techniques keep the set of configurations small:
 //! - Open calls are kept in recycled slots, so a set of them fits into one or a few machine
 //!   words.
@@ -46,6 +50,7 @@ pub use evidence::{Alternative, Failure, LinearizedCall};
 use super::call::Call;
 use super::meter::Meter;
 use super::options::Unknown;
+use super::{Explanation, Outcome};
 use crate::model::{Effect, Model};
 use bits::Bits;
 use evidence::Trail;
@@ -55,15 +60,6 @@ use states::{Next, States, StepCache, Steps};
 use timeline::{EventKind, Timeline};
 use used::UsedCrashed;
 
-/// The result of the search.
-#[derive(Debug)]
-pub(crate) enum SearchOutcome<S> {
-    Linearizable,
-    /// The evidence is present if it was requested and the budget sufficed.
-    Violation(Option<Box<Failure<S>>>),
-    Unknown(Unknown),
-}
-
 /// Searches for a linearization of `calls`. `deadlines` has, by call index, the last position at
 /// which a crashed call may take effect, and is empty if there are no such limits.
 pub(crate) fn search<M: Model>(
@@ -72,7 +68,7 @@ pub(crate) fn search<M: Model>(
     deadlines: &[Option<u64>],
     meter: &mut Meter<'_>,
     explain: bool,
-) -> SearchOutcome<M::State> {
+) -> Explanation<M::State> {
     let timeline = Timeline::new(model, calls, deadlines);
     let mut states = States::new(model, calls);
     let found = match timeline.most_open.div_ceil(64) {
@@ -80,50 +76,53 @@ pub(crate) fn search<M: Model>(
         2 => sized::<2>(&mut states, &timeline, meter, explain),
         3 | 4 => sized::<4>(&mut states, &timeline, meter, explain),
         5..=16 => sized::<16>(&mut states, &timeline, meter, explain),
-        _ => SearchOutcome::Unknown(Unknown::Open(timeline.most_open)),
+        _ => Outcome::Unknown(Unknown::Open(timeline.most_open)).into(),
     };
-    match found {
-        SearchOutcome::Linearizable => SearchOutcome::Linearizable,
-        SearchOutcome::Unknown(unknown) => SearchOutcome::Unknown(unknown),
-        SearchOutcome::Violation(failure) => {
-            let state = |id| states.get(id).clone();
-            SearchOutcome::Violation(failure.map(|failure| Box::new(failure.with_states(state))))
-        }
-    }
+    let failure = found.failure.map(|failure| failure.with_states(|id| states.get(id).clone()));
+    Explanation { outcome: found.outcome, failure }
 }
 
+/// Searches with sets of open calls that take `N` machine words. A violation has evidence if
+/// `explain` requests it and the budget suffices.
 fn sized<const N: usize>(
     states: &mut dyn Steps,
     timeline: &Timeline,
     meter: &mut Meter<'_>,
     explain: bool,
-) -> SearchOutcome<u32> {
-    let mut search = Search::<N>::new(states, timeline, meter, false);
-    match search.run() {
-        Err(unknown) => SearchOutcome::Unknown(unknown),
-        Ok(None) => SearchOutcome::Linearizable,
-        Ok(Some(_)) if !explain => SearchOutcome::Violation(None),
+) -> Explanation<u32> {
+    let found = Search::<N>::new(states, timeline, meter, false).run();
+    match found {
+        Err(unknown) => Outcome::Unknown(unknown).into(),
+        Ok(None) => Outcome::Linearizable.into(),
+        Ok(Some(_)) if !explain => Outcome::Violation.into(),
         Ok(Some(_)) => {
-            drop(search);
             // Repeat the search and record every step. This needs memory that the verdict alone
             // does not, and as many steps again.
             meter.steps_max = u64::MAX;
             let mut search = Search::<N>::new(states, timeline, meter, true);
-            match search.run() {
-                Ok(Some(at)) => SearchOutcome::Violation(Some(Box::new(search.explain(at)))),
-                Ok(None) | Err(_) => SearchOutcome::Violation(None),
-            }
+            let failure = search.run().ok().flatten().map(|at| search.explain(at));
+            Explanation { outcome: Outcome::Violation, failure }
         }
     }
 }
 
+/// A search in progress. States and calls are numbers here, so it does not depend on the model.
+///
+/// Each [`Config`] has a `state`, the slots of the open calls that are `done` or `optional`, and
+/// the crashed calls that it has `used`.
 struct Search<'a, 'b, const N: usize> {
+    /// All invocations, completions and deadlines, in order.
     timeline: &'a Timeline,
     meter: &'a mut Meter<'b>,
+    /// The states that follow a call in a state.
     steps: StepCache<'a>,
+    /// The sets of crashed calls that configurations have used.
     used: UsedCrashed,
+    /// The calls that are open.
     slots: Slots<N>,
+    /// The configurations before the current completion.
     frontier: Vec<ReachedConfig<N>>,
+    /// The configurations after it, without the dominated ones.
     next: Frontier<N>,
     /// Configurations found on the way to the current completion. Those in the second set are
     /// *idle*: their last step was an overwriting or crashed call whose effect nobody has
@@ -134,6 +133,7 @@ struct Search<'a, 'b, const N: usize> {
     todo: Vec<Vec<(u32, bool)>>,
     /// The smallest number of crashed calls that any configuration used before this completion.
     least: u32,
+    /// The steps that led to each configuration, if evidence is needed.
     trail: Option<Trail>,
     /// The event that is being processed.
     at: u32,
@@ -273,8 +273,8 @@ impl<'a, 'b, const N: usize> Search<'a, 'b, N> {
     fn expand(&mut self, from: &ReachedConfig<N>, slot: usize, idle: bool) -> Result<(), Unknown> {
         let waiting = self.slots.all.minus(&from.config.done).minus(&self.slots.observers);
         for open in waiting.iter() {
-            let blind = self.slots.overwriters.has(open);
-            if idle && blind
+            let overwrites = self.slots.overwriters.has(open);
+            if idle && overwrites
                 || self.slots.has_earlier_twin((&from.config.done, &from.config.optional), open)
             {
                 continue;
@@ -284,52 +284,50 @@ impl<'a, 'b, const N: usize> Search<'a, 'b, N> {
                 let mut reached = *from;
                 reached.config.done.insert(open);
                 reached.config.optional.remove(open);
-                self.take(reached, *state, call, (blind, blind), slot)?;
+                self.take(reached, *state, call, overwrites, slot)?;
             }
         }
         for at in 0..self.slots.crashed.len() {
-            let class = self.slots.crashed[at].class;
-            let blind = self.timeline.effects[class as usize] == Effect::Overwrites;
             let count = self.used.count(from.config.used, at as u32) as usize;
-            let Some(call) = self.slots.crashed[at].calls.get(count).copied() else { continue };
-            if idle && blind {
+            let Some(call) = self.slots.crashed[at].get(count).copied() else { continue };
+            let overwrites = self.overwrites(call);
+            if idle && overwrites {
                 continue;
             }
             for state in self.step(from.config.state, call).as_slice() {
                 // A crashed call that does not change the state is as good as one that never
                 // happened, except that an overwriting call hides the writes before it.
-                if *state == from.config.state && !blind {
+                if *state == from.config.state && !overwrites {
                     continue;
                 }
                 let mut reached = *from;
                 reached.config.used = self.used.plus(from.config.used, at as u32);
-                self.take(reached, *state, call, (blind, true), slot)?;
+                self.take(reached, *state, call, true, slot)?;
             }
         }
         Ok(())
     }
 
-    /// Continues to `state` after `call`, which is already marked as placed. The two flags say
-    /// whether the call overwrites the state, and whether it is pointless if nobody observes it
-    /// before the next overwriting call.
+    /// Continues to `state` after `call`, which is already marked as placed. It `needs_observer`
+    /// if it is pointless unless somebody observes it before the next overwriting call.
     fn take(
         &mut self,
         mut reached: ReachedConfig<N>,
         state: u32,
         call: u32,
-        (blind, spare): (bool, bool),
+        needs_observer: bool,
         slot: usize,
     ) -> Result<(), Unknown> {
         reached.config.state = state;
         if let Some(trail) = &mut self.trail {
             reached.node = trail.push(reached.node, call, self.at, state);
         }
-        if blind {
+        if self.overwrites(call) {
             let hidden = self.slots.overwriters.minus(&reached.config.done);
             reached.config.optional = reached.config.optional.or(&hidden);
         }
         let observed = self.settle(&mut reached)?;
-        self.arrive(reached, slot, spare && !observed);
+        self.arrive(reached, slot, needs_observer && !observed);
         Ok(())
     }
 
@@ -350,6 +348,10 @@ impl<'a, 'b, const N: usize> Search<'a, 'b, N> {
             }
         }
         Ok(placed)
+    }
+
+    fn overwrites(&self, call: u32) -> bool {
+        self.timeline.effects[self.timeline.class_of[call as usize] as usize] == Effect::Overwrites
     }
 
     fn step(&mut self, state: u32, call: u32) -> Next {

@@ -7,61 +7,29 @@
 //! as possible. If they can meet, every such call has its moment; otherwise the time between them
 //! is as short as it can be. For all other elements, a search over their few calls decides.
 
-use super::Outcome;
 use super::by_model::{InputOutput, ModelCalls};
 use super::call::Call;
-use super::key::{Algorithm, KeyContext, KeyReport, undecided};
-use super::objects::{membership, set_operation};
+use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
+use super::objects::set_operation;
 use super::options::Unknown;
-use crate::history::EventType;
+use super::values::Numbers;
 use crate::model::{Membership, MembershipInput, MembershipOutput};
-use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// Checks one set.
-pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    let elements = match elements(context) {
-        Ok(elements) => elements,
-        Err(unknown) => return undecided(unknown),
-    };
-    let mut algorithm = Algorithm::Intervals;
-    let mut open = None;
-    for calls in elements {
-        if used_once(&calls.calls) == Some(true) {
-            continue;
-        }
-        // The search also finds the evidence for an element that is already known to be invalid.
-        let report = calls.search(context, &Membership, |present| membership(*present));
-        match report.outcome {
-            Outcome::Linearizable => algorithm = Algorithm::Search,
-            Outcome::Violation => return report,
-            Outcome::Unknown(_) => open = Some(report),
-        }
-    }
-    open.unwrap_or(KeyReport { outcome: Outcome::Linearizable, algorithm, anomaly: None })
-}
-
-/// Returns the calls on each element.
-fn elements(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Membership>>, Unknown> {
-    let mut numbers: HashMap<&Value, usize, FxBuildHasher> = HashMap::default();
+pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let mut numbers = Numbers::default();
     let mut elements: Vec<ModelCalls<Membership>> = Vec::new();
     for (at, op) in context.group.ops().enumerate() {
-        let Some((element, (input, output))) = set_operation(&op)? else { continue };
-        let number = *numbers.entry(element).or_insert_with(|| {
-            elements.push(ModelCalls { calls: Vec::new(), ops: Vec::new() });
-            elements.len() - 1
-        });
-        let operation = context.group.operation(at);
-        let complete = match (op.outcome, operation.complete) {
-            (EventType::Info, _) | (_, None) => None,
-            (_, Some(index)) => Some(u64::from(index.0)),
-        };
-        let invoke = u64::from(operation.invoke.0);
-        elements[number].calls.push(Call { process: 0, input, output, invoke, complete });
-        elements[number].ops.push(at as u32);
+        let Some((element, call)) = set_operation(&op)? else { continue };
+        let number = numbers.id(element) as usize;
+        elements.resize_with(numbers.values.len(), ModelCalls::new);
+        elements[number].push(&context.group, at as u32, call);
     }
-    Ok(elements)
+    // The search also finds the evidence for an element that is already known to be invalid.
+    let open = elements.into_iter().filter(|element| used_once(&element.calls) != Some(true));
+    let state = |present: &bool| if *present { "in the set" } else { "not in the set" }.into();
+    let reports = open.map(|element| element.search(context, &Membership, state));
+    Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Intervals, None)))
 }
 
 type ElementCall = Call<MembershipInput, MembershipOutput>;

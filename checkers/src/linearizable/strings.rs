@@ -7,8 +7,8 @@
 //! number of pieces. If the pieces are not a prefix code, the search decides on the strings
 //! themselves.
 
-use super::by_model::{InputOutput, ModelCalls, malformed_input, malformed_output, unsupported};
-use super::key::{KeyContext, KeyReport, undecided};
+use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
+use super::key::{KeyContext, KeyReport};
 use super::options::Unknown;
 use crate::history::{Event, EventType, History, KeyGroup, OpView};
 use crate::model::{AppendString, StringInput};
@@ -99,7 +99,7 @@ fn text(value: &Value) -> Option<&str> {
 }
 
 /// Checks one string by the search.
-pub(super) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
+pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendString>>, Unknown> {
         let owned = |value| text(value).map(str::to_owned);
         Ok(match (op.f().as_str(), op.outcome) {
@@ -111,17 +111,14 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
             }
             ("append", _) => {
                 let piece = owned(op.input()).ok_or_else(|| malformed_input(op, "a string"))?;
-                Some((StringInput::Append(piece), op.output().map(|_| None)))
+                Some((StringInput::Append(piece), Some(None)))
             }
             ("put" | "write", _) => {
                 let text = owned(op.input()).ok_or_else(|| malformed_input(op, "a string"))?;
-                Some((StringInput::Put(text), op.output().map(|_| None)))
+                Some((StringInput::Put(text), Some(None)))
             }
             _ => return Err(unsupported(op, "a string")),
         })
     };
-    match ModelCalls::<AppendString>::of(context, read) {
-        Ok(calls) => calls.search(context, &AppendString, |text| json!(text)),
-        Err(unknown) => undecided(unknown),
-    }
+    check_as(context, &AppendString, read, |text| json!(text))
 }

@@ -5,12 +5,10 @@
 //! is known which write each read saw: Papadimitriou, "The serializability of concurrent database
 //! updates", 1979.)
 
-use super::Outcome;
 use super::by_model::{ModelCalls, unsupported};
-use super::call::Call;
-use super::key::{Algorithm, KeyContext, KeyReport, undecided};
+use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use super::options::Unknown;
-use super::value_groups::ValueGroups;
+use super::values::ValueGroups;
 use crate::history::{EventType, OpView};
 use crate::model::{Access, Registers};
 use crate::value::Value;
@@ -21,11 +19,8 @@ use serde_json::{Map, Value as Json};
 type Model = Registers<Value, Value>;
 
 /// Checks the registers of one key, which usually are all registers of the history.
-pub(super) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
-    let (groups, initial) = match groups(context) {
-        Ok(found) => found,
-        Err(unknown) => return undecided(unknown),
-    };
+pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let (groups, initial) = groups(context)?;
     let model = Model::of(initial);
     let state = |registers: &std::collections::BTreeMap<Value, Value>| {
         let fields = registers.iter().map(|(key, value)| {
@@ -34,24 +29,15 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> KeyReport {
         });
         Json::Object(fields.collect::<Map<_, _>>())
     };
-    let mut open = None;
-    for calls in groups {
-        let report = calls.search(context, &model, state);
-        match report.outcome {
-            Outcome::Linearizable => {}
-            Outcome::Violation => return report,
-            Outcome::Unknown(_) => open = open.or(Some(report)),
-        }
-    }
-    let (outcome, algorithm) = (Outcome::Linearizable, Algorithm::Search);
-    open.unwrap_or(KeyReport { outcome, algorithm, anomaly: None })
+    let reports = groups.iter().map(|calls| calls.search(context, &model, state));
+    Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Search, None)))
 }
 
 /// Returns the calls of each group of registers, and the initial value of the registers.
 fn groups(context: &KeyContext<'_, '_>) -> Result<(Vec<ModelCalls<Model>>, Value), Unknown> {
     let mut ties = ValueGroups::default();
     let (mut nulls, mut zeros) = (false, false);
-    let mut calls: Vec<(u32, u32, Call<Accesses, Vec<Value>>)> = Vec::new();
+    let mut calls = Vec::new();
     for (at, op) in context.group.ops().enumerate() {
         if op.outcome == EventType::Fail {
             continue;
@@ -70,20 +56,16 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<(Vec<ModelCalls<Model>>, Value
             }
         };
         let Some(group) = tie(&mut ties, &accesses) else { continue };
-        let complete = output.as_ref().and(op.complete).map(|event| u64::from(event.index.0));
-        let invoke = u64::from(op.invoke.index.0);
-        let call = Call { process: 0, input: accesses, output, invoke, complete };
-        calls.push((group, at as u32, call));
+        calls.push((group, at as u32, (accesses, output)));
     }
     let mut numbers: HashMap<u32, usize, FxBuildHasher> = HashMap::default();
     let mut groups: Vec<ModelCalls<Model>> = Vec::new();
     for (group, op, call) in calls {
         let number = *numbers.entry(ties.group(group)).or_insert_with(|| {
-            groups.push(ModelCalls { calls: Vec::new(), ops: Vec::new() });
+            groups.push(ModelCalls::new());
             groups.len() - 1
         });
-        groups[number].calls.push(call);
-        groups[number].ops.push(op);
+        groups[number].push(&context.group, op, call);
     }
     let initial = context.history.initial();
     Ok((groups, if zeros && !nulls && initial.is_null() { Value::Int(0) } else { initial.clone() }))

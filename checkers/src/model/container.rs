@@ -1,9 +1,10 @@
 //! Containers: queues, stacks, priority queues, and queues without an order.
 
-use super::Model;
-use std::collections::BTreeMap;
+use super::{Effect, Model};
 use std::fmt::Debug;
 use std::hash::Hash;
+use std::marker::PhantomData;
+use std::ops::Range;
 
 /// The operations of a container.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -25,74 +26,26 @@ pub enum ContainerOutput<V> {
     Item(Option<V>),
 }
 
-/// A queue: first in, first out.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Queue<V>(std::marker::PhantomData<fn(V)>);
+/// Defines a container whose state is the list of its items. Containers differ only in the position
+/// at which an item is added, and in the positions of the items that can be taken next.
+macro_rules! container {
+    ($about:literal, $name:ident<V: $bound:ident>, $position:expr, $next:expr) => {
+        #[doc = $about]
+        #[derive(Clone, Copy, Debug, Default)]
+        pub struct $name<V>(PhantomData<fn(V)>);
 
-/// A stack: last in, first out.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Stack<V>(std::marker::PhantomData<fn(V)>);
+        impl<V> $name<V> {
+            /// Returns the model of this container, which is initially empty.
+            pub fn new() -> Self {
+                Self(PhantomData)
+            }
+        }
 
-/// A priority queue: the greatest item first.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct PriorityQueue<V>(std::marker::PhantomData<fn(V)>);
-
-/// A queue that returns its items in any order.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct UnorderedQueue<V>(std::marker::PhantomData<fn(V)>);
-
-impl<V> UnorderedQueue<V> {
-    /// Returns the model of a queue without an order.
-    pub fn new() -> UnorderedQueue<V> {
-        UnorderedQueue(std::marker::PhantomData)
-    }
-}
-
-impl<V> Queue<V> {
-    /// Returns the model of a queue.
-    pub fn new() -> Queue<V> {
-        Queue(std::marker::PhantomData)
-    }
-}
-
-impl<V> Stack<V> {
-    /// Returns the model of a stack.
-    pub fn new() -> Stack<V> {
-        Stack(std::marker::PhantomData)
-    }
-}
-
-impl<V> PriorityQueue<V> {
-    /// Returns the model of a priority queue.
-    pub fn new() -> PriorityQueue<V> {
-        PriorityQueue(std::marker::PhantomData)
-    }
-}
-
-/// Returns the state `after` an item was taken or read, or `None` if `output` is not the `next`
-/// item. Without an output, the call is always possible.
-fn state_after<V: PartialEq, S>(
-    next: Option<&V>,
-    output: Option<&ContainerOutput<V>>,
-    after: impl FnOnce() -> S,
-) -> Option<S> {
-    let possible = match output {
-        Some(ContainerOutput::Item(item)) => item.as_ref() == next,
-        Some(ContainerOutput::Added) => false,
-        None => true,
-    };
-    possible.then(after)
-}
-
-/// Implements [`Model`] for a container whose state is the list of its items, in the order in which
-/// they were added. `$next` returns the next item to take, and `$at` its position.
-macro_rules! listed {
-    ($pool:ident, $next:ident, $at:expr) => {
-        impl<V: Clone + Eq + Hash + Debug + Send + Sync> Model for $pool<V> {
+        impl<V: Clone + $bound + Hash + Debug + Send + Sync> Model for $name<V> {
             type State = Vec<V>;
             type Input = ContainerInput<V>;
             type Output = ContainerOutput<V>;
-            type Next = Option<Vec<V>>;
+            type Next = Vec<Vec<V>>;
 
             fn initial(&self) -> Vec<V> {
                 Vec::new()
@@ -100,161 +53,65 @@ macro_rules! listed {
 
             fn step(
                 &self,
-                state: &Vec<V>,
-                input: &ContainerInput<V>,
-                output: Option<&ContainerOutput<V>>,
-            ) -> Option<Vec<V>> {
-                match (input, output) {
-                    (ContainerInput::Add(item), Some(ContainerOutput::Added) | None) => {
-                        Some([state, std::slice::from_ref(item)].concat())
-                    }
-                    (ContainerInput::Add(_), Some(ContainerOutput::Item(_))) => None,
-                    (ContainerInput::Take, _) => state_after(state.$next(), output, || {
-                        let mut items = state.clone();
-                        if !items.is_empty() {
-                            items.remove($at(&items));
-                        }
-                        items
-                    }),
-                    (ContainerInput::Peek, _) => {
-                        state_after(state.$next(), output, || state.clone())
-                    }
-                }
+                items: &Vec<V>,
+                input: &Self::Input,
+                output: Option<&Self::Output>,
+            ) -> Self::Next {
+                step(items, input, output, $position, $next)
             }
 
-            fn effect(
-                &self,
-                input: &ContainerInput<V>,
-                output: Option<&ContainerOutput<V>>,
-            ) -> super::Effect {
-                observes(input, output)
+            fn effect(&self, input: &Self::Input, output: Option<&Self::Output>) -> Effect {
+                let was_empty = matches!(output, Some(ContainerOutput::Item(None)));
+                let observes = was_empty || *input == ContainerInput::Peek;
+                if observes { Effect::Observes } else { Effect::Updates }
             }
 
-            fn state_bytes(&self, state: &Vec<V>) -> usize {
-                size_of::<Vec<V>>() + state.len() * size_of::<V>()
+            fn state_bytes(&self, items: &Vec<V>) -> usize {
+                size_of_val(items) + items.len() * size_of::<V>()
             }
         }
     };
 }
 
-listed!(Queue, first, |_: &Vec<V>| 0);
-listed!(Stack, last, |items: &Vec<V>| items.len() - 1);
+container!("A queue: first in, first out.", Queue<V: Eq>, at_end, |_| 0..1);
+container!("A stack: last in, first out.", Stack<V: Eq>, at_end, |len| len - 1..len);
+container!("A queue with the greatest first.", PriorityQueue<V: Ord>, sorted, |len| len - 1..len);
+container!("A queue without an order.", UnorderedQueue<V: Ord>, sorted, |len| 0..len);
 
-/// Returns the effect of a call. Reading an item does not change the state, and neither does
-/// taking one from an empty container.
-fn observes<V>(input: &ContainerInput<V>, output: Option<&ContainerOutput<V>>) -> super::Effect {
-    match (input, output) {
-        (ContainerInput::Peek, _) | (ContainerInput::Take, Some(ContainerOutput::Item(None))) => {
-            super::Effect::Observes
-        }
-        _ => super::Effect::Updates,
-    }
+fn at_end<V>(items: &[V], _: &V) -> usize {
+    items.len()
 }
 
-impl<V: Clone + Ord + Hash + Debug + Send + Sync> Model for PriorityQueue<V> {
-    /// The number of copies of each item.
-    type State = BTreeMap<V, u32>;
-    type Input = ContainerInput<V>;
-    type Output = ContainerOutput<V>;
-    type Next = Option<BTreeMap<V, u32>>;
-
-    fn initial(&self) -> BTreeMap<V, u32> {
-        BTreeMap::new()
-    }
-
-    fn step(
-        &self,
-        state: &BTreeMap<V, u32>,
-        input: &ContainerInput<V>,
-        output: Option<&ContainerOutput<V>>,
-    ) -> Option<BTreeMap<V, u32>> {
-        let greatest = state.last_key_value().map(|(item, _)| item);
-        match (input, output) {
-            (ContainerInput::Add(item), Some(ContainerOutput::Added) | None) => {
-                let mut items = state.clone();
-                *items.entry(item.clone()).or_default() += 1;
-                Some(items)
-            }
-            (ContainerInput::Add(_), Some(ContainerOutput::Item(_))) => None,
-            (ContainerInput::Take, _) => state_after(greatest, output, || {
-                let mut items = state.clone();
-                if let Some(mut entry) = items.last_entry() {
-                    *entry.get_mut() -= 1;
-                    if *entry.get() == 0 {
-                        entry.remove();
-                    }
-                }
-                items
-            }),
-            (ContainerInput::Peek, _) => state_after(greatest, output, || state.clone()),
-        }
-    }
-
-    fn effect(
-        &self,
-        input: &ContainerInput<V>,
-        output: Option<&ContainerOutput<V>>,
-    ) -> super::Effect {
-        observes(input, output)
-    }
-
-    fn state_bytes(&self, state: &BTreeMap<V, u32>) -> usize {
-        size_of_val(state) + state.len() * (size_of::<V>() + 8)
-    }
+fn sorted<V: Ord>(items: &[V], item: &V) -> usize {
+    items.partition_point(|other| other <= item)
 }
 
-impl<V: Clone + Ord + Hash + Debug + Send + Sync> Model for UnorderedQueue<V> {
-    /// The items, sorted.
-    type State = Vec<V>;
-    type Input = ContainerInput<V>;
-    type Output = ContainerOutput<V>;
-    type Next = Vec<Vec<V>>;
-
-    fn initial(&self) -> Vec<V> {
-        Vec::new()
-    }
-
-    fn step(
-        &self,
-        state: &Vec<V>,
-        input: &ContainerInput<V>,
-        output: Option<&ContainerOutput<V>>,
-    ) -> Vec<Vec<V>> {
-        let without = |at: usize| [&state[..at], &state[at + 1..]].concat();
-        match (input, output) {
-            (ContainerInput::Add(item), Some(ContainerOutput::Added) | None) => {
-                let at = state.partition_point(|other| other <= item);
-                vec![[&state[..at], std::slice::from_ref(item), &state[at..]].concat()]
-            }
-            (ContainerInput::Add(_), Some(ContainerOutput::Item(_)))
-            | (_, Some(ContainerOutput::Added)) => Vec::new(),
-            (_, Some(ContainerOutput::Item(None))) => {
-                Vec::from_iter(state.is_empty().then(Vec::new))
-            }
-            (ContainerInput::Take, Some(ContainerOutput::Item(Some(item)))) => {
-                state.binary_search(item).map(without).into_iter().collect()
-            }
-            (ContainerInput::Peek, Some(ContainerOutput::Item(Some(item)))) => {
-                Vec::from_iter(state.contains(item).then(|| state.clone()))
-            }
-            (ContainerInput::Take, None) if !state.is_empty() => {
-                let mut next: Vec<Vec<V>> = (0..state.len()).map(without).collect();
-                next.dedup();
-                next
-            }
-            (ContainerInput::Take | ContainerInput::Peek, None) => vec![state.clone()],
+/// Returns the possible items after a call. `next` gets the number of items, which is not 0.
+fn step<V: Clone + Eq>(
+    items: &[V],
+    input: &ContainerInput<V>,
+    output: Option<&ContainerOutput<V>>,
+    position: fn(&[V], &V) -> usize,
+    next: fn(usize) -> Range<usize>,
+) -> Vec<Vec<V>> {
+    // Without an output, the call can have found anything.
+    let found = |next: Option<&V>| match output {
+        Some(ContainerOutput::Item(item)) => item.as_ref() == next,
+        other => other.is_none(),
+    };
+    let candidates = || next(items.len()).filter(|at| found(items.get(*at)));
+    match input {
+        ContainerInput::Add(_) if matches!(output, Some(ContainerOutput::Item(_))) => Vec::new(),
+        ContainerInput::Add(item) => {
+            let (before, after) = items.split_at(position(items, item));
+            vec![[before, std::slice::from_ref(item), after].concat()]
         }
-    }
-
-    fn effect(
-        &self,
-        input: &ContainerInput<V>,
-        output: Option<&ContainerOutput<V>>,
-    ) -> super::Effect {
-        observes(input, output)
-    }
-
-    fn state_bytes(&self, state: &Vec<V>) -> usize {
-        size_of_val(state) + state.len() * size_of::<V>()
+        _ if items.is_empty() => Vec::from_iter(found(None).then(Vec::new)),
+        ContainerInput::Peek => candidates().take(1).map(|_| items.to_vec()).collect(),
+        ContainerInput::Take => {
+            let mut taken: Vec<usize> = candidates().collect();
+            taken.dedup_by_key(|at| &items[*at]);
+            taken.into_iter().map(|at| [&items[..at], &items[at + 1..]].concat()).collect()
+        }
     }
 }

@@ -1,15 +1,13 @@
 //! Compact operations of one container: items are numbers, and times are ranks of events.
 
 use crate::history::{EventType, OpView};
-use crate::linearizable::by_model::{malformed_input, unsupported};
-use crate::linearizable::call::Call;
-use crate::linearizable::key::KeyContext;
+use crate::linearizable::by_model::{ModelCalls, interval, malformed_input, unsupported};
+use crate::linearizable::key::{KeyContext, KeyReport};
 use crate::linearizable::objects::success;
 use crate::linearizable::options::Unknown;
-use crate::model::{ContainerInput, ContainerOutput};
+use crate::linearizable::values::Numbers;
+use crate::model::{ContainerInput, ContainerOutput, Model};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// The number of an item. Greater items have greater numbers.
 pub(super) type Item = u32;
@@ -52,116 +50,85 @@ pub(super) struct ContainerCalls<'a> {
 impl<'a> ContainerCalls<'a> {
     /// Converts the operations of a key.
     pub(super) fn of(context: &KeyContext<'a, '_>) -> Result<ContainerCalls<'a>, Unknown> {
-        let mut names = Names::default();
+        let mut names = Numbers::default();
         let mut calls = Vec::with_capacity(context.group.positions.len());
         for (at, op) in context.group.ops().enumerate() {
-            if let Some(action) = names.action(&op)? {
-                let operation = context.group.operation(at);
-                let complete = match (op.outcome, operation.complete) {
-                    (EventType::Info, _) | (_, None) => OPEN,
-                    (_, Some(index)) => index.0,
-                };
-                let (op, invoke) = (at as u32, operation.invoke.0);
+            if let Some(action) = action(&mut names, &op)? {
+                let (invoke, end) = interval(&context.group, at as u32);
+                let (op, complete) = (at as u32, end.unwrap_or(OPEN));
                 calls.push(ContainerCall { op, invoke, complete, action });
             }
         }
-        let items = names.sort(&mut calls);
+        let items = sort(&names.values, &mut calls);
         let ranks = rank(&mut calls);
         Ok(ContainerCalls { calls, items, ranks })
     }
 
-    /// Converts the operations to calls of the container's model.
-    pub(super) fn for_model(&self) -> Vec<Call<ContainerInput<Item>, ContainerOutput<Item>>> {
-        let call = |call: &ContainerCall| {
-            let (input, output) = match call.action {
+    /// Checks the operations by the search.
+    pub(super) fn search<M>(&self, context: &mut KeyContext<'_, '_>, model: &M) -> KeyReport
+    where
+        M: Model<State = Vec<Item>, Input = ContainerInput<Item>, Output = ContainerOutput<Item>>,
+    {
+        let found = |item| Some(ContainerOutput::Item(item));
+        let mut calls = ModelCalls::<M>::new();
+        for call in &self.calls {
+            let converted = match call.action {
                 Action::Add(item) => (ContainerInput::Add(item), Some(ContainerOutput::Added)),
-                Action::Take(item) => {
-                    (ContainerInput::Take, Some(ContainerOutput::Item(Some(item))))
-                }
-                Action::Peek(item) => {
-                    (ContainerInput::Peek, Some(ContainerOutput::Item(Some(item))))
-                }
-                Action::Empty => (ContainerInput::Peek, Some(ContainerOutput::Item(None))),
+                Action::Take(item) => (ContainerInput::Take, found(Some(item))),
+                Action::Peek(item) => (ContainerInput::Peek, found(Some(item))),
+                Action::Empty => (ContainerInput::Peek, found(None)),
                 Action::TakeUnknown => (ContainerInput::Take, None),
             };
-            let open = call.complete == OPEN;
-            Call {
-                process: 0,
-                input,
-                output: output.filter(|_| !open),
-                invoke: u64::from(call.invoke),
-                complete: (!open).then_some(u64::from(call.complete)),
-            }
-        };
-        self.calls.iter().map(call).collect()
+            calls.push(&context.group, call.op, converted);
+        }
+        let item = |item: &Item| serde_json::Value::from(self.items[*item as usize]);
+        calls.search(context, model, |items| items.iter().map(item).collect())
     }
 }
 
-/// Assigns numbers to items.
-#[derive(Default)]
-struct Names<'a> {
-    items: Vec<&'a Value>,
-    integers: HashMap<i64, Item, FxBuildHasher>,
-    others: HashMap<&'a Value, Item, FxBuildHasher>,
+/// Returns the action of the operation, or `None` if it cannot matter.
+fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
+    let takes = match op.f().as_str() {
+        "enqueue" | "enq" | "push" | "insert" | "add" | "offer" => {
+            if op.input().is_null() {
+                return Err(malformed_input(op, "an item: null means that there is none"));
+            }
+            // A container that is full refuses items.
+            let failed = op.outcome == EventType::Fail || success(op) == Some(false);
+            return Ok((!failed).then(|| Action::Add(names.id(op.input()))));
+        }
+        "dequeue" | "deq" | "pop" | "poll" | "take" => true,
+        "peek" => false,
+        _ => return Err(unsupported(op, "a container")),
+    };
+    Ok(match (op.outcome, op.output()) {
+        (EventType::Ok, Some(item)) if !item.is_null() => {
+            let item = names.id(item);
+            Some(if takes { Action::Take(item) } else { Action::Peek(item) })
+        }
+        (EventType::Ok, _) => Some(Action::Empty),
+        (EventType::Fail, _) => found_empty(op).then_some(Action::Empty),
+        _ => takes.then_some(Action::TakeUnknown),
+    })
 }
 
-impl<'a> Names<'a> {
-    fn id(&mut self, item: &'a Value) -> Item {
-        let next = self.items.len() as Item;
-        let id = match item {
-            Value::Int(n) => *self.integers.entry(*n).or_insert(next),
-            other => *self.others.entry(other).or_insert(next),
-        };
-        if id == next {
-            self.items.push(item);
-        }
-        id
+/// Renumbers the items in ascending order.
+fn sort<'a>(items: &[&'a Value], calls: &mut [ContainerCall]) -> Vec<&'a Value> {
+    let mut order: Vec<Item> = (0..items.len() as Item).collect();
+    order.sort_by_key(|item| items[*item as usize]);
+    let mut renamed = vec![0; order.len()];
+    for (new, old) in order.iter().enumerate() {
+        renamed[*old as usize] = new as Item;
     }
-
-    /// Returns the action of the operation, or `None` if it cannot matter.
-    fn action(&mut self, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
-        let takes = match op.f().as_str() {
-            "enqueue" | "enq" | "push" | "insert" | "add" | "offer" => {
-                if op.input().is_null() {
-                    return Err(malformed_input(op, "an item: null means that there is none"));
-                }
-                // A container that is full refuses items.
-                let failed = op.outcome == EventType::Fail || success(op) == Some(false);
-                return Ok((!failed).then(|| Action::Add(self.id(op.input()))));
+    for call in calls {
+        match &mut call.action {
+            Action::Add(item) | Action::Take(item) | Action::Peek(item) => {
+                *item = renamed[*item as usize];
             }
-            "dequeue" | "deq" | "pop" | "poll" | "take" => true,
-            "peek" => false,
-            _ => return Err(unsupported(op, "a container")),
-        };
-        Ok(match (op.outcome, op.output()) {
-            (EventType::Ok, Some(item)) if !item.is_null() => {
-                let item = self.id(item);
-                Some(if takes { Action::Take(item) } else { Action::Peek(item) })
-            }
-            (EventType::Ok, _) => Some(Action::Empty),
-            (EventType::Fail, _) => found_empty(op).then_some(Action::Empty),
-            _ => takes.then_some(Action::TakeUnknown),
-        })
-    }
-
-    /// Renumbers the items in ascending order.
-    fn sort(self, calls: &mut [ContainerCall]) -> Vec<&'a Value> {
-        let mut order: Vec<Item> = (0..self.items.len() as Item).collect();
-        order.sort_by_key(|item| self.items[*item as usize]);
-        let mut renamed = vec![0; order.len()];
-        for (new, old) in order.iter().enumerate() {
-            renamed[*old as usize] = new as Item;
+            Action::Empty | Action::TakeUnknown => {}
         }
-        for call in calls {
-            match &mut call.action {
-                Action::Add(item) | Action::Take(item) | Action::Peek(item) => {
-                    *item = renamed[*item as usize];
-                }
-                Action::Empty | Action::TakeUnknown => {}
-            }
-        }
-        order.into_iter().map(|item| self.items[item as usize]).collect()
     }
+    order.into_iter().map(|item| items[item as usize]).collect()
 }
 
 /// Returns whether a take failed because the container was empty. This is an observation, unlike

@@ -3,9 +3,8 @@
 use super::calls::{Action, ContainerCalls};
 use super::lifetimes::{Contradiction, Lifetime, NONE};
 use super::{ModelKind, calls_of};
-use crate::evidence::Evidence;
 use crate::history::OpView;
-use crate::linearizable::describe::{CHECKER, describe, events, on_key};
+use crate::linearizable::describe::describe;
 use crate::linearizable::key::KeyContext;
 use crate::verdict::Anomaly;
 
@@ -24,7 +23,7 @@ pub(super) fn explain(
         }
         Action::Empty | Action::TakeUnknown => "nothing".to_string(),
     };
-    let (name, calls, text) = match *contradiction {
+    let (name, mut calls, text) = match *contradiction {
         Contradiction::Phantom(got) => {
             ("phantom", vec![got], format!("{} returned an item that was never added.", words(got)))
         }
@@ -63,17 +62,9 @@ pub(super) fn explain(
         Contradiction::NoBottom(first, last) => no_bottom(&first, &last, &words),
         Contradiction::Outranked(taken, greater) => outranked(&taken, &greater, &words, &item),
     };
-    let mut calls: Vec<u32> = calls;
     calls.dedup();
     let ops: Vec<OpView<'_>> = calls.iter().map(|call| op(*call)).collect();
-    let evidence = Evidence::of_operations(context.group.key, &ops);
-    Anomaly {
-        kind: name.into(),
-        checker: CHECKER.into(),
-        explanation: format!("{text}{}", on_key(context.group.key)),
-        ops: events(ops),
-        evidence,
-    }
+    context.anomaly(name, &ops, &text)
 }
 
 /// Each of the items must come before the other, directly or through others.

@@ -22,11 +22,9 @@ pub(super) fn order(
     // For each rank, the item whose add certainly ended there. No two items share a rank, because
     // each rank belongs to one call.
     let mut added = vec![NONE; container.ranks as usize + 1];
+    let mut begins = added.clone();
     for (at, lifetime) in lifetimes.all.iter().enumerate() {
         added[lifetime.add_before as usize] = at as u32;
-    }
-    let mut begins = vec![NONE; container.ranks as usize + 1];
-    for (at, lifetime) in lifetimes.all.iter().enumerate() {
         begins[lifetime.add_after as usize] = at as u32;
     }
     // The item that is taken last, among all items added before this rank.
@@ -73,8 +71,5 @@ pub(super) fn assign(container: &ContainerCalls<'_>, lifetimes: &mut Lifetimes) 
         first_end[rank] = first_end[rank].min(first_end[rank + 1]);
     }
     let deadline = |lifetime: &Lifetime| first_end[lifetime.add_before as usize + 1];
-    let mut waiting: Vec<usize> =
-        (0..lifetimes.all.len()).filter(|at| lifetimes.all[*at].take == NONE).collect();
-    waiting.sort_by_key(|at| (deadline(&lifetimes.all[*at]), lifetimes.all[*at].add_before));
-    super::assign_unknown_takes(container, lifetimes, &waiting);
+    super::assign_unknown_takes(container, lifetimes, deadline);
 }

@@ -1,13 +1,11 @@
 //! Compact operations of one register: values are numbers, and times are event indices.
 
 use crate::history::{Event, EventType, KeyGroup, OpView};
-use crate::linearizable::by_model::malformed_input;
-use crate::linearizable::call::Call;
+use crate::linearizable::by_model::{ModelCalls, interval, malformed_input};
 use crate::linearizable::options::Unknown;
-use crate::model::{RegisterInput, RegisterOutput};
+use crate::linearizable::values::Numbers;
+use crate::model::{Register, RegisterInput, RegisterOutput};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// The number of a value. [`INITIAL`] is the value of a key before any write, usually `null`.
 pub(in crate::linearizable) type ValueId = u32;
@@ -57,120 +55,79 @@ pub(in crate::linearizable) struct RegisterCalls<'a> {
 impl<'a> RegisterCalls<'a> {
     /// Converts the operations of a key.
     pub(in crate::linearizable) fn of(group: &KeyGroup<'a>) -> Result<RegisterCalls<'a>, Unknown> {
-        let mut names = Names::new(group.history().initial());
+        let mut names = Numbers::default();
+        names.id(group.history().initial());
         let mut calls = Vec::with_capacity(group.positions.len());
         for (at, op) in group.ops().enumerate() {
-            if let Some(action) = names.action(&op)? {
-                let operation = group.operation(at);
-                let complete = match (op.outcome, operation.complete) {
-                    (EventType::Info, _) | (_, None) => OPEN,
-                    (_, Some(index)) => index.0 + 1,
-                };
-                let invoke = operation.invoke.0 + 1;
+            if let Some(action) = action(&mut names, &op)? {
+                let (invoke, complete) = positions(group, at);
                 calls.push(RegisterCall { op: at as u32, invoke, complete, action });
             }
         }
         Ok(RegisterCalls { calls, values: names.values })
     }
 
-    /// Converts the operations to calls of the model [`Register`](crate::model::Register).
-    pub(super) fn for_model(&self) -> Vec<Call<RegisterInput<ValueId>, RegisterOutput<ValueId>>> {
-        self.calls
-            .iter()
-            .map(|call| {
-                let (input, output) = match call.action {
-                    Action::Read(value) => (RegisterInput::Read, RegisterOutput::Seen(value)),
-                    Action::Write(value) => (RegisterInput::Write(value), RegisterOutput::Done),
-                    Action::Cas(old, new) => {
-                        (RegisterInput::Cas { old, new }, RegisterOutput::Done)
-                    }
-                    Action::Refused(old) => {
-                        (RegisterInput::Cas { old, new: old }, RegisterOutput::Refused)
-                    }
-                    // The model never returns this result, so the call fits no order.
-                    Action::Contradiction(_) => (RegisterInput::Read, RegisterOutput::Refused),
-                };
-                let open = call.complete == OPEN;
-                Call {
-                    process: 0,
-                    input,
-                    output: (!open).then_some(output),
-                    invoke: u64::from(call.invoke),
-                    complete: (!open).then_some(u64::from(call.complete)),
+    /// Converts the operations to calls of the model [`Register`].
+    pub(super) fn for_model(&self, group: &KeyGroup<'_>) -> ModelCalls<Register<ValueId>> {
+        let mut calls = ModelCalls::new();
+        for call in &self.calls {
+            let (input, output) = match call.action {
+                Action::Read(value) => (RegisterInput::Read, RegisterOutput::Seen(value)),
+                Action::Write(value) => (RegisterInput::Write(value), RegisterOutput::Done),
+                Action::Cas(old, new) => (RegisterInput::Cas { old, new }, RegisterOutput::Done),
+                Action::Refused(old) => {
+                    (RegisterInput::Cas { old, new: old }, RegisterOutput::Refused)
                 }
-            })
-            .collect()
+                // The model never returns this result, so the call fits no order.
+                Action::Contradiction(_) => (RegisterInput::Read, RegisterOutput::Refused),
+            };
+            calls.push(group, call.op, (input, Some(output)));
+        }
+        calls
     }
 }
 
-/// Assigns numbers to values.
-struct Names<'a> {
-    values: Vec<&'a Value>,
-    integers: HashMap<i64, ValueId, FxBuildHasher>,
-    others: HashMap<&'a Value, ValueId, FxBuildHasher>,
+/// Returns `invoke` and `complete` of the operation at this position of a key.
+pub(in crate::linearizable) fn positions(group: &KeyGroup<'_>, at: usize) -> (u32, u32) {
+    let (invoke, complete) = interval(group, at as u32);
+    (invoke + 1, complete.map_or(OPEN, |index| index + 1))
 }
 
-impl<'a> Names<'a> {
-    fn new(initial: &'a Value) -> Names<'a> {
-        Names { values: vec![initial], integers: HashMap::default(), others: HashMap::default() }
-    }
-
-    fn id(&mut self, value: &'a Value) -> ValueId {
-        let next = self.values.len() as ValueId;
-        let id = match (value, self.values[INITIAL as usize]) {
-            (Value::Null, Value::Null) => return INITIAL,
-            (_, Value::Null) => None,
-            (value, initial) => (value == initial).then_some(INITIAL),
-        };
-        if let Some(initial) = id {
-            return initial;
+/// Returns the action of the operation, or `None` if it cannot matter.
+fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
+    let action = match (op.verb(), op.outcome) {
+        ("read", EventType::Ok) => op.output().map(|seen| Action::Read(names.id(seen))),
+        ("write", EventType::Ok | EventType::Info) => {
+            no_other_value(op).map_err(Unknown::Input)?;
+            Some(Action::Write(names.id(op.input())))
         }
-        let id = match value {
-            Value::Int(n) => *self.integers.entry(*n).or_insert(next),
-            other => *self.others.entry(other).or_insert(next),
-        };
-        if id == next {
-            self.values.push(value);
+        ("cas", EventType::Ok | EventType::Info) => {
+            no_other_value(op).map_err(Unknown::Input)?;
+            let (old, new) = old_and_new(op)?;
+            Some(Action::Cas(names.id(old), names.id(new)))
         }
-        id
-    }
+        ("cas", EventType::Fail) => refused(names, op)?,
+        ("read" | "write", _) => None,
+        (f, _) => {
+            return Err(Unknown::Input(format!(
+                "a register does not support operation {f} (index {})",
+                op.invoke.index
+            )));
+        }
+    };
+    Ok(action)
+}
 
-    /// Returns the action of the operation, or `None` if it cannot matter.
-    fn action(&mut self, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
-        let action = match (op.verb(), op.outcome) {
-            ("read", EventType::Ok) => op.output().map(|seen| Action::Read(self.id(seen))),
-            ("write", EventType::Ok | EventType::Info) => {
-                no_other_value(op).map_err(Unknown::Input)?;
-                Some(Action::Write(self.id(op.input())))
-            }
-            ("cas", EventType::Ok | EventType::Info) => {
-                no_other_value(op).map_err(Unknown::Input)?;
-                let (old, new) = old_and_new(op)?;
-                Some(Action::Cas(self.id(old), self.id(new)))
-            }
-            ("cas", EventType::Fail) => self.refusal(op)?,
-            ("read" | "write", _) => None,
-            (f, _) => {
-                return Err(Unknown::Input(format!(
-                    "a register does not support operation {f} (index {})",
-                    op.invoke.index
-                )));
-            }
-        };
-        Ok(action)
-    }
-
-    /// A failed compare-and-set is an observation only if it failed because of the value that it
-    /// found.
-    fn refusal(&mut self, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
-        let Some(seen) = op.complete.and_then(refusal) else { return Ok(None) };
-        let old = self.id(old_and_new(op)?.0);
-        Ok(Some(match seen {
-            None => Action::Refused(old),
-            Some(seen) if self.id(seen) == old => Action::Contradiction(old),
-            Some(seen) => Action::Read(self.id(seen)),
-        }))
-    }
+/// A failed compare-and-set is an observation only if it failed because of the value that it
+/// found.
+fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
+    let Some(seen) = op.complete.and_then(refusal) else { return Ok(None) };
+    let old = names.id(old_and_new(op)?.0);
+    Ok(Some(match seen {
+        None => Action::Refused(old),
+        Some(seen) if names.id(seen) == old => Action::Contradiction(old),
+        Some(seen) => Action::Read(names.id(seen)),
+    }))
 }
 
 /// Returns the value that a failed compare-and-set found. The outer option is `None` if it failed

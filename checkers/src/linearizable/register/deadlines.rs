@@ -4,9 +4,9 @@
 //! value was observed is treated as if it had completed at its deadline, and one whose value
 //! nobody observed is removed. After that, zones decide as usual.
 
-use super::calls::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId};
-use super::versions::{installs, observes};
-use super::zones::NONE;
+use super::calls::{Action, OPEN, RegisterCall, RegisterCalls, ValueId};
+use super::versions::installs;
+use super::zones::Clusters;
 use crate::linearizable::key::KeyContext;
 
 /// Returns the register in which the crashed calls that took effect end at their deadlines, and
@@ -17,36 +17,21 @@ pub(super) fn settle<'a>(
     register: &RegisterCalls<'a>,
 ) -> Option<RegisterCalls<'a>> {
     let calls = &register.calls;
-    let mut installer = vec![NONE; register.values.len()];
-    let mut observed: Vec<ValueId> = Vec::new();
-    for (index, call) in calls.iter().enumerate() {
-        if matches!(call.action, Action::Refused(_)) {
-            return None;
-        }
-        if let Some(value) = installs(call.action) {
-            let known = std::mem::replace(&mut installer[value as usize], index as u32);
-            if known != NONE || value == INITIAL {
-                return None;
-            }
-        }
-        observed.extend(observes(call.action).filter(|_| call.complete != OPEN));
+    if calls.iter().any(|call| matches!(call.action, Action::Refused(_))) {
+        return None;
     }
-    let mut took_effect = vec![false; calls.len()];
-    while let Some(value) = observed.pop() {
-        let Some(call) = calls.get(installer[value as usize] as usize) else { continue };
-        let known = &mut took_effect[installer[value as usize] as usize];
-        if !std::mem::replace(known, true) && call.complete == OPEN {
-            observed.extend(observes(call.action));
-        }
-    }
-    let settled = |(index, call): (usize, &RegisterCall)| {
+    let mut found = Clusters::new(calls, register.values.len())?;
+    // After a conflict, all calls are kept, so that zones report the same one.
+    let has_conflict = found.settle_who_took_effect().is_err();
+    let took_effect = |value: ValueId| has_conflict || found.clusters[value as usize].took_effect;
+    let settled = |call: &RegisterCall| {
         if call.complete != OPEN {
             return Some(*call);
         }
         // Positions are event indices plus one.
         let complete = context.deadline(call.op as usize).map_or(OPEN, |last| last + 1);
-        took_effect[index].then_some(RegisterCall { complete, ..*call })
+        took_effect(installs(call.action)?).then_some(RegisterCall { complete, ..*call })
     };
-    let calls = calls.iter().enumerate().filter_map(settled).collect();
+    let calls = calls.iter().filter_map(settled).collect();
     Some(RegisterCalls { calls, values: register.values.clone() })
 }

@@ -3,10 +3,9 @@
 use super::calls::{Action, INITIAL, RegisterCalls, ValueId};
 use super::versions::observes;
 use super::zones::{Conflict, NONE, Zone};
-use crate::evidence::Evidence;
 use crate::final_phase::key_text;
 use crate::history::{EventType, Nanos, OpView};
-use crate::linearizable::describe::{CHECKER, ShortDuration, describe, events, is_timed, on_key};
+use crate::linearizable::describe::{ShortDuration, describe, is_timed};
 use crate::linearizable::key::KeyContext;
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -59,19 +58,12 @@ impl<'a> Explainer<'a, '_, '_> {
             }
             Conflict::Between { first, second } => self.between(&first, &second),
         };
-        self.anomaly(kind, &calls, format!("{explanation}{}", on_key(self.context.group.key)))
+        self.anomaly(kind, &calls, &explanation)
     }
 
-    fn anomaly(&self, kind: &str, calls: &[u32], explanation: String) -> Anomaly {
+    fn anomaly(&self, kind: &str, calls: &[u32], text: &str) -> Anomaly {
         let ops: Vec<OpView<'a>> = calls.iter().map(|call| self.op(*call)).collect();
-        let evidence = Evidence::of_operations(self.context.group.key, &ops);
-        Anomaly {
-            kind: kind.into(),
-            checker: CHECKER.into(),
-            explanation,
-            ops: events(ops),
-            evidence,
-        }
+        self.context.anomaly(kind, &ops, text)
     }
 
     /// Explains a stale read: `A read of k0 returned 126, but 134 had been written 10 ms earlier.`
@@ -99,7 +91,8 @@ impl<'a> Explainer<'a, '_, '_> {
                 seconds(reader.invoke.time),
             );
         }
-        let mut anomaly = self.anomaly("stale-read", &[write, read], text);
+        let mut anomaly = self.anomaly("stale-read", &[write, read], "");
+        anomaly.explanation = text; // It names the key already.
         anomaly.evidence.operation = Some((&reader).into());
         anomaly
     }

@@ -13,29 +13,18 @@
 //! If none of the orders tried has a solution, the question is left open.
 
 use super::calls::{Action, INITIAL, OPEN, RegisterCall, ValueId};
-use super::zones::{Clusters, NONE, Zone};
-
-/// The result for the refused calls of a key.
-pub(super) enum Refusals {
-    /// They fit, or there are none.
-    Fit,
-    /// The first call cannot have been refused. The second call shows that the expected value was
-    /// there before the first call began, and the third that it was still there after the first
-    /// call had ended.
-    Impossible(u32, u32, u32),
-    /// Undecided.
-    Open,
-}
+use super::zones::{Clusters, Conflict, NONE, Zone};
 
 /// The maximum number of passes over the values for one order of the chains.
 const PASSES_MAX: usize = 64;
 
 /// Checks the refused calls, given the zones of all chains with the first value of each.
+/// Returns `None` if the question is left open.
 pub(super) fn decide(
     clusters: &Clusters<'_>,
     calls: &[RegisterCall],
     zones: &[(ValueId, Zone)],
-) -> Refusals {
+) -> Option<Result<(), Conflict>> {
     let mut refused: Vec<(ValueId, u32)> = calls
         .iter()
         .enumerate()
@@ -46,21 +35,14 @@ pub(super) fn decide(
         .filter(|(old, _)| *old == INITIAL || clusters.clusters[*old as usize].took_effect)
         .collect();
     if refused.is_empty() {
-        return Refusals::Fit;
+        return Some(Ok(()));
     }
     refused.sort_unstable();
-    for (head, _) in zones {
-        if let Some((call, before, after)) = impossible(clusters, calls, *head, &refused) {
-            return Refusals::Impossible(call, before, after);
-        }
-    }
-    for order in ORDERS {
-        let heads = heads(zones, order).into_iter();
-        if Schedule::new(clusters, calls, heads).satisfy(calls, &refused) {
-            return Refusals::Fit;
-        }
-    }
-    Refusals::Open
+    let conflict = zones.iter().find_map(|(head, _)| impossible(clusters, calls, *head, &refused));
+    let fits = |order| {
+        Schedule::new(clusters, calls, heads(zones, order).into_iter()).satisfy(calls, &refused)
+    };
+    conflict.map(Err).or_else(|| ORDERS.into_iter().any(fits).then_some(Ok(())))
 }
 
 /// The sort keys of the orders of the chains that are tried.
@@ -109,8 +91,8 @@ fn impossible(
     calls: &[RegisterCall],
     head: ValueId,
     refused: &[(ValueId, u32)],
-) -> Option<(u32, u32, u32)> {
-    let values = chain(clusters, calls, head);
+) -> Option<Conflict> {
+    let values: Vec<ValueId> = clusters.chain(head).collect();
     // For each value, the first call to end among the calls of this value and of all later ones.
     let mut ends = vec![NONE; values.len()];
     let mut first = NONE;
@@ -144,25 +126,11 @@ fn impossible(
             let stays = last != NONE && calls[last as usize].invoke > call.complete;
             if begun && stays {
                 let before = if *value == INITIAL { NONE } else { ends[at] };
-                return Some((*index, before, last));
+                return Some(Conflict::Refusal(*index, before, last));
             }
         }
     }
     None
-}
-
-/// Returns the values of a chain in order.
-fn chain(clusters: &Clusters<'_>, calls: &[RegisterCall], head: ValueId) -> Vec<ValueId> {
-    let mut values = vec![head];
-    let mut value = head;
-    while clusters.clusters[value as usize].next != NONE {
-        let next = clusters.clusters[value as usize].next;
-        if let Action::Cas(_, new) = calls[next as usize].action {
-            value = new;
-            values.push(value);
-        }
-    }
-    values
 }
 
 /// The time during which a register has one value, in a fixed order of all values.
@@ -192,7 +160,7 @@ impl Schedule {
     ) -> Schedule {
         let call = |index: u32| calls.get(index as usize);
         let lifetimes = heads
-            .flat_map(|head| chain(clusters, calls, head))
+            .flat_map(|head| clusters.chain(head))
             .map(|value| {
                 let cluster = &clusters.clusters[value as usize];
                 let installer = call(cluster.installer);

@@ -7,8 +7,8 @@
 //! nanoseconds. Only reads are moved, including refused compare-and-sets that reported the value
 //! that they found. A history that is invalid for another reason stays invalid for every Δ.
 
+use super::by_zones;
 use super::calls::{Action, RegisterCall, RegisterCalls};
-use super::{ZoneVerdict, by_zones};
 use crate::history::{History, KeyGroup, Nanos};
 
 /// The staleness of the reads of a register.
@@ -29,11 +29,7 @@ pub(in crate::linearizable) fn staleness(
     stop: &dyn Fn() -> bool,
 ) -> KeyStaleness {
     let Ok(register) = RegisterCalls::of(group) else { return KeyStaleness::Undecided };
-    let fits = |delta: u64| match by_zones(&relaxed(history, &register, delta)) {
-        ZoneVerdict::Linearizable => Some(true),
-        ZoneVerdict::Violation(_) => Some(false),
-        ZoneVerdict::Open => None,
-    };
+    let fits = |delta: u64| Some(by_zones(&relaxed(history, &register, delta))?.is_ok());
     // Events can have equal times, so only 1 ns more moves a read before all of them.
     let last = history.events().last().map_or(0, |event| event.time.0).saturating_add(1);
     match (fits(0), fits(last)) {

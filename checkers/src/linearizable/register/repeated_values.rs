@@ -15,20 +15,16 @@
 use super::calls::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId};
 use super::explain::Explainer;
 use super::segments::{Segment, cut};
-use super::versions::{OverwrittenRead, RenameResult, Versions, installs, observes, rename};
+use super::versions::{Versions, installs, observes, rename};
 use super::zones::{Clusters, Conflict, NONE};
-use super::{ZoneVerdict, by_zones, refused, report};
+use super::{by_zones, refused};
 use crate::linearizable::Outcome;
-use crate::linearizable::by_model::ModelCalls;
 use crate::linearizable::describe::describe;
-use crate::linearizable::failure;
-use crate::linearizable::key::{Algorithm, KeyContext, KeyReport};
+use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use crate::linearizable::options::Span;
-use crate::linearizable::search::{Failure, SearchOutcome, search};
+use crate::linearizable::search::search;
 use crate::model::Register;
 use crate::verdict::Anomaly;
-use hashbrown::HashSet;
-use rustc_hash::FxBuildHasher;
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -39,7 +35,7 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         return whole(context, register);
     }
     if let Some(found) = near_linear(context, register) {
-        return conclude(found, Algorithm::Renaming);
+        return decided(Algorithm::Renaming, found.err().map(|anomaly| *anomaly));
     }
     let segments = cut(register);
     let cut = segments.len() > 1;
@@ -50,83 +46,49 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         match found {
             Some(Err(mut anomaly)) => {
                 mark(context, register, &segment, &mut anomaly);
-                return conclude(Err(anomaly), Algorithm::Segments);
+                return decided(Algorithm::Segments, Some(*anomaly));
             }
             Some(Ok(())) => {}
             None => open.push((segment, part)),
         }
     }
     open.sort_by_key(|(segment, _)| segment.calls.len());
-    let algorithm = match (cut, open.is_empty()) {
-        (_, true) => Algorithm::Segments,
-        (true, false) => Algorithm::SegmentSearch,
-        (false, false) => Algorithm::Search,
-    };
-    let mut undecided = None;
-    for (segment, part) in &open {
-        match by_search(context, part) {
-            SearchOutcome::Linearizable => {}
-            SearchOutcome::Unknown(unknown) => {
-                let span = span(context, register, segment);
-                undecided = undecided.or(Some(if cut { unknown.within(span) } else { unknown }));
-            }
-            SearchOutcome::Violation(failure) => {
-                let mut anomaly = failure.map(|failure| explain(context, part, &failure));
-                if let (true, Some(anomaly)) = (cut, &mut anomaly) {
-                    mark(context, register, segment, anomaly);
-                }
-                return KeyReport { anomaly, ..report(Outcome::Violation, algorithm) };
+    let reports = open.iter().map(|(segment, part)| {
+        let mut report = by_search(context, part);
+        if cut {
+            report.algorithm = Algorithm::SegmentSearch;
+            if let Outcome::Unknown(why) = report.outcome {
+                report.outcome = Outcome::Unknown(why.within(span(context, register, segment)));
+            } else if let Some(anomaly) = &mut report.anomaly {
+                mark(context, register, segment, anomaly);
             }
         }
-    }
-    match undecided {
-        Some(unknown) => report(Outcome::Unknown(unknown), algorithm),
-        None => report(Outcome::Linearizable, algorithm),
-    }
+        report
+    });
+    worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Segments, None))
 }
 
 /// Checks a whole register by the search. This is the only way if there are deadlines, which
 /// renaming and cutting do not support.
 pub(super) fn whole(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'_>) -> KeyReport {
-    let ops = register.calls.iter().map(|call| call.op).collect();
     let state = |value: &ValueId| register.values[*value as usize].into();
-    let model = Register { initial: INITIAL };
-    ModelCalls { calls: register.for_model(), ops }.search(context, &model, state)
+    register.for_model(&context.group).search(context, &Register { initial: INITIAL }, state)
 }
 
-fn conclude(found: Result<(), Box<Anomaly>>, algorithm: Algorithm) -> KeyReport {
-    match found {
-        Ok(()) => report(Outcome::Linearizable, algorithm),
-        Err(anomaly) => {
-            KeyReport { anomaly: Some(*anomaly), ..report(Outcome::Violation, algorithm) }
-        }
-    }
-}
-
-fn explain(
-    context: &KeyContext<'_, '_>,
-    register: &RegisterCalls<'_>,
-    failure: &Failure<ValueId>,
-) -> Anomaly {
-    let op = |call: usize| context.op(register.calls[call].op as usize);
-    let state = |value: &ValueId| register.values[*value as usize].into();
-    failure::anomaly(&context.group, failure, op, state)
-}
-
-/// The number of different crashed calls from which the search first tries deadlines.
+/// The number of crashed calls from which the search first tries deadlines.
 const CRASHED_MANY: usize = 32;
 /// The number of calls between a crash and such a deadline.
 const CALLS_SOON: usize = 64;
 /// The budget of this attempt for each call.
 const STEPS_PER_CALL: u64 = 500;
 
-/// Searches a segment. Crashed calls stay open forever, so many different ones overwhelm the
+/// Searches a segment. Crashed calls stay open forever, so many of them overwhelm the
 /// search. But most take effect soon or never, and an order in which all do is a linearization too.
-fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> SearchOutcome<ValueId> {
-    let (model, calls) = (Register { initial: INITIAL }, part.for_model());
-    let crashed: HashSet<_, FxBuildHasher> =
-        calls.iter().filter(|call| call.is_crashed()).map(|call| &call.input).collect();
-    if crashed.len() >= CRASHED_MANY {
+fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> KeyReport {
+    let crashed = part.calls.iter().filter(|call| call.complete == OPEN).count();
+    // Calls with deadlines count as open, so only a few may have one at a time.
+    if crashed >= CRASHED_MANY && crashed * CALLS_SOON <= 4 * part.calls.len() {
+        let (model, calls) = (Register { initial: INITIAL }, part.for_model(&context.group).calls);
         let soon = |call: &RegisterCall| {
             let crash =
                 context.op(call.op as usize).complete.map_or(call.invoke, |end| end.index.0);
@@ -138,25 +100,25 @@ fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> Sear
         meter.steps_max = limit.min(meter.steps + STEPS_PER_CALL * calls.len() as u64);
         let found = search(&model, &calls, &deadlines, meter, false);
         meter.steps_max = limit;
-        if matches!(found, SearchOutcome::Linearizable) {
-            return found;
+        if found.outcome == Outcome::Linearizable {
+            return decided(Algorithm::Search, None);
         }
     }
-    search(&model, &calls, &[], &mut context.meter, true)
+    whole(context, part)
 }
 
 /// Removes refused compare-and-sets that another call within them explains.
 fn without_easy_refusals<'a>(register: &RegisterCalls<'a>) -> RegisterCalls<'a> {
     let calls = &register.calls;
     let is_refused = |call: &RegisterCall| matches!(call.action, Action::Refused(_));
-    let all = || calls.iter().enumerate();
     if !calls.iter().any(is_refused) {
         return RegisterCalls { calls: calls.clone(), values: register.values.clone() };
     }
     // The start, the end and the value of each completed call that shows a value, by start.
-    let mut shows: Vec<(u32, u32, ValueId)> = all()
-        .filter(|(_, call)| call.complete != OPEN)
-        .filter_map(|(_, call)| {
+    let mut shows: Vec<(u32, u32, ValueId)> = calls
+        .iter()
+        .filter(|call| call.complete != OPEN)
+        .filter_map(|call| {
             let old = observes(call.action);
             let new = installs(call.action);
             // A compare-and-set shows two values, so at least one of them is not the expected
@@ -190,51 +152,46 @@ fn near_linear(
     context: &KeyContext<'_, '_>,
     register: &RegisterCalls<'_>,
 ) -> Option<Result<(), Box<Anomaly>>> {
-    let violation = |register: &RegisterCalls<'_>, conflict: &Conflict| {
-        Some(Err(Box::new(Explainer { context, register }.explain(conflict))))
-    };
-    match by_zones(register) {
-        ZoneVerdict::Linearizable => return Some(Ok(())),
-        ZoneVerdict::Violation(conflict) => return violation(register, &conflict),
-        ZoneVerdict::Open => {}
-    }
-    if let Some(call) = thin_air(register) {
-        return violation(register, &Conflict::ThinAir(call));
+    let explain = |register, conflict| Box::new(Explainer { context, register }.explain(&conflict));
+    let found = by_zones(register).or_else(|| Some(Err(Conflict::ThinAir(thin_air(register)?))));
+    if let Some(found) = found {
+        return Some(found.map_err(|conflict| explain(register, conflict)));
     }
     let versions = match rename(register) {
-        RenameResult::Ambiguous => return None,
-        RenameResult::Overwritten(why) => return violation(register, &overwritten(&why)),
-        RenameResult::Unique(versions) => versions,
+        Ok(versions) => versions?,
+        Err(conflict) => return Some(Err(explain(register, conflict))),
     };
-    let violation = |register: &RegisterCalls<'_>, conflict: &Conflict| {
-        let mut anomaly = Explainer { context, register }.explain(conflict);
+    Some(by_versions(register, &versions)?.map_err(|conflict| {
+        let mut anomaly = explain(&versions.register, conflict);
         anomaly.explanation.push_str(
             " Equal values of different writes count as different here, because each operation \
              can have seen only one of these writes.",
         );
-        Some(Err(Box::new(anomaly)))
-    };
-    if versions.refused.is_empty() {
-        return match by_zones(&versions.register) {
-            ZoneVerdict::Linearizable => Some(Ok(())),
-            ZoneVerdict::Violation(conflict) => violation(&versions.register, &conflict),
-            ZoneVerdict::Open => None,
-        };
-    }
+        anomaly
+    }))
+}
+
+/// Decides a renamed register by zones; `None` if refused compare-and-sets leave it open.
+fn by_versions(
+    register: &RegisterCalls<'_>,
+    versions: &Versions<'_>,
+) -> Option<Result<(), Conflict>> {
     let Versions { register: unique, value_of, refused: left } = versions;
-    let mut clusters = Clusters::new(&unique.calls, unique.values.len()).ok()?;
-    match clusters.decide() {
-        Err(conflict) => violation(&unique, &conflict),
-        Ok(zones) => {
-            let single = unique.calls.iter().filter_map(|call| match call.action {
-                Action::Refused(version) => Some((*call, value_of[version as usize])),
-                _ => None,
-            });
-            let several = left.iter().map(|(call, value)| (register.calls[*call as usize], *value));
-            let all: Vec<(RegisterCall, ValueId)> = single.chain(several).collect();
-            refused::fits(&clusters, &unique.calls, &zones, &value_of, &all).then_some(Ok(()))
-        }
+    if left.is_empty() {
+        return by_zones(unique);
     }
+    let mut clusters = Clusters::new(&unique.calls, unique.values.len())?;
+    let zones = match clusters.decide() {
+        Ok(zones) => zones,
+        Err(conflict) => return Some(Err(conflict)),
+    };
+    let single = unique.calls.iter().filter_map(|call| match call.action {
+        Action::Refused(version) => Some((*call, value_of[version as usize])),
+        _ => None,
+    });
+    let several = left.iter().map(|(call, value)| (register.calls[*call as usize], *value));
+    let all: Vec<(RegisterCall, ValueId)> = single.chain(several).collect();
+    refused::fits(&clusters, &unique.calls, &zones, value_of, &all).then_some(Ok(()))
 }
 
 /// Returns a call that observed a value that nobody can have written.
@@ -322,16 +279,4 @@ fn mark(
         "forced_by": pivot.map(|pivot| pivot.invoke.index.0),
     });
     anomaly.evidence.more.insert("segment".into(), segment);
-}
-
-/// Describes an observation that came too late, or too early, for every write of its value.
-fn overwritten(why: &OverwrittenRead) -> Conflict {
-    match *why {
-        OverwrittenRead { observer, installer, between: Some(between), .. } => {
-            Conflict::Overwritten { observer, installer, between }
-        }
-        OverwrittenRead { observer, after, .. } => {
-            Conflict::Inside { before: after.unwrap_or(observer), after: observer }
-        }
-    }
 }

@@ -17,20 +17,10 @@
 //! it out for other observers. This takes a few rounds of O(n log n) each.
 
 use super::calls::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId};
-use super::zones::NONE;
+use super::zones::{Conflict, NONE};
 
 /// The maximum number of rounds.
 const ROUNDS_MAX: usize = 16;
-
-/// The result of renaming.
-pub(super) enum RenameResult<'a> {
-    /// Every observer has exactly one possible version.
-    Unique(Versions<'a>),
-    /// Some observer has several possible versions.
-    Ambiguous,
-    /// Some observer has none.
-    Overwritten(OverwrittenRead),
-}
 
 /// A history in which values are replaced by their versions, which are unique.
 pub(super) struct Versions<'a> {
@@ -40,19 +30,6 @@ pub(super) struct Versions<'a> {
     /// Refused compare-and-sets that expected a value with several versions, which `register`
     /// omits: the index of the original call, and the value.
     pub(super) refused: Vec<(u32, ValueId)>,
-}
-
-/// A call observed a value although every version of it had been overwritten.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct OverwrittenRead {
-    pub(super) observer: u32,
-    /// The installer of the last version before the observer; [`NONE`] for the initial version,
-    /// or if all versions began after the observer had ended.
-    pub(super) installer: u32,
-    /// The call in between that overwrote this version or saw another value, if there is one.
-    pub(super) between: Option<u32>,
-    /// A version's installer, if all of them began after the observer had ended.
-    pub(super) after: Option<u32>,
 }
 
 /// One version of a value.
@@ -98,19 +75,11 @@ struct Bound {
 
 const NEVER: Bound = Bound { begin: 0, call: NONE, value: NONE };
 
-/// Determines the versions. Every observed value must have at least one version.
-pub(super) fn rename<'a>(register: &RegisterCalls<'a>) -> RenameResult<'a> {
+/// Determines the versions. Returns `None` if some observer can have seen several, and a conflict
+/// if one can have seen none. Every observed value must have at least one version.
+pub(super) fn rename<'a>(register: &RegisterCalls<'a>) -> Result<Option<Versions<'a>>, Conflict> {
     let mut work = Renaming::new(register);
-    match work.settle() {
-        Err(RenameError::Ambiguous) => RenameResult::Ambiguous,
-        Err(RenameError::Overwritten(why)) => RenameResult::Overwritten(why),
-        Ok(()) => RenameResult::Unique(work.names()),
-    }
-}
-
-enum RenameError {
-    Ambiguous,
-    Overwritten(OverwrittenRead),
+    Ok(work.settle()?.then(|| work.names()))
 }
 
 struct Renaming<'a, 'b> {
@@ -151,8 +120,8 @@ impl<'a, 'b> Renaming<'a, 'b> {
         Renaming { register, versions, place, observers, certain_calls }
     }
 
-    /// Determines the version that each observer saw.
-    fn settle(&mut self) -> Result<(), RenameError> {
+    /// Determines the version that each observer saw. Returns whether all are known.
+    fn settle(&mut self) -> Result<bool, Conflict> {
         for _ in 0..ROUNDS_MAX {
             let before = self.observers.len();
             let latest = self.latest();
@@ -164,13 +133,13 @@ impl<'a, 'b> Renaming<'a, 'b> {
                 }
             }
             if !open && self.observers.len() == before {
-                return Ok(());
+                return Ok(true);
             }
             if !progress {
-                return Err(RenameError::Ambiguous);
+                return Ok(false);
             }
         }
-        Err(RenameError::Ambiguous)
+        Ok(false)
     }
 
     /// For each value and each n, summarizes the ends of the value's first n versions.
@@ -193,7 +162,7 @@ impl<'a, 'b> Renaming<'a, 'b> {
 
     /// Tries to determine the version that an observer saw. Returns `None` if several are
     /// possible, and otherwise whether something new was learned.
-    fn choose(&mut self, at: usize, latest: &[Vec<Latest>]) -> Result<Option<bool>, RenameError> {
+    fn choose(&mut self, at: usize, latest: &[Vec<Latest>]) -> Result<Option<bool>, Conflict> {
         let observer = self.observers[at];
         let call = &self.register.calls[observer.call as usize];
         let until = match installs(call.action).filter(|_| call.complete == OPEN) {
@@ -205,12 +174,13 @@ impl<'a, 'b> Renaming<'a, 'b> {
         let begun = list.partition_point(|version| version.invoke < until);
         let Some(known) = begun.checked_sub(1).map(|last| latest[observer.value as usize][last])
         else {
-            return Err(RenameError::Overwritten(self.no_version(&observer, None)));
+            let before = list.first().map_or(observer.call, |version| version.call);
+            return Err(Conflict::Inside { before, after: observer.call });
         };
         let version = &mut list[known.place as usize];
         if known.end < observer.ended.begin {
-            let installer = version.call;
-            return Err(RenameError::Overwritten(self.no_version(&observer, Some(installer))));
+            let (installer, between) = (version.call, observer.ended.call);
+            return Err(Conflict::Overwritten { observer: observer.call, installer, between });
         }
         if begun > 1 && known.other_end >= observer.ended.begin {
             return Ok(None);
@@ -227,16 +197,6 @@ impl<'a, 'b> Renaming<'a, 'b> {
             }
         }
         Ok(Some(fresh))
-    }
-
-    fn no_version(&self, observer: &Observer, installer: Option<u32>) -> OverwrittenRead {
-        let later = self.versions[observer.value as usize].first().map(|version| version.call);
-        OverwrittenRead {
-            observer: observer.call,
-            installer: installer.unwrap_or(NONE),
-            between: installer.map(|_| observer.ended.call),
-            after: later.filter(|_| installer.is_none()),
-        }
     }
 
     /// Builds the history in which versions replace values.

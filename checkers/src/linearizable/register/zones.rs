@@ -17,8 +17,19 @@
 //! precede B, but B must precede the next chain in the cycle. So every cycle contains two chains
 //! that contradict each other, and it suffices to compare pairs, which takes a sort.
 //!
+//! The time between f and s is the *zone* of a chain. If f comes first, the zone is *forward*: the
+//! chain occupies the register all that time. So no other forward zone may overlap it, and no zone
+//! may lie within it, as that of 2 does here:
+//!
+//! ```text
+//! |-write 1-|f      zone of 1      s|-read 1-|
+//!                s|-write 2-|f
+//! ```
+//!
 //! A crashed call whose value nobody observed can be ignored: it may never have happened, and
-//! nothing needs it. If its value was observed, it did happen, but it has no end.
+//! nothing needs it. If its value was observed, it did happen, but it has no end ([`OPEN`]).
+//!
+//! Calls and values are numbers here, and times are positions of events.
 
 use super::calls::{Action, INITIAL, OPEN, RegisterCall, ValueId};
 
@@ -52,33 +63,28 @@ pub(super) enum Conflict {
 
 /// The extent of a chain in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Zone {
+pub(crate) struct Zone {
     /// The earliest end; 0 for the chain of the initial value.
-    pub(super) first_end: u32,
+    pub(crate) first_end: u32,
     /// The latest start.
-    pub(super) last_begin: u32,
+    pub(crate) last_begin: u32,
     /// The call that ended first; [`NONE`] for the initial value.
-    pub(super) ends: u32,
+    pub(crate) ends: u32,
     /// The call that began last; [`NONE`] if nobody used the initial value.
-    pub(super) begins: u32,
+    pub(crate) begins: u32,
 }
 
 impl Zone {
-    const START: Zone = Zone { first_end: 0, last_begin: 0, ends: NONE, begins: NONE };
-    const EMPTY: Zone = Zone { first_end: OPEN, last_begin: 0, ends: NONE, begins: NONE };
+    pub(crate) const START: Zone = Zone { first_end: 0, last_begin: 0, ends: NONE, begins: NONE };
+    pub(crate) const EMPTY: Zone =
+        Zone { first_end: OPEN, last_begin: 0, ends: NONE, begins: NONE };
 
-    fn add(&mut self, index: u32, call: &RegisterCall) {
-        self.add_end(index, call);
-        self.add_begin(index, call);
-    }
-
-    fn add_end(&mut self, index: u32, call: &RegisterCall) {
+    /// Extends the zone by a call.
+    pub(in crate::linearizable) fn add(&mut self, index: u32, call: &RegisterCall) {
         if call.complete < self.first_end {
             (self.first_end, self.ends) = (call.complete, index);
         }
-    }
 
-    fn add_begin(&mut self, index: u32, call: &RegisterCall) {
         if self.begins == NONE || call.invoke > self.last_begin {
             (self.last_begin, self.begins) = (call.invoke, index);
         }
@@ -110,14 +116,10 @@ pub(super) struct Clusters<'a> {
     pub(super) clusters: Vec<Cluster>,
 }
 
-/// The algorithm does not apply, because two calls may have written the same value, or one may
-/// have written the initial value.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct NotUnique;
-
 impl<'a> Clusters<'a> {
-    /// Groups calls by value.
-    pub(super) fn new(calls: &'a [RegisterCall], values: usize) -> Result<Self, NotUnique> {
+    /// Groups calls by value. Returns `None` if the algorithm does not apply, because two calls may
+    /// have written the same value, or one may have written the initial value.
+    pub(super) fn new(calls: &'a [RegisterCall], values: usize) -> Option<Self> {
         let empty = Cluster {
             installer: NONE,
             next: NONE,
@@ -138,14 +140,14 @@ impl<'a> Clusters<'a> {
                 Action::Write(value) | Action::Cas(_, value) => {
                     let cluster = &mut this.clusters[value as usize];
                     if value == INITIAL || cluster.installer != NONE {
-                        return Err(NotUnique);
+                        return None;
                     }
                     cluster.installer = index;
                 }
                 Action::Refused(_) | Action::Contradiction(_) => {}
             }
         }
-        Ok(this)
+        Some(this)
     }
 
     fn add_read(&mut self, value: ValueId, index: u32) {
@@ -169,13 +171,14 @@ impl<'a> Clusters<'a> {
     /// with the chain's first value.
     pub(super) fn decide(&mut self) -> Result<Vec<(ValueId, Zone)>, Conflict> {
         self.settle_who_took_effect()?;
-        let chained = self.link()?;
-        let zones = self.chains(chained)?;
+        self.link()?;
+        let zones = self.zones()?;
         pairwise(&zones)?;
         Ok(zones)
     }
 
-    fn settle_who_took_effect(&mut self) -> Result<(), Conflict> {
+    /// Marks the installers that took effect: those that completed, or whose value was observed.
+    pub(super) fn settle_who_took_effect(&mut self) -> Result<(), Conflict> {
         let mut observed: Vec<(ValueId, u32)> = Vec::new();
         for value in 0..self.clusters.len() {
             let cluster = self.clusters[value];
@@ -217,10 +220,8 @@ impl<'a> Clusters<'a> {
         Ok(())
     }
 
-    /// Links clusters into chains. Returns the number of clusters that are not the first of a
-    /// chain.
-    fn link(&mut self) -> Result<usize, Conflict> {
-        let mut chained = 0;
+    /// Links clusters into chains. Each value can be replaced only once.
+    fn link(&mut self) -> Result<(), Conflict> {
         for value in 0..self.clusters.len() {
             let Cluster { installer, took_effect: taken, .. } = self.clusters[value];
             if !taken {
@@ -232,77 +233,49 @@ impl<'a> Clusters<'a> {
                     return Err(Conflict::ReplacedTwice(*next, installer));
                 }
                 *next = installer;
-                chained += 1;
             }
-        }
-        Ok(chained)
-    }
-
-    fn chains(&self, chained: usize) -> Result<Vec<(ValueId, Zone)>, Conflict> {
-        let mut zones = Vec::with_capacity(self.clusters.len() - chained);
-        let mut reached = 0;
-        for value in 0..self.clusters.len() as ValueId {
-            if self.is_head(value) {
-                zones.push((value, self.chain(value, &mut reached)?));
-            }
-        }
-        if reached == chained {
-            return Ok(zones);
-        }
-        Err(Conflict::Cycle(self.on_a_cycle()))
-    }
-
-    /// Walks along the levels of a chain: each installer, then the reads of its value.
-    fn chain(&self, head: ValueId, reached: &mut usize) -> Result<Zone, Conflict> {
-        let mut zone = if head == INITIAL { Zone::START } else { Zone::EMPTY };
-        let mut value = head;
-        loop {
-            let cluster = &self.clusters[value as usize];
-            if value != INITIAL {
-                self.level(&zone, cluster.installer)?;
-                zone.add(cluster.installer, &self.calls[cluster.installer as usize]);
-            }
-            if cluster.first_end != NONE {
-                self.level(&zone, cluster.first_end)?;
-                zone.add_end(cluster.first_end, &self.calls[cluster.first_end as usize]);
-                zone.add_begin(cluster.last_begin, &self.calls[cluster.last_begin as usize]);
-            }
-            if cluster.next == NONE {
-                return Ok(zone);
-            }
-            *reached += 1;
-            if let Action::Cas(_, new) = self.calls[cluster.next as usize].action {
-                value = new;
-            }
-        }
-    }
-
-    /// Checks that no call of an earlier level began after `call` had ended.
-    fn level(&self, earlier: &Zone, call: u32) -> Result<(), Conflict> {
-        let ends = self.calls[call as usize].complete;
-        if earlier.begins != NONE && ends < earlier.last_begin {
-            return Err(Conflict::Inside { before: earlier.begins, after: call });
         }
         Ok(())
     }
 
-    /// Returns a compare-and-set that no chain reaches. There is one if the chains do not contain
-    /// all clusters.
-    fn on_a_cycle(&self) -> u32 {
-        let mut led_to = vec![false; self.clusters.len()];
-        let heads = (0..self.clusters.len()).filter(|value| self.is_head(*value as ValueId));
-        for mut value in heads {
-            while let Some(cas) = self.calls.get(self.clusters[value].next as usize) {
-                if let Action::Cas(_, new) = cas.action {
-                    value = new as usize;
-                    led_to[value] = true;
-                }
+    /// Returns the zone of each chain. A value that is in none was written by a cycle of
+    /// compare-and-sets.
+    fn zones(&self) -> Result<Vec<(ValueId, Zone)>, Conflict> {
+        let mut zones = Vec::new();
+        let mut reached = vec![false; self.clusters.len()];
+        for head in (0..self.clusters.len() as ValueId).filter(|value| self.is_head(*value)) {
+            let mut zone = if head == INITIAL { Zone::START } else { Zone::EMPTY };
+            for value in self.chain(head) {
+                reached[value as usize] = true;
+                let Cluster { installer, first_end, last_begin, .. } =
+                    self.clusters[value as usize];
+                self.add_level(&mut zone, installer, installer)?;
+                self.add_level(&mut zone, first_end, last_begin)?;
             }
+            zones.push((head, zone));
         }
-        let is_lost = |value: &usize| {
-            self.clusters[*value].took_effect && !led_to[*value] && !self.is_head(*value as ValueId)
-        };
-        (0..self.clusters.len()).find(is_lost).map_or(NONE, |value| self.clusters[value].installer)
+        let lost = self.clusters.iter().zip(reached).find(|(one, seen)| one.took_effect && !seen);
+        lost.map_or(Ok(zones), |(cluster, _)| Err(Conflict::Cycle(cluster.installer)))
+    }
+
+    /// Returns the values of the chain that starts with `head`, in order.
+    pub(super) fn chain(&self, head: ValueId) -> impl Iterator<Item = ValueId> {
+        std::iter::successors(Some(head), |value| {
+            let next = self.calls.get(self.clusters[*value as usize].next as usize)?;
+            if let Action::Cas(_, new) = next.action { Some(new) } else { None }
+        })
+    }
+
+    /// Extends a zone by the next level, given by its first call to end and its last call to begin.
+    /// Fails if a call of an earlier level began after that end.
+    fn add_level(&self, zone: &mut Zone, ends: u32, begins: u32) -> Result<(), Conflict> {
+        let Some(first) = self.calls.get(ends as usize) else { return Ok(()) };
+        if first.complete < zone.last_begin {
+            return Err(Conflict::Inside { before: zone.begins, after: ends });
+        }
+        zone.add(ends, first);
+        zone.add(begins, &self.calls[begins as usize]);
+        Ok(())
     }
 
     /// Returns whether a chain starts with this value: it is the initial value, or a write

@@ -2,7 +2,6 @@
 
 use super::timeline::EventKind;
 use super::{ReachedConfig, Search};
-use crate::model::Effect;
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
 
@@ -165,7 +164,7 @@ impl<const N: usize> Search<'_, '_, N> {
             .collect();
         for at in 0..self.slots.crashed.len() {
             let taken = self.used.count(config.used, at as u32) as usize;
-            open.extend(self.slots.crashed[at].calls.get(taken));
+            open.extend(self.slots.crashed[at].get(taken));
         }
         open.sort_unstable();
         let (possible, impossible) = open
@@ -202,8 +201,7 @@ impl<const N: usize> Search<'_, '_, N> {
         let mut order = Vec::with_capacity(path.len());
         let mut before = 0;
         for node in path {
-            let class = self.timeline.class_of[node.call as usize];
-            if self.timeline.effects[class as usize] == Effect::Overwrites {
+            if self.overwrites(node.call) {
                 while let Some((_, call)) = hidden.next_if(|(invoked, _)| *invoked < node.at) {
                     before = self.step(before, call).as_slice().first().copied().unwrap_or(before);
                     order.push(LinearizedCall { call: call as usize, state: before });

@@ -6,12 +6,6 @@ use crate::model::Effect;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// Crashed calls with the same input, in the order of their invocations.
-pub(super) struct CrashedCalls {
-    pub(super) class: u32,
-    pub(super) calls: Vec<u32>,
-}
-
 #[derive(Clone, Copy)]
 struct Slot {
     call: u32,
@@ -26,7 +20,8 @@ pub(super) struct Slots<const N: usize> {
     pub(super) observers: Bits<N>,
     /// Slots of calls that overwrite the state, whatever it was.
     pub(super) overwriters: Bits<N>,
-    pub(super) crashed: Vec<CrashedCalls>,
+    /// The crashed calls of each class, in the order of their invocations.
+    pub(super) crashed: Vec<Vec<u32>>,
     /// For each class in `crashed`, the class that can replace it.
     pub(super) replacements: Replacements,
     crashed_at: HashMap<u32, usize, FxBuildHasher>,
@@ -77,11 +72,11 @@ impl<const N: usize> Slots<N> {
 
     pub(super) fn crash(&mut self, call: u32, class: u32, stand_in: Option<u32>) {
         let at = *self.crashed_at.entry(class).or_insert_with(|| {
-            self.crashed.push(CrashedCalls { class, calls: Vec::new() });
+            self.crashed.push(Vec::new());
             self.replacements.add(class, stand_in);
             self.crashed.len() - 1
         });
-        self.crashed[at].calls.push(call);
+        self.crashed[at].push(call);
     }
 
     pub(super) fn slot_of(&self, call: u32) -> usize {

@@ -1,9 +1,34 @@
-//! Groups of values that operations link.
+//! Numbers for the values of a history, and groups of values that operations link.
 
 use crate::value::Value;
 use hashbrown::HashMap;
 use petgraph::unionfind::UnionFind;
 use rustc_hash::FxBuildHasher;
+
+/// Numbers values in the order in which they appear, without copying them.
+#[derive(Default)]
+pub(super) struct Numbers<'a> {
+    /// The values by number.
+    pub(super) values: Vec<&'a Value>,
+    /// Most values are integers, which this finds without following a reference.
+    integers: HashMap<i64, u32, FxBuildHasher>,
+    others: HashMap<&'a Value, u32, FxBuildHasher>,
+}
+
+impl<'a> Numbers<'a> {
+    /// Returns the number of a value.
+    pub(super) fn id(&mut self, value: &'a Value) -> u32 {
+        let next = self.values.len() as u32;
+        let id = match value {
+            Value::Int(n) => *self.integers.entry(*n).or_insert(next),
+            other => *self.others.entry(other).or_insert(next),
+        };
+        if id == next {
+            self.values.push(value);
+        }
+        id
+    }
+}
 
 /// Groups of values, identified by any of their members. Each value begins in a group of its own.
 #[derive(Default)]
