@@ -45,6 +45,9 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
         Some(ModelKind::Mutex) => locks(history),
         Some(ModelKind::Register) if has_rows(history) => Vec::new(),
         Some(ModelKind::Register) if !names.contains("cas") => registers(history),
+        Some(ModelKind::Set) if history.ops().any(|op| op.f().as_str() != op.verb()) => {
+            vec![ModelKind::Counter]
+        }
         Some(kind) => vec![kind],
         None if within(&["txn"]) && uses_long_names(history) => vec![ModelKind::MultiRegister],
         None if within(&["add", "read"]) => {
