@@ -31,9 +31,7 @@
 
 mod atomicity;
 mod causal;
-mod causes;
 mod checker;
-mod cycles;
 mod derived;
 mod explain;
 mod operations;
@@ -62,16 +60,5 @@ struct UnexplainedViolation {
     causes: BTreeSet<Node>,
 }
 
-/// The result of one of the checks in this module.
-#[derive(Debug)]
-struct CheckResult(Option<UnexplainedViolation>);
-
-impl CheckResult {
-    fn holds() -> CheckResult {
-        CheckResult(None)
-    }
-
-    fn broken(broken: UnexplainedViolation) -> CheckResult {
-        CheckResult(Some(broken))
-    }
-}
+/// The violation of a model, if there is one. An error explains why the model is undecided.
+type CheckResult = Result<Option<UnexplainedViolation>, String>;

@@ -12,35 +12,68 @@
 //! For each session only the last such `w2` matters, as in AWDIT (PLDI 2025), so both checks take
 //! O(n · sessions).
 
-use super::causes::Causes;
-use super::{CheckResult, UnexplainedViolation};
+use super::{CheckResult, Options, UnexplainedViolation};
+use crate::linearizable::Unknown;
 use crate::models::Model;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
-use crate::transactions::weak::{BLOCK, Clocks, Edge, EdgeSet, Graph, Level, infer};
+use crate::transactions::weak::{BLOCK, Clocks, Edge, EdgeSet, Graph, infer_causal};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-/// Passes to `take` each pair of writes whose order a read demands.
-fn demands(registers: &ReadsFrom<'_>, order: &[Node], mut take: impl FnMut(Edge)) {
-    infer(registers, Level::Causal, order, &mut take);
+/// Passes to `take` each pair of writes whose order a read demands. Fails at the time limit.
+fn demands(
+    registers: &ReadsFrom<'_>,
+    order: &[Node],
+    options: &Options<'_>,
+    mut take: impl FnMut(Edge),
+) -> Result<(), String> {
+    infer_causal(registers, order, &|| options.is_stopped(), &mut take);
+    in_time(options)
+}
+
+/// Returns these pairs, each as `to << 32 | from`. Fails at the limit of time or memory.
+fn pairs(
+    registers: &ReadsFrom<'_>,
+    order: &[Node],
+    options: &Options<'_>,
+) -> Result<Vec<u64>, String> {
+    let edges = RefCell::new(EdgeSet::default());
+    // The graph of the pairs needs as much memory again.
+    let is_full = || edges.borrow().bytes() > options.bytes / 2;
+    let stop = || is_full() || options.is_stopped();
+    infer_causal(registers, order, &stop, &mut |edge| edges.borrow_mut().add(edge));
+    if is_full() {
+        return Err(Unknown::Bytes(options.bytes).to_string());
+    }
+    in_time(options).map(|()| edges.into_inner().edges())
+}
+
+fn in_time(options: &Options<'_>) -> Result<(), String> {
+    if options.is_stopped() { Err(Unknown::Stopped.to_string()) } else { Ok(()) }
+}
+
+/// Returns the operations that prove that `from` comes causally before `to`.
+fn proof(graph: &Graph<'_, '_>, from: Node, to: Node) -> impl Iterator<Item = Node> + use<> {
+    let path = (from != INITIAL).then(|| graph.path(from, to, usize::MAX)).flatten();
+    path.into_iter().flatten().chain([from, to]).filter(|node| *node != INITIAL)
 }
 
 /// Checks causal consistency. `order` must respect the causal order.
-pub(super) fn consistent(registers: &ReadsFrom<'_>, order: &[Node]) -> CheckResult {
-    let mut edges = EdgeSet::default();
-    let mut initial = false;
-    demands(registers, order, |edge| match edge.to {
-        INITIAL => initial = true,
-        _ => edges.add(edge),
-    });
-    let mut pairs = edges.edges();
+pub(super) fn consistent(
+    registers: &ReadsFrom<'_>,
+    order: &[Node],
+    options: &Options<'_>,
+) -> CheckResult {
+    let mut pairs = pairs(registers, order, options)?;
+    let initial = pairs.iter().any(|pair| (pair >> 32) as Node == INITIAL);
     pairs.sort_unstable();
     pairs.dedup();
-    let broken = overwritten(registers, order, &pairs);
+    let broken = overwritten(registers, order, &pairs, options)?;
     if !initial && broken.is_empty() {
-        return CheckResult::holds();
+        return Ok(None);
     }
     let (mut readers, mut first) = (BTreeSet::new(), None::<Edge>);
-    demands(registers, order, |edge| {
+    demands(registers, order, options, |edge| {
         let pair = u64::from(edge.to) << 32 | u64::from(edge.from);
         if edge.to == INITIAL || broken.binary_search(&pair).is_ok() {
             readers.insert(edge.reader);
@@ -48,24 +81,24 @@ pub(super) fn consistent(registers: &ReadsFrom<'_>, order: &[Node]) -> CheckResu
                 first = Some(edge);
             }
         }
-    });
-    let mut causes = Causes::default();
-    if let Some(edge) = first {
-        let graph = Graph::new(registers, &[]);
-        causes.causal(&graph, edge.to, edge.from);
-        causes.causal(&graph, edge.from, edge.reader);
-    }
-    CheckResult::broken(UnexplainedViolation {
-        violations: readers.len() as u64,
-        causes: causes.nodes,
-    })
+    })?;
+    let graph = Graph::new(registers, &[]);
+    let steps = first.iter().flat_map(|edge| [(edge.to, edge.from), (edge.from, edge.reader)]);
+    let causes = steps.flat_map(|(from, to)| proof(&graph, from, to)).collect();
+    Ok(Some(UnexplainedViolation { violations: readers.len() as u64, causes }))
 }
 
 /// Returns those pairs whose `to` comes causally before their `from`. Pairs are sorted, and each
 /// is `to << 32 | from`.
-fn overwritten(registers: &ReadsFrom<'_>, order: &[Node], pairs: &[u64]) -> Vec<u64> {
+fn overwritten(
+    registers: &ReadsFrom<'_>,
+    order: &[Node],
+    pairs: &[u64],
+    options: &Options<'_>,
+) -> Result<Vec<u64>, String> {
     let mut found = Vec::new();
     for first in (1..registers.sessions()).step_by(BLOCK) {
+        in_time(options)?;
         let width = BLOCK.min(registers.sessions() - first);
         let inside = |pair: &u64| {
             let session = registers.session((pair >> 32) as Node) as usize;
@@ -83,40 +116,33 @@ fn overwritten(registers: &ReadsFrom<'_>, order: &[Node], pairs: &[u64]) -> Vec<
         found.extend(behind);
     }
     found.sort_unstable();
-    found
+    Ok(found)
 }
 
 /// Checks causal convergence. `order` must respect the causal order.
-pub(super) fn convergent(registers: &ReadsFrom<'_>, order: &[Node]) -> CheckResult {
-    let mut edges = EdgeSet::default();
-    demands(registers, order, |edge| edges.add(edge));
-    let graph = Graph::new(registers, &edges.edges());
-    let Err(cycle) = graph.order() else { return CheckResult::holds() };
+pub(super) fn convergent(
+    registers: &ReadsFrom<'_>,
+    order: &[Node],
+    options: &Options<'_>,
+) -> CheckResult {
+    let graph = Graph::new(registers, &pairs(registers, order, options)?);
+    let Err(cycle) = graph.order() else { return Ok(None) };
     let cycle = graph.shorten(cycle);
-    let mut causes = Causes::default();
-    causes.nodes.extend(cycle.iter().copied().filter(|node| *node != INITIAL));
+    let mut causes: BTreeSet<_> = cycle.iter().copied().filter(|node| *node != INITIAL).collect();
     let next = cycle.iter().skip(1).chain(cycle.first());
-    let steps: BTreeSet<(Node, Node)> = cycle.iter().copied().zip(next.copied()).collect();
-    let mut explained = BTreeSet::new();
-    let mut readers = Vec::new();
+    let mut steps: BTreeSet<(Node, Node)> = cycle.iter().copied().zip(next.copied()).collect();
+    let base = Graph::new(registers, &[]);
     let components = graph.components();
     let mut keys = BTreeSet::new();
-    demands(registers, order, |edge| {
+    demands(registers, order, options, |edge| {
         if components.same(edge.from, edge.to) {
             keys.insert(edge.key);
         }
-        if steps.contains(&(edge.from, edge.to)) && explained.insert((edge.from, edge.to)) {
-            readers.push(edge);
+        if steps.remove(&(edge.from, edge.to)) {
+            causes.extend(proof(&base, edge.from, edge.reader));
         }
-    });
-    let base = Graph::new(registers, &[]);
-    for edge in readers {
-        causes.causal(&base, edge.from, edge.reader);
-    }
-    CheckResult::broken(UnexplainedViolation {
-        violations: keys.len() as u64,
-        causes: causes.nodes,
-    })
+    })?;
+    Ok(Some(UnexplainedViolation { violations: keys.len() as u64, causes }))
 }
 
 /// Describes the violation if the causal order itself has a cycle: some reads saw effects that

@@ -8,7 +8,7 @@ use super::operations::Operations;
 use super::past::CausalPasts;
 use super::view::View;
 use super::views::Views;
-use super::{UnexplainedViolation, causal, cycles, explain, reduce, sequential};
+use super::{CheckResult, UnexplainedViolation, causal, explain, reduce, sequential};
 use crate::evidence::Evidence;
 use crate::history::History;
 use crate::linearizable::{self, ModelKind, Options};
@@ -17,8 +17,6 @@ use crate::transactions::Table;
 use crate::transactions::registers::{Node, ReadsFrom};
 use crate::transactions::weak::Graph;
 use crate::verdict::{Anomaly, Valid};
-use rayon::iter::{IntoParallelIterator, ParallelIterator};
-use std::collections::BTreeSet;
 
 /// The result for one model.
 #[derive(Clone, Debug, PartialEq)]
@@ -80,7 +78,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
                 Some(result) => result,
                 None => match &registers {
                     _ if model == Model::Linearizable => self.linearizable(u64::MAX),
-                    Err(why) => undecided(model, format!("{model} is undecided: {why}.")),
+                    Err(why) => undecided(model, why),
                     Ok(registers) => self.one(registers, model),
                 },
             };
@@ -131,9 +129,9 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             return self.sequential(registers);
         }
         match find(registers, model, &self.options) {
-            Err(why) => undecided(model, format!("{model} is undecided: {why}.")),
+            Err(why) => undecided(model, &why),
             Ok(None) => match self.assumption(registers) {
-                Some(why) => undecided(model, format!("{model} is undecided: {why}.")),
+                Some(why) => undecided(model, &why),
                 None => holds(model),
             },
             Ok(Some(broken)) => explain(registers, model, &broken),
@@ -156,9 +154,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             }
             (None, None) => return None,
         };
-        let why = Some(anomaly.explanation.clone());
-        let anomaly = Some(anomaly);
-        Some(ModelResult { model, valid: Valid::False, why, violations, anomaly, implied_by: None })
+        Some(violated(model, violations, anomaly))
     }
 
     /// Returns the assumption that does not hold, so that the model cannot be reported as
@@ -195,25 +191,15 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         let mut found = sequential::check(registers, &self.options);
         if found.anomalies.is_empty() {
             let open = |ops: &Operations| ops.refusals_without_value + ops.crashed_cas > 0;
-            let assumption = self
-                .operations
-                .as_ref()
-                .is_ok_and(open)
-                .then(|| self.assumption(registers))
-                .flatten();
+            let is_open = self.operations.as_ref().is_ok_and(open);
+            let assumption = self.assumption(registers).filter(|_| is_open);
             return match found.undecided.or(assumption) {
-                Some(why) => {
-                    undecided(Model::Sequential, format!("sequential is undecided: {why}."))
-                }
+                Some(why) => undecided(Model::Sequential, &why),
                 None => holds(Model::Sequential),
             };
         }
         let violations = sequential::keys_broken(registers, &found.anomalies, &self.options);
-        let anomaly = found.anomalies.swap_remove(0);
-        let why = Some(anomaly.explanation.clone());
-        let model = Model::Sequential;
-        let anomaly = Some(anomaly);
-        ModelResult { model, valid: Valid::False, why, violations, anomaly, implied_by: None }
+        violated(Model::Sequential, violations, found.anomalies.swap_remove(0))
     }
 }
 
@@ -232,15 +218,7 @@ fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolatio
     let explanation =
         explanation.unwrap_or_else(|| format!("No order of these operations satisfies {model}."));
     let kind = format!("not-{}", model.name());
-    let anomaly = anomaly(&kind, explanation, ops);
-    ModelResult {
-        model,
-        valid: Valid::False,
-        why: Some(anomaly.explanation.clone()),
-        violations: broken.violations,
-        anomaly: Some(anomaly),
-        implied_by: None,
-    }
+    violated(model, broken.violations, anomaly(&kind, explanation, ops))
 }
 
 /// Derives the result for a model from the results so far.
@@ -275,8 +253,14 @@ fn holds(model: Model) -> ModelResult {
     ModelResult { model, valid, why: None, violations: 0, anomaly: None, implied_by: None }
 }
 
-fn undecided(model: Model, why: String) -> ModelResult {
-    ModelResult { valid: Valid::Unknown, why: Some(why), ..holds(model) }
+fn undecided(model: Model, why: &str) -> ModelResult {
+    let why = Some(format!("{model} is undecided: {why}."));
+    ModelResult { valid: Valid::Unknown, why, ..holds(model) }
+}
+
+fn violated(model: Model, violations: u64, anomaly: Anomaly) -> ModelResult {
+    let (why, anomaly) = (Some(anomaly.explanation.clone()), Some(anomaly));
+    ModelResult { model, valid: Valid::False, why, violations, anomaly, implied_by: None }
 }
 
 fn anomaly(kind: &str, explanation: String, ops: Vec<crate::history::OpIndex>) -> Anomaly {
@@ -296,13 +280,8 @@ fn breaks(part: &Table, model: Model) -> bool {
     registers.flaws().is_empty() && matches!(find(&registers, model, &options), Ok(Some(_)))
 }
 
-/// Returns a violation of one of the models weaker than sequential consistency. An error explains
-/// why the model is undecided.
-fn find(
-    registers: &ReadsFrom<'_>,
-    model: Model,
-    options: &Options<'_>,
-) -> Result<Option<UnexplainedViolation>, String> {
+/// Returns a violation of one of the models weaker than sequential consistency.
+fn find(registers: &ReadsFrom<'_>, model: Model, options: &Options<'_>) -> CheckResult {
     if model == Model::Pram {
         // Causal memory implies PRAM, and its views are found faster because more of the order is
         // known.
@@ -316,7 +295,7 @@ fn find(
         Err(cycle) => return Ok(Some(causal::circular(registers, cycle, model))),
     };
     match model {
-        Model::Causal => Ok(causal::consistent(registers, &order).0),
+        Model::Causal => causal::consistent(registers, &order, options),
         Model::CausalMemory => {
             let pasts = CausalPasts::new(registers, &order, options.bytes).ok_or_else(|| {
                 format!(
@@ -328,74 +307,30 @@ fn find(
             })?;
             views(registers, &Views::new(registers, Some(pasts)), options)
         }
-        _ => Ok(causal::convergent(registers, &order).0),
+        _ => causal::convergent(registers, &order, options),
     }
 }
 
 /// Checks the views of all processes, several at a time.
-fn views(
-    registers: &ReadsFrom<'_>,
-    views: &Views<'_, '_>,
-    options: &Options<'_>,
-) -> Result<Option<UnexplainedViolation>, String> {
-    let stop = || options.stop.is_some_and(|stop| stop());
+fn views(registers: &ReadsFrom<'_>, views: &Views<'_, '_>, options: &Options<'_>) -> CheckResult {
+    let stop = || options.is_stopped();
     let longest = (1..registers.sessions() as u32).map(|session| registers.session_nodes(session));
     let longest = longest.map(|nodes| nodes.len()).max().unwrap_or(0);
     if longest * registers.sessions() * size_of::<u32>() > options.bytes {
         let limit = options.bytes >> 20;
         return Err(format!("the view of a client needs more than {limit} MiB"));
     }
-    let is_broken = |session: u32| {
-        if stop() {
-            return None;
-        }
-        view_of(views, session, false, &stop).ok().map(|found| found.is_some())
-    };
-    let sessions = 1..registers.sessions() as u32;
-    let broken: Vec<Option<bool>> = if options.threads == 1 {
-        sessions.map(is_broken).collect()
-    } else {
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
-        match pool {
-            Ok(pool) => pool.install(|| sessions.into_par_iter().map(is_broken).collect()),
-            Err(_) => sessions.map(is_broken).collect(),
-        }
-    };
+    let sessions = (1..registers.sessions() as u32).collect();
+    let broken = linearizable::in_parallel(options, sessions, |session: u32, _| {
+        if stop() { None } else { View::new(views, session).is_broken(&stop) }
+    });
     let violations = broken.iter().filter(|broken| **broken == Some(true)).count() as u64;
     let Some(first) = broken.iter().position(|broken| *broken == Some(true)) else {
         let open = broken.iter().any(Option::is_none);
         return if open { Err("the check reached its time limit".into()) } else { Ok(None) };
     };
-    let first = view_of(views, first as u32 + 1, true, &|| false).ok().flatten();
-    Ok(first.map(|first| UnexplainedViolation { violations, ..first }))
-}
-
-/// The check was stopped before it was done.
-#[derive(Debug)]
-struct Stopped;
-
-/// Returns why the process of a session has no valid view, if it has none. With `with_causes`, also
-/// returns the operations that this depends on.
-fn view_of(
-    views: &Views<'_, '_>,
-    session: u32,
-    with_causes: bool,
-    stop: &dyn Fn() -> bool,
-) -> Result<Option<UnexplainedViolation>, Stopped> {
-    let mut view = View::new(views, session);
-    let conclusion = match view.conclude(stop) {
-        Ok(true) => cycles::among(&view).map_or(Ok(()), Err),
-        Ok(false) => return Err(Stopped),
-        Err(stage) => Err(stage),
-    };
-    Ok(conclusion.err().map(|stage| UnexplainedViolation {
-        violations: 1,
-        causes: if with_causes {
-            view.derived.causes(views, session, &stage)
-        } else {
-            BTreeSet::new()
-        },
-    }))
+    let causes = View::new(views, first as u32 + 1).causes();
+    Ok(Some(UnexplainedViolation { violations, causes }))
 }
 
 /// Returns the first session without a valid view, for the models that require views.
@@ -410,7 +345,5 @@ fn first_broken(registers: &ReadsFrom<'_>, model: Model) -> Option<u32> {
     };
     let views = Views::new(registers, pasts);
     let mut sessions = 1..registers.sessions() as u32;
-    sessions.find(|session| {
-        view_of(&views, *session, false, &|| false).is_ok_and(|found| found.is_some())
-    })
+    sessions.find(|session| View::new(&views, *session).is_broken(&|| false) == Some(true))
 }

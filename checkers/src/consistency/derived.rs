@@ -1,8 +1,10 @@
 //! The demands derived for a view, in order, and the operations that a violation depends on.
 
 use super::views::Views;
+use crate::graph::Paths;
+use crate::grouped::Grouped;
 use crate::transactions::registers::{INITIAL, Node};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 /// Write `from` must come before write `to`, because a reader saw `to` but comes after `from`.
 #[derive(Clone, Copy, Debug)]
@@ -58,10 +60,26 @@ impl DerivedOrder {
                 open.extend(cycle.iter().zip(next).map(|(a, b)| (*a, *b, all)));
             }
         }
+        let registers = views.registers;
+        let into =
+            Grouped::new(registers.len(), || self.demands.iter().map(|one| one.to).zip(0..all));
+        let mut paths = Paths::new(registers.len());
         while let Some((from, to, limit)) = open.pop() {
             nodes.extend([from, to]);
-            for (step, demand) in self.path(views, session, from, to, limit) {
-                nodes.insert(step);
+            // The label of a step is its first operation, or the number of its demand after those.
+            let before = |node: Node| {
+                let is_causal = views.causal() || registers.session(node) == session;
+                let reads = registers.reads(node).iter().filter(move |_| is_causal);
+                let kept = reads.filter_map(|read| read.writer()).chain(registers.before(node));
+                let demands = into.of(node).iter().filter(move |number| **number < limit);
+                let step = |at: &usize| (self.demands[*at].from, (registers.len() + at) as u32);
+                kept.filter(|node| *node != INITIAL)
+                    .map(|node| (node, node))
+                    .chain(demands.map(step))
+            };
+            for label in paths.shortest((to, from), usize::MAX, before).unwrap_or_default() {
+                let demand = (label as usize).checked_sub(registers.len());
+                nodes.extend(demand.is_none().then_some(label));
                 let Some(number) = demand.filter(|number| done.insert(*number)) else { continue };
                 let Demand { from, to, reader } = self.demands[number];
                 nodes.extend([from, to, reader]);
@@ -71,61 +89,4 @@ impl DerivedOrder {
         nodes.remove(&INITIAL);
         nodes
     }
-
-    /// Returns a shortest path from one operation to a later one: its steps, each with the demand
-    /// that it uses, if any. Only the first `limit` demands may be used.
-    fn path(
-        &self,
-        views: &Views<'_, '_>,
-        session: u32,
-        from: Node,
-        to: Node,
-        limit: usize,
-    ) -> Vec<(Node, Option<usize>)> {
-        let registers = views.registers;
-        let mut into: BTreeMap<Node, Vec<usize>> = BTreeMap::new();
-        for (number, demand) in self.demands.iter().enumerate().take(limit) {
-            into.entry(demand.to).or_default().push(number);
-        }
-        let mut next_of: BTreeMap<Node, (Node, Option<usize>)> = BTreeMap::new();
-        let mut queue = VecDeque::from([to]);
-        while let Some(node) = queue.pop_front() {
-            let causal = views.causal() || registers.session(node) == session;
-            let reads = registers.reads(node).iter().filter(|_| causal);
-            let before = reads
-                .filter_map(|read| read.writer())
-                .chain(registers.before(node))
-                .map(|before| (before, None));
-            let demands = into.get(&node).into_iter().flatten();
-            let demands = demands.map(|number| (self.demands[*number].from, Some(*number)));
-            for (before, demand) in before.chain(demands) {
-                if before == INITIAL || next_of.contains_key(&before) {
-                    continue;
-                }
-                next_of.insert(before, (node, demand));
-                if before == from {
-                    return collect_path(&next_of, from, to);
-                }
-                queue.push_back(before);
-            }
-        }
-        Vec::new()
-    }
-}
-
-fn collect_path(
-    next_of: &BTreeMap<Node, (Node, Option<usize>)>,
-    from: Node,
-    to: Node,
-) -> Vec<(Node, Option<usize>)> {
-    let mut path = Vec::new();
-    let mut node = from;
-    while let Some((next, demand)) = next_of.get(&node) {
-        path.push((node, *demand));
-        node = *next;
-        if node == to {
-            break;
-        }
-    }
-    path
 }

@@ -3,10 +3,10 @@
 //! The history has only a handful of operations, so everything is derived again in the simplest
 //! way: edges with reasons, paths between them, and the read that contradicts them.
 
+use crate::graph::Paths;
 use crate::models::Model;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
 use crate::transactions::{Action, MicroOp};
-use std::collections::BTreeMap;
 
 /// The reason why one operation comes before another.
 #[derive(Clone)]
@@ -86,32 +86,13 @@ impl Explainer<'_, '_> {
 
     /// Returns a shortest path that uses only the first `limit` edges, as a list of edges.
     fn path(&self, from: Node, to: Node, limit: usize) -> Option<Vec<usize>> {
-        let mut reached_by: BTreeMap<Node, usize> = BTreeMap::new();
-        let mut layer = vec![from];
-        while !layer.is_empty() {
-            let mut next = Vec::new();
-            for node in layer {
-                let edges = self.edges.iter().enumerate().take(limit);
-                for (at, edge) in edges.filter(|(_, edge)| edge.from == node) {
-                    if reached_by.contains_key(&edge.to) {
-                        continue;
-                    }
-                    reached_by.insert(edge.to, at);
-                    if edge.to != to {
-                        next.push(edge.to);
-                        continue;
-                    }
-                    let mut path = vec![at];
-                    while self.edges[path[path.len() - 1]].from != from {
-                        path.push(reached_by[&self.edges[path[path.len() - 1]].from]);
-                    }
-                    path.reverse();
-                    return Some(path);
-                }
-            }
-            layer = next;
-        }
-        None
+        let edges = |node: Node| {
+            let own =
+                self.edges[..limit].iter().zip(0..).filter(move |(edge, _)| edge.from == node);
+            own.map(|(edge, at)| (edge.to, at))
+        };
+        let path = Paths::new(self.registers.len()).shortest((from, to), usize::MAX, edges)?;
+        Some(path.into_iter().rev().map(|at| at as usize).collect())
     }
 
     /// Returns a shortest cycle.

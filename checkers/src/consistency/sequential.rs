@@ -26,7 +26,7 @@ pub(super) fn check(registers: &ReadsFrom<'_>, options: &Options<'_>) -> Conclus
 }
 
 fn search(registers: &ReadsFrom<'_>, options: &Options<'_>, steps: u64) -> Conclusion {
-    let stopped = || options.stop.is_some_and(|stop| stop());
+    let stopped = || options.is_stopped();
     let options = serial::Options { steps: options.steps.min(steps), stop: Some(&stopped) };
     serial::check(registers, Goal::SessionSerializable, &options)
 }

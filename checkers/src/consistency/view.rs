@@ -1,6 +1,8 @@
 //! The view of one process: the operations that must come before each of its own, closed under
 //! the demands that follow from them. [`views`](super::views) explains why this suffices.
 
+mod cycles;
+
 use super::derived::{Contradiction, DerivedOrder};
 use super::views::Views;
 use crate::transactions::registers::{INITIAL, Node};
@@ -59,8 +61,19 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
         }
     }
 
-    /// Derives all demands. Returns `false` if stopped before that.
-    pub(super) fn conclude(&mut self, stop: &dyn Fn() -> bool) -> Result<bool, Contradiction> {
+    /// Returns whether the process has no valid view; `None` if stopped before that is known.
+    pub(super) fn is_broken(mut self, stop: &dyn Fn() -> bool) -> Option<bool> {
+        self.conclude(stop).map_or(Some(true), |is_done| is_done.then_some(false))
+    }
+
+    /// Returns the operations because of which the process has no valid view.
+    pub(super) fn causes(mut self) -> BTreeSet<Node> {
+        let Err(contradiction) = self.conclude(&|| false) else { return BTreeSet::new() };
+        self.derived.causes(self.views, self.own as u32 + 1, &contradiction)
+    }
+
+    /// Derives all demands and checks that they form no cycle. Returns `false` if stopped.
+    fn conclude(&mut self, stop: &dyn Fn() -> bool) -> Result<bool, Contradiction> {
         let mut examined = 0;
         while let Some(at) = self.dirty.pop_first() {
             self.examine(at as usize)?;
@@ -69,7 +82,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
                 return Ok(false);
             }
         }
-        Ok(true)
+        cycles::among(self).map_or(Ok(true), Err)
     }
 
     fn count(&self, at: usize, slot: usize) -> u32 {
@@ -104,11 +117,8 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
         }
         for read in views.registers.reads(reader) {
             let Some(source) = read.writer() else { continue };
-            let writers = views.registers.writers(read.key);
-            for range in views.writer_ranges(read.key) {
-                let slot = range.slot as usize;
+            for &(slot, writers) in views.writers.of(read.key) {
                 let seen = views.first(slot) + self.count(at, slot);
-                let writers = &writers[range.begin as usize..range.end as usize];
                 let Some(last) = writers.partition_point(|node| *node < seen).checked_sub(1) else {
                     continue;
                 };

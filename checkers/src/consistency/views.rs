@@ -19,48 +19,28 @@
 //! same time; for causal memory, also the causal past of all operations (`past`).
 
 use super::past::CausalPasts;
+use crate::grouped::Grouped;
 use crate::transactions::registers::{Node, ReadsFrom};
-
-/// The writers of a key in one session, as a range of the key's writers.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct WriterRange {
-    pub(super) slot: u32,
-    pub(super) begin: u32,
-    pub(super) end: u32,
-}
 
 /// The data that the views of all processes share.
 pub(super) struct Views<'r, 't> {
     pub(super) registers: &'r ReadsFrom<'t>,
     /// The causal past of each operation; `None` for PRAM.
     pub(super) pasts: Option<CausalPasts>,
-    starts: Vec<u32>,
-    writer_ranges: Vec<WriterRange>,
+    /// The writers of each key, session by session, each with its slot.
+    pub(super) writers: Grouped<(usize, &'r [Node])>,
 }
 
 impl<'r, 't> Views<'r, 't> {
     /// Prepares the views. Causal memory needs the causal past of each operation, PRAM does not.
     pub(super) fn new(registers: &'r ReadsFrom<'t>, pasts: Option<CausalPasts>) -> Self {
-        let mut views = Views { registers, pasts, starts: vec![0], writer_ranges: Vec::new() };
-        for key in 0..registers.keys() as u32 {
-            let writers = registers.writers(key);
-            let mut begin = 0;
-            while begin < writers.len() {
-                let session = registers.session(writers[begin]);
-                let last = registers.session_nodes(session).end;
-                let end = begin + writers[begin..].partition_point(|writer| *writer < last);
-                let range = WriterRange { slot: session - 1, begin: begin as u32, end: end as u32 };
-                views.writer_ranges.push(range);
-                begin = end;
-            }
-            views.starts.push(views.writer_ranges.len() as u32);
-        }
-        views
-    }
-
-    pub(super) fn writer_ranges(&self, key: u32) -> &[WriterRange] {
-        &self.writer_ranges
-            [self.starts[key as usize] as usize..self.starts[key as usize + 1] as usize]
+        let slot = move |node: Node| registers.session(node) as usize - 1;
+        let of_key = move |key: u32| {
+            let sessions = registers.writers(key).chunk_by(move |a, b| slot(*a) == slot(*b));
+            sessions.map(move |writers| (key, (slot(writers[0]), writers)))
+        };
+        let all = || (0..registers.keys() as u32).flat_map(of_key);
+        Views { registers, pasts, writers: Grouped::new(registers.keys(), all) }
     }
 
     /// Returns the number of sessions.

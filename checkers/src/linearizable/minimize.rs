@@ -147,7 +147,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
 
     /// Returns whether the checks or the time are used up.
     fn is_over(&self) -> bool {
-        self.checks == 0 || self.options.stop.is_some_and(|stop| stop())
+        self.checks == 0 || self.options.is_stopped()
     }
 
     /// Checks whether this part fails in the same way. If so, it becomes the best history so far.

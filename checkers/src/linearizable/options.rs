@@ -41,6 +41,13 @@ impl Default for Options<'_> {
     }
 }
 
+impl Options<'_> {
+    /// Returns whether the caller wants the check to end.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.stop.is_some_and(|stop| stop())
+    }
+}
+
 impl fmt::Debug for Options<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Options")

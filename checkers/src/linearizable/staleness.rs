@@ -28,7 +28,7 @@ pub struct Staleness {
 /// Measures how stale reads are. Takes about forty times as long as a check by zones for keys with
 /// stale reads, and twice as long for others.
 pub fn staleness(history: &History, options: &Options<'_>) -> Staleness {
-    let stop = || options.stop.is_some_and(|stop| stop());
+    let stop = || options.is_stopped();
     let is_timed = history.events().last().is_some_and(is_timed);
     let mut found = Staleness { stale: Vec::new(), fresh: 0, invalid: 0, undecided: 0, is_timed };
     for group in history.by_key().groups() {

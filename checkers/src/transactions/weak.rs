@@ -21,7 +21,7 @@ mod graph;
 mod infer;
 mod witness;
 
-pub(crate) use causal::{BLOCK, Clocks};
+pub(crate) use causal::{BLOCK, Clocks, infer as infer_causal};
 pub(crate) use graph::Graph;
 pub(crate) use infer::{EdgeSet, infer};
 

@@ -345,3 +345,15 @@ fn a_minimal_history_shows_the_same_anomaly_as_the_whole() {
         assert_eq!((found.as_str(), small.operations().len()), expected);
     }
 }
+
+#[test]
+fn causal_checks_respect_the_limits_of_time_and_memory() {
+    use quorate_checkers::{consistency, models::Model};
+    let history = successive("0 write 1 1; 0 write 2 2; 0 read null 1");
+    let free = Options::default();
+    let limited = [free, Options { stop: Some(&|| true), ..free }, Options { bytes: 0, ..free }];
+    for model in [Model::Causal, Model::CausalConvergence] {
+        let verdicts = limited.map(|options| consistency::check(&history, &[model], options).valid);
+        assert_eq!(verdicts, [Valid::False, Valid::Unknown, Valid::Unknown]);
+    }
+}

@@ -78,10 +78,16 @@ struct WriterRange {
     next: usize,
 }
 
-pub(super) fn infer(registers: &ReadsFrom<'_>, order: &[Node], add: &mut impl FnMut(Edge)) {
+/// Infers the edges, block by block, until `stop` returns true.
+pub(crate) fn infer(
+    registers: &ReadsFrom<'_>,
+    order: &[Node],
+    stop: &dyn Fn() -> bool,
+    add: &mut impl FnMut(Edge),
+) {
     let reads = registers.reads_by_key();
     let mut ranges = Vec::new();
-    for first in (1..registers.sessions()).step_by(BLOCK) {
+    for first in (1..registers.sessions()).step_by(BLOCK).take_while(|_| !stop()) {
         let width = BLOCK.min(registers.sessions() - first);
         let clocks = Clocks::new(registers, order, first, width);
         for key in 0..registers.keys() as u32 {

@@ -24,6 +24,10 @@ impl EdgeSet {
         }
     }
 
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(self.edges.as_slice())
+    }
+
     pub(crate) fn edges(self) -> Vec<u64> {
         self.edges
     }
@@ -41,7 +45,7 @@ pub(crate) fn infer(
     match level {
         Level::ReadCommitted => ReadCommitted::new(registers).infer(add),
         Level::ReadAtomic => read_atomic(registers, add),
-        Level::Causal => causal::infer(registers, order, add),
+        Level::Causal => causal::infer(registers, order, &|| false, add),
     }
 }
 
