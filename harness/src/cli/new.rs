@@ -70,39 +70,32 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         outln!("{}", text.trim_end());
         return Ok(ExitCode::SUCCESS);
     }
-    let path = args.file.display();
-    let created = File::create_new(&args.file);
-    let written = created.and_then(|mut file| file.write_all(text.as_bytes()));
-    match written {
-        Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-            return Err(usage_error(format!("{path} already exists; choose another name")));
-        }
-        Err(error) => return Err(file_error(error, format!("cannot write {path}"))),
-    }
-    outln!("wrote {path}. Next: {next}, then: quorate run {path}");
+    let written = File::create_new(&args.file).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.map_err(|error| not_created(error, &args.file))?;
+    outln!("wrote {shown}. Next: {next}, then: quorate run {shown}");
     Ok(ExitCode::SUCCESS)
 }
 
 /// Writes files to a new folder and makes scripts executable.
 pub(super) fn write_folder(folder: &Path, files: &[(&str, &str)]) -> Result<()> {
-    let shown = folder.display();
-    match std::fs::create_dir(folder) {
-        Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-            return Err(usage_error(format!("{shown} already exists; choose another name")));
-        }
-        Err(error) => return Err(file_error(error, format!("cannot create {shown}"))),
-    }
+    std::fs::create_dir(folder).map_err(|error| not_created(error, folder))?;
     for (name, text) in files {
         let path = folder.join(name);
         let mode = if text.starts_with("#!") { 0o777 } else { 0o666 };
         let written = std::fs::create_dir_all(path.parent().unwrap_or(folder))
             .and_then(|()| OpenOptions::new().create_new(true).write(true).mode(mode).open(&path))
             .and_then(|mut file| file.write_all(text.as_bytes()));
-        written.map_err(|error| file_error(error, format!("cannot write {}", path.display())))?;
+        written.map_err(|error| not_created(error, &path))?;
     }
     Ok(())
+}
+
+fn not_created(error: std::io::Error, path: &Path) -> anyhow::Error {
+    let shown = path.display();
+    if error.kind() == ErrorKind::AlreadyExists {
+        return usage_error(format!("{shown} already exists; choose another name"));
+    }
+    file_error(error, format!("cannot write {shown}"))
 }
 
 #[cfg(test)]

@@ -13,7 +13,6 @@ use crate::run::messages::readable;
 use crate::text;
 use anyhow::Result;
 use quorate_checkers::history::{Event, EventType, Process};
-use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_targets::sim::Detail;
 use quorate_targets::sim::trace::{Entry, EventKind};
@@ -106,7 +105,6 @@ fn names(nodes: &[NodeId]) -> String {
 fn headline(plan: &Plan, trial: &Trial) -> String {
     let bugs: Vec<&str> = plan.bugs.iter().map(|bug| bug.name()).collect();
     let with = if bugs.is_empty() { String::new() } else { format!(" with {}", bugs.join(", ")) };
-    let count = |n: usize, what: &str| format!("{n} {what}{}", if n == 1 { "" } else { "s" });
     let end = match trial.failure() {
         Some(failure) => format!("Result: {}.", failure.anomaly_types.join(", ")),
         None => "Result: no violation.".to_owned(),
@@ -114,10 +112,10 @@ fn headline(plan: &Plan, trial: &Trial) -> String {
     format!(
         "{}{with}: {}, {}, {}, {}. {end}\n\n",
         plan.target,
-        count(usize::from(plan.nodes), "node"),
-        count(plan.concurrency, "client"),
-        count(trial.history.operations().len(), "operation"),
-        count(plan.schedule.len(), "fault action"),
+        text::count_plain(usize::from(plan.nodes), "node"),
+        text::count_plain(plan.concurrency, "client"),
+        text::count_plain(trial.history.operations().len(), "operation"),
+        text::count_plain(plan.schedule.len(), "fault action"),
     )
 }
 
@@ -139,26 +137,9 @@ fn from_history(trial: &Trial) -> Vec<Line> {
     let announced = |event: &&Event| {
         event.process == Process::Nemesis
             && !matches!(windows::fault_event(&event.f), FaultEvent::Other)
-            && crate::plan::nemesis::windows::outcome(event).is_none()
+            && windows::outcome(event).is_none()
     };
     trial.history.events().iter().filter(|event| !announced(event)).map(line).collect()
-}
-
-/// Describes the groups of nodes in a partition, and which nodes each group cannot hear.
-fn describe_partition(grudge: &Value) -> String {
-    let Value::Map(pairs) = grudge else { return grudge.to_string() };
-    let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (node, unheard) in pairs {
-        groups.entry(unheard.to_string()).or_default().push(node.to_string().replace('"', ""));
-    }
-    let descriptions: Vec<String> = groups
-        .iter()
-        .map(|(unheard, nodes)| {
-            let unheard = unheard.replace(['"', '[', ']'], "").replace(',', " ");
-            format!("{} cannot hear {unheard}", nodes.join(" "))
-        })
-        .collect();
-    descriptions.join("; ")
 }
 
 /// Describes an event of the history.
@@ -169,10 +150,10 @@ fn describe_event(event: &Event, is_in_anomaly: bool) -> String {
     let node = event.node.as_deref().unwrap_or("?");
     match (event.process, event.kind) {
         (Process::Nemesis, _) => {
-            let outcome = crate::plan::nemesis::windows::outcome(event).unwrap_or_default();
+            let outcome = windows::outcome(event).unwrap_or_default();
             let outcome = if outcome == "installed" { "" } else { outcome };
             let value = if event.f.as_str() == "start-partition" {
-                describe_partition(&event.value)
+                windows::affected_nodes(&event.value)
             } else {
                 event.value.to_string()
             };

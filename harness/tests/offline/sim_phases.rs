@@ -169,3 +169,16 @@ fn faults_that_only_the_schedule_names_are_healed() {
     plan.schedule.pop();
     assert_eq!(carry_out(&plan, Detail::Digest).unwrap().verdict.valid, Valid::True);
 }
+
+#[test]
+fn impossible_plans_are_rejected_before_they_run() {
+    let plan = || Plan::new("raft-kv", "register", 3);
+    for (plan, expected) in [
+        (Plan { concurrency: 0, ..plan() }, "number of clients"),
+        (Plan { nodes: 0, ..plan() }, "out of range"),
+        (Plan { workload: "queue".into(), ..plan() }, "no workload `queue`"),
+    ] {
+        let error = quorate::run::Run::new(plan, None).err().unwrap().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}

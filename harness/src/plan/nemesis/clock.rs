@@ -2,7 +2,7 @@
 //! (`jepsen.nemesis.time`).
 
 use crate::plan::nemesis::deck::Deck;
-use crate::plan::nemesis::kind::{FaultActions, Kind, distinct_selections};
+use crate::plan::nemesis::kind::{FaultActions, Kind};
 use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::NodeId;
@@ -27,8 +27,8 @@ impl Kind for Clock {
     type Cards = (Deck<NodeSelection>, Deck<ClockErrorKind>);
 
     fn cards(n: usize) -> Self::Cards {
-        let all = [NodeSelection::One, NodeSelection::Minority, NodeSelection::Majority];
-        (Deck::new(distinct_selections(&all, n)), Deck::new(ClockErrorKind::ALL))
+        use NodeSelection::{Majority, Minority, One};
+        (NodeSelection::deck(&[One, Minority, Majority], n), Deck::new(ClockErrorKind::ALL))
     }
 
     fn draw(

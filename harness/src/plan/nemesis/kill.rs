@@ -1,7 +1,7 @@
 //! The fault `kill`: nodes are killed, and later restarted with their data.
 
 use crate::plan::nemesis::deck::Deck;
-use crate::plan::nemesis::kind::{FaultActions, Inactivity, Kind, distinct_selections};
+use crate::plan::nemesis::kind::{FaultActions, Inactivity, Kind};
 use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
@@ -24,14 +24,8 @@ impl Kind for Kill {
     type Cards = Deck<NodeSelection>;
 
     fn cards(n: usize) -> Deck<NodeSelection> {
-        let all = [
-            NodeSelection::One,
-            NodeSelection::Minority,
-            NodeSelection::Majority,
-            NodeSelection::All,
-            NodeSelection::Leader,
-        ];
-        Deck::new(distinct_selections(&all, n))
+        use NodeSelection::{All, Leader, Majority, Minority, One};
+        NodeSelection::deck(&[One, Minority, Majority, All, Leader], n)
     }
 
     fn draw(

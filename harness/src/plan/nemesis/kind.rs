@@ -1,6 +1,6 @@
 //! The interface of a kind of fault: how to draw, apply, heal, shrink and describe it.
 
-use crate::plan::nemesis::{Aim, FaultOutcome, Grudge, NodeSelection, Packet};
+use crate::plan::nemesis::{Aim, FaultOutcome, Grudge, Packet};
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
@@ -133,9 +133,4 @@ pub trait FaultActions {
             Aim::Leader => self.leader().await.map(|leader| vec![leader]),
         }
     }
-}
-
-/// Returns the aims that differ from each other in a cluster of `n` nodes.
-pub(super) fn distinct_selections(all: &[NodeSelection], n: usize) -> Vec<NodeSelection> {
-    all.iter().copied().filter(|selection| selection.nodes_min() <= n).collect()
 }

@@ -8,7 +8,7 @@
 //! switch flip a bit of the message; simulated networks drop it.
 
 use crate::plan::nemesis::deck::Deck;
-use crate::plan::nemesis::kind::{FaultActions, Kind, distinct_selections};
+use crate::plan::nemesis::kind::{FaultActions, Kind};
 use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
 use quorate_targets::node::NodeId;
 use quorate_targets::sim::{Delay, Link, Nanos, Ppm};
@@ -32,13 +32,10 @@ impl Kind for Disturbance {
     type Cards = (Deck<NodeSelection>, Deck<PacketFault>);
 
     fn cards(n: usize) -> Self::Cards {
-        let all = [
-            NodeSelection::One,
-            NodeSelection::Minority,
-            NodeSelection::Majority,
-            NodeSelection::All,
-        ];
-        (Deck::new(distinct_selections(&all, n)), Deck::new(PacketFault::ALL))
+        use NodeSelection::{All, Majority, Minority, One};
+        // A single node has no messages.
+        let faults = PacketFault::ALL.into_iter().filter(|_| n > 1);
+        (NodeSelection::deck(&[One, Minority, Majority, All], n), Deck::new(faults))
     }
 
     fn draw(

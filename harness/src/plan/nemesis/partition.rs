@@ -1,4 +1,9 @@
 //! The fault `partition`: links between nodes are cut, in one or both directions.
+//!
+//! Like every fault, a partition is data in the plan. It is drawn before the run, begins and ends
+//! in either world, and can be made smaller when a failing run is shrunk. Its links are a *grudge*:
+//! for each node, the peers that it cannot hear. Clients still reach all nodes, so they can get
+//! answers from both sides.
 
 use crate::plan::nemesis::deck::Deck;
 use crate::plan::nemesis::kind::{FaultActions, Kind};
@@ -22,6 +27,7 @@ impl Kind for Partition {
     const EVENTS: [&str; 2] = ["start-partition", "stop-partition"];
     type Cards = Deck<Shape>;
 
+    /// Shapes are dealt like cards, so that even a short run has different ones.
     fn cards(n: usize) -> Deck<Shape> {
         Deck::new(Shape::ALL.into_iter().filter(|shape| shape.nodes_min() <= n))
     }
@@ -41,8 +47,7 @@ impl Kind for Partition {
 
     fn replace_leader_target(&mut self, node: NodeId, members: &[NodeId]) {
         if self.cut == Cut::LeaderAlone {
-            let others = members.iter().copied().filter(|other| *other != node);
-            let cut = Cut::Grudge(alone(node, &others.collect::<Vec<_>>()));
+            let cut = Cut::Grudge(alone(node, members));
             *self = Partition { shape: Shape::One.name().into(), cut };
         }
     }
@@ -51,11 +56,8 @@ impl Kind for Partition {
     /// hear all others again.
     fn simpler(&self, members: &[NodeId]) -> Vec<Partition> {
         let Cut::Grudge(grudge) = &self.cut else { return Vec::new() };
-        let others = |node: NodeId| -> Vec<NodeId> {
-            members.iter().copied().filter(|other| *other != node).collect()
-        };
         let isolating = members.iter().filter(|_| members.len() > 2);
-        let isolating = isolating.map(|node| alone(*node, &others(*node)));
+        let isolating = isolating.map(|node| alone(*node, members));
         let fewer = grudge.keys().map(|node| {
             let mut fewer = grudge.clone();
             fewer.remove(node);
@@ -78,16 +80,11 @@ impl Kind for Partition {
         !grudge.is_empty()
     }
 
+    /// Finds the leader only now, because the plan cannot know it.
     async fn begin(&self, actions: &mut impl FaultActions) -> Option<FaultOutcome> {
         let grudge = match &self.cut {
             Cut::Grudge(grudge) => grudge.clone(),
-            Cut::LeaderAlone => {
-                let leader = actions.leader().await?;
-                let members = actions.members();
-                let others: Vec<NodeId> =
-                    members.into_iter().filter(|node| *node != leader).collect();
-                alone(leader, &others)
-            }
+            Cut::LeaderAlone => alone(actions.leader().await?, &actions.members()),
         };
         Some(actions.partition(&grudge).await)
     }

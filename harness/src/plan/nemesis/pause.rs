@@ -2,7 +2,7 @@
 //! disk.
 
 use crate::plan::nemesis::deck::Deck;
-use crate::plan::nemesis::kind::{FaultActions, Inactivity, Kind, distinct_selections};
+use crate::plan::nemesis::kind::{FaultActions, Inactivity, Kind};
 use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
@@ -25,15 +25,8 @@ impl Kind for Pause {
     type Cards = Deck<NodeSelection>;
 
     fn cards(n: usize) -> Deck<NodeSelection> {
-        Deck::new(distinct_selections(
-            &[
-                NodeSelection::One,
-                NodeSelection::Minority,
-                NodeSelection::Majority,
-                NodeSelection::Leader,
-            ],
-            n,
-        ))
+        use NodeSelection::{Leader, Majority, Minority, One};
+        NodeSelection::deck(&[One, Minority, Majority, Leader], n)
     }
 
     fn draw(

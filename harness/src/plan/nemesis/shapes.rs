@@ -5,6 +5,7 @@
 //! which messages get through in one direction only. Shapes that make no sense for the size of
 //! the cluster, such as a ring of two nodes, are not used.
 
+use crate::plan::nemesis::deck::Deck;
 use crate::plan::nemesis::{Aim, Cut, Grudge};
 use quorate_targets::node::NodeId;
 use rand::seq::SliceRandom;
@@ -77,11 +78,10 @@ impl Shape {
     }
 }
 
-/// Returns the grudge that separates `one` from `others` in both directions.
-pub fn alone(one: NodeId, others: &[NodeId]) -> Grudge {
-    let mut grudge = deaf(&[one], others);
-    grudge.extend(deaf(others, &[one]));
-    grudge
+/// Returns the grudge that separates `one` from the other members in both directions.
+pub fn alone(one: NodeId, members: &[NodeId]) -> Grudge {
+    let others = members.iter().copied().filter(|other| *other != one);
+    apart(&[one].into_iter().chain(others).collect::<Vec<_>>(), 1)
 }
 
 /// Returns the grudge in which no listener hears any speaker.
@@ -159,6 +159,11 @@ pub enum NodeSelection {
 }
 
 impl NodeSelection {
+    /// Returns a deck of those selections that differ from each other in a cluster of `n` nodes.
+    pub(super) fn deck(all: &[NodeSelection], n: usize) -> Deck<NodeSelection> {
+        Deck::new(all.iter().copied().filter(|selection| selection.nodes_min() <= n))
+    }
+
     /// Returns the smallest cluster in which this differs from [`NodeSelection::One`] and
     /// [`NodeSelection::All`].
     pub fn nodes_min(self) -> usize {

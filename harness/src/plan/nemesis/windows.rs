@@ -179,7 +179,7 @@ fn end_of(history: &History) -> u64 {
 }
 
 /// Describes the nodes that a fault affects, from the value of its event.
-fn affected_nodes(value: &Value) -> String {
+pub(crate) fn affected_nodes(value: &Value) -> String {
     let names = |value: &Value| -> Vec<String> {
         value.as_list().unwrap_or_default().iter().map(text::plain).collect()
     };
