@@ -22,9 +22,6 @@ const STATEMENTS_MAX: usize = 40;
 /// statements and their results. Returns nothing if the database does not speak SQL, or if an
 /// operation has no equivalent in SQL.
 pub fn of(plan: Option<&Plan>, history: &History, anomaly: &Anomaly) -> Vec<String> {
-    if !plan.is_some_and(is_sql) {
-        return Vec::new();
-    }
     let known = |index: &&OpIndex| (index.0 as usize) < history.events().len();
     let mut ops: Vec<OpView<'_>> =
         anomaly.ops.iter().filter(known).filter_map(|index| history.op_at(*index)).collect();
@@ -35,7 +32,8 @@ pub fn of(plan: Option<&Plan>, history: &History, anomaly: &Anomaly) -> Vec<Stri
         return Vec::new();
     }
     let each = ops.iter().map(|op| transaction(op, name(op, anomaly)));
-    each.collect::<Option<Vec<_>>>().unwrap_or_default().concat()
+    let lines = each.collect::<Option<Vec<_>>>();
+    lines.filter(|_| plan.is_some_and(is_sql)).unwrap_or_default().concat()
 }
 
 fn is_sql(plan: &Plan) -> bool {
