@@ -15,6 +15,8 @@ enum Form {
     ListOrNull,
     /// Numbers by key.
     Map,
+    /// The same, with `null` for an account that does not exist.
+    Balances,
     /// The messages of a watch: `[[revision,[[key,value,revision],...]],...]`.
     Messages,
     Any,
@@ -29,7 +31,7 @@ impl Form {
             "append" => Form::ListOrNull,
             "set" | "g2" | "causal-reverse" => Form::List,
             "g-counter" | "pn-counter" | "monotonic" => Form::Number,
-            "bank" => Form::Map,
+            "bank" => Form::Balances,
             "watch" => Form::Messages,
             _ => Form::Any,
         }
@@ -41,7 +43,7 @@ impl Form {
             Form::NumberOrNull => "a whole number or null",
             Form::List => "a list of whole numbers",
             Form::ListOrNull => "a list of whole numbers or null",
-            Form::Map => "an object with a whole number for each key",
+            Form::Map | Form::Balances => "an object with a whole number for each key",
             Form::Messages => "[[revision,[[key,value,revision],...]],...]",
             Form::Any => "any value",
         }
@@ -55,6 +57,9 @@ impl Form {
             (Form::Number | Form::NumberOrNull, value) => is_number(value),
             (Form::List | Form::ListOrNull, Value::List(items)) => all(items, &is_number),
             (Form::Map, Value::Map(pairs)) => pairs.iter().all(|(_, value)| is_number(value)),
+            (Form::Balances, Value::Map(pairs)) => {
+                pairs.iter().all(|(_, value)| Form::NumberOrNull.fits(value))
+            }
             (Form::Messages, Value::List(messages)) => {
                 let is_change = |change: &Value| {
                     matches!(change.as_list(), Some([Value::Str(_), _, Value::Int(_)]))
@@ -89,8 +94,12 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         };
         let read = form.describe();
         (is(&all_fit), format!("{argument} in the same order, with {read} for each `r`"))
-    } else if argument.is_null() && sent.f.as_str() != "redrive" || workload == "watch" {
+    } else if argument.is_null() && sent.f.as_str() != "redrive"
+        || ["watch", "echo", "place"].contains(&sent.f.as_str())
+    {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
+    } else if ["cas", "acquire"].contains(&sent.f.as_str()) && returned == Some(false.into()) {
+        (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
     } else {
         return Ok(argument.clone());
     };
@@ -136,7 +145,11 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 19] = [
+    const ANSWERS: [Row; 23] = [
+        ("register", "cas", "[1,2]", "false", Err("must be `fail`")),
+        ("lock", "acquire", "1", "false", Err("must be `fail`")),
+        ("echo", "echo", "1", "2", Ok("2")),
+        ("bank", "read", "null", r#"{"0":null}"#, Ok(r#"{"0":null}"#)),
         ("register", "read", "null", "17", Ok("17")),
         ("register", "read", "null", "null", Ok("null")),
         ("register", "read", "null", "\"17\"", Err("a whole number or null")),

@@ -35,6 +35,8 @@ pub enum Progress {
     New,
     /// The database answered, but the answer still lacks something.
     Same,
+    /// The database answered, but more operations must follow before that shows anything.
+    Partial,
     /// There was no answer.
     Failed,
 }
@@ -253,14 +255,14 @@ impl Generator for FinalPhase {
         if matches!(progress, Progress::New | Progress::Complete) {
             self.progress = now;
         }
-        open.quiet = open.quiet.filter(|_| progress == Progress::Same);
+        open.quiet = open.quiet.filter(|_| matches!(progress, Progress::Same | Progress::Partial));
         let pause = match progress {
             Progress::Complete => return self.close(number),
             Progress::New => Duration::ZERO,
             Progress::Failed => pause(self.progress, now),
-            Progress::Same => {
+            Progress::Same | Progress::Partial => {
                 let since = *open.quiet.get_or_insert(now);
-                if after(since, self.recovery) <= now {
+                if progress == Progress::Same && after(since, self.recovery) <= now {
                     return self.close(number);
                 }
                 pause(since, now)

@@ -239,7 +239,7 @@ impl Client {
             }
             Response::Polled { key, messages } => {
                 if let Some((offset, _)) = messages.last() {
-                    self.next.insert(key.clone(), offset + 1);
+                    self.next.insert(key.clone(), offset.saturating_add(1));
                 }
             }
             Response::Subscribed => self.subscribed = true,

@@ -98,7 +98,11 @@ impl Workload for Watch {
 
     fn finale(&mut self, main: &[Event]) -> FinalPhase {
         let (open, newest) = open_watches(main);
-        let open = open.into_iter().map(|(client, seen)| (Some(client), seen, None));
+        let node_of = |client: Process| {
+            let name = main.iter().rfind(|event| event.process == client)?.node.as_deref()?;
+            self.nodes.iter().copied().find(|node| node.to_string() == name)
+        };
+        let open = open.into_iter().map(|(client, seen)| (Some(client), seen, node_of(client)));
         let fresh = self.nodes.iter().map(|node| (None, (newest - FAR).max(0), Some(*node)));
         let task = |(client, seen, node)| {
             Box::new(LastWatch { client, node, seen, newest, looks: 0 }) as Box<dyn Task>
@@ -210,7 +214,7 @@ impl Load {
                 }
             }
             State::Silent(SILENT) if self.rng.random_bool(0.5) => self.newest + NEVER,
-            State::Silent(PATIENT) => self.newest,
+            State::Silent(looks) if looks.is_multiple_of(PATIENT) => self.newest,
             _ => return watch,
         };
         watch.value(from.max(1))
@@ -284,7 +288,8 @@ fn open_watches(main: &[Event]) -> (BTreeMap<Process, i64>, i64) {
 /// A watch that must report everything up to the newest revision.
 struct LastWatch {
     client: Option<Process>,
-    /// The node that is watched, if the client is not one of the main phase.
+    /// The node that is watched. If the watch moved to another after a failure, the first node
+    /// would never answer this request, as if it had not recovered.
     node: Option<NodeId>,
     /// The revision up to which everything was reported.
     seen: i64,

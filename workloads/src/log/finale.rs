@@ -73,7 +73,7 @@ impl Task for Reader {
             return Progress::Failed;
         }
         if event.f.as_str() == "assign" {
-            return Progress::Same;
+            return Progress::Partial;
         }
         self.empty += 1;
         for Message { key, offset, value, .. } in messages(&event.value) {
@@ -83,12 +83,14 @@ impl Task for Reader {
             *next = offset.saturating_add(1).max(*next);
         }
         match self.empty {
-            0 => return Progress::New,
-            EMPTY_POLLS.. if self.missing.is_empty() => return Progress::Complete,
-            EMPTY_POLLS.. => self.client = None,
-            _ => {}
+            0 => Progress::New,
+            1..EMPTY_POLLS => Progress::Partial,
+            _ if self.missing.is_empty() => Progress::Complete,
+            _ => {
+                self.client = None;
+                Progress::Same
+            }
         }
-        Progress::Same
     }
 
     fn client(&self) -> Option<Process> {

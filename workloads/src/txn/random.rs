@@ -138,7 +138,8 @@ impl Workload for Random {
     }
 
     fn finale(&mut self, main: &[Event]) -> FinalPhase {
-        let steps = main.iter().filter_map(|event| event.value.as_list()).flatten();
+        let transactions = main.iter().filter(|event| event.f.as_str() == "txn");
+        let steps = transactions.filter_map(|event| event.value.as_list()).flatten();
         let keys = steps.filter_map(|step| step.as_list()?.get(1));
         let keys: Vec<&Value> = keys.collect::<BTreeSet<_>>().into_iter().collect();
         let read = |some: &[&Value]| {

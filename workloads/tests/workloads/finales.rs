@@ -1,7 +1,7 @@
 //! Tests the final phases that repeat their reads until the system has caught up.
 
 use crate::simulate::{Setup, System, simulate};
-use quorate_checkers::history::{EventType, Process};
+use quorate_checkers::history::{Event, EventType, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -115,4 +115,48 @@ fn replicas_are_read_until_they_have_converged() {
         assert!(seconds.contains(&last), "{learns_at}: {last} s");
         assert_eq!(finale.unfinished(), None);
     }
+}
+
+/// A database that succeeds with the results of a function, and fails if there is none.
+struct Answers<F>(F);
+
+impl<F: FnMut(&Invocation) -> Option<Value>> System for Answers<F> {
+    fn latency(&mut self, _: Process, _: &Invocation) -> u64 {
+        1_000_000
+    }
+
+    fn complete(&mut self, _: Process, invocation: &Invocation) -> Completion {
+        let result = (self.0)(invocation);
+        let kind = if result.is_some() { EventType::Ok } else { EventType::Fail };
+        Completion { kind, value: result.unwrap_or_default(), error: None }
+    }
+}
+
+/// Returns the final phase of a workload with one client, after these operations have succeeded.
+fn finale_after(
+    workload: &str,
+    mut main: impl Iterator<Item = Invocation> + Send,
+    answer: impl FnMut(&Invocation) -> Option<Value>,
+) -> Vec<Event> {
+    let (setup, echo) = (Setup::clients(1), |sent: &Invocation| Some(sent.value.clone()));
+    let main = simulate(&mut from_fn(move |_| main.next()), &setup, &mut Answers(echo));
+    let mut finale = construct(workload, &[], &[NodeId(1)]).finale(&main);
+    simulate(&mut finale, &setup, &mut Answers(answer))
+}
+
+/// One client needs longer than the recovery time to read all logs once.
+#[test]
+fn logs_are_polled_again_after_the_recovery_time() {
+    let send = |log| Value::from_json(&format!(r#"[["send","{log}",[0,7]]]"#)).unwrap();
+    let sends = (0..120).map(|log| Invocation::new("send").value(send(log)));
+    let events = finale_after("log", sends, |_| Some(Value::Null));
+    let count = |f: &str| events.iter().filter(|event| event.f.as_str() == f).count() / 2;
+    assert_eq!((count("assign"), count("poll")), (2 * 120, 2 * 3 * 120));
+}
+
+#[test]
+fn a_watch_that_fails_is_repeated_at_its_node() {
+    let watch = Invocation::new("watch").value(0).at(NodeId(1));
+    let events = finale_after("watch", [watch].into_iter(), |_| None);
+    assert!(events.len() > 10 && events.iter().all(|event| event.node.as_deref() == Some("n1")));
 }
