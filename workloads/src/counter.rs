@@ -56,7 +56,7 @@ impl Counter {
         nodes: &[NodeId],
     ) -> Result<Counter, OptionError> {
         options.expect_only(OPTIONS)?;
-        let weight = |spec| options.number(spec, 0, 1_000_000).map(|weight| weight as u32);
+        let weight = |spec| options.weight(spec);
         let weights = [weight(&ADD)?, weight(&READ)?];
         if weights == [0, 0] {
             let all_zero = "the weights `add` and `read` are both 0";

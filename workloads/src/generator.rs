@@ -41,6 +41,57 @@ use quorate_checkers::history::{Event, Nanos, Process};
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
 
+/// Decides which operation comes next.
+///
+/// The caller repeats [`next`](Generator::next) until it returns no operation, and calls
+/// [`update`](Generator::update) for each invocation before it asks again. After `Done` it need
+/// not ask again, but may still report events of operations in flight.
+pub trait Generator: Send {
+    /// Returns the next operation for one of the threads in `allowed`, which are free and in
+    /// ascending order.
+    fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next;
+
+    /// Reports an invocation or completion on a thread, whichever generator it came from. The
+    /// event has the process that invoked the operation, even if its `info` has already ended
+    /// that process.
+    fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event);
+}
+
+/// The answer of a generator.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Next {
+    /// Invoke this operation now on this thread, which is free.
+    Op {
+        /// The thread, an index into [`Context::threads`].
+        thread: usize,
+        /// The operation.
+        invocation: Invocation,
+    },
+    /// There is no operation now. Ask again after every event, and at this time at the latest.
+    Pending(Option<Nanos>),
+    /// There are no more operations.
+    Done,
+}
+
+/// The information that a generator may use.
+#[derive(Clone, Copy, Debug)]
+pub struct Context<'a> {
+    /// The current time.
+    pub time: Nanos,
+    /// All threads, by number. Their number and order never change. Thread `i` talks to node
+    /// `i mod n`.
+    pub threads: &'a [Thread],
+}
+
+/// A logical thread of the test, which runs one operation at a time.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Thread {
+    /// Its current process. The number grows by the concurrency after each `info`.
+    pub process: Process,
+    /// Whether it can take an operation.
+    pub free: bool,
+}
+
 /// An operation to be invoked by a process.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Invocation {
@@ -80,57 +131,12 @@ impl Invocation {
         self.node = Some(node);
         self
     }
-}
 
-/// A logical thread of the test, which runs one operation at a time.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Thread {
-    /// Its current process. The number grows by the concurrency after each `info`.
-    pub process: Process,
-    /// Whether it can take an operation.
-    pub free: bool,
-}
-
-/// The information that a generator may use.
-#[derive(Clone, Copy, Debug)]
-pub struct Context<'a> {
-    /// The current time.
-    pub time: Nanos,
-    /// All threads, by number. Their number and order never change. Thread `i` talks to node
-    /// `i mod n`.
-    pub threads: &'a [Thread],
-}
-
-/// The answer of a generator.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Next {
-    /// Invoke this operation now on this thread, which is free.
-    Op {
-        /// The thread, an index into [`Context::threads`].
-        thread: usize,
-        /// The operation.
-        invocation: Invocation,
-    },
-    /// There is no operation now. Ask again after every event, and at this time at the latest.
-    Pending(Option<Nanos>),
-    /// There are no more operations.
-    Done,
-}
-
-/// Decides which operation comes next.
-///
-/// The caller repeats [`next`](Generator::next) until it returns no operation, and calls
-/// [`update`](Generator::update) for each invocation before it asks again. After `Done` it need
-/// not ask again, but may still report events of operations in flight.
-pub trait Generator: Send {
-    /// Returns the next operation for one of the threads in `allowed`, which are free and in
-    /// ascending order.
-    fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next;
-
-    /// Reports an invocation or completion on a thread, whichever generator it came from. The
-    /// event has the process that invoked the operation, even if its `info` has already ended
-    /// that process.
-    fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event);
+    /// Returns the key for targets, whose keys are strings: `7` becomes `"7"`.
+    pub(crate) fn key_name(&self) -> String {
+        let name = |key: &Value| key.as_str().map_or_else(|| key.to_string(), str::to_owned);
+        self.key.as_ref().map_or_else(String::new, name)
+    }
 }
 
 impl<G: Generator + ?Sized> Generator for Box<G> {
@@ -145,10 +151,7 @@ impl<G: Generator + ?Sized> Generator for Box<G> {
 
 /// Returns the earlier of two times to ask again, where `None` means "only after an event".
 fn earlier(a: Option<Nanos>, b: Option<Nanos>) -> Option<Nanos> {
-    match (a, b) {
-        (Some(a), Some(b)) => Some(a.min(b)),
-        (one, None) | (None, one) => one,
-    }
+    a.into_iter().chain(b).min()
 }
 
 /// Converts a duration to nanoseconds, at most `u64::MAX` (584 years).

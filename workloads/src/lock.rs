@@ -5,13 +5,14 @@
 //! its critical section does not notice that its lease expires, like any program that relies on
 //! such a lock.
 //!
-//! Errors are those of [`crate::kv`]. Acquiring a lock that another client holds is `fail` with
+//! Errors are those of [`crate::completion`]. Acquiring a lock that another client holds is `fail` with
 //! the label `held`.
 
+use crate::completion::{failed, ok};
 use crate::finale::FinalPhase;
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::kv::{self, failed};
+use crate::kv;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::{Completion, Workload};
 use quorate_checkers::history::{Event, EventType};
@@ -86,9 +87,7 @@ impl Workload for Lock {
             other => return kv::decode(invocation, other),
         };
         match response {
-            lock::Response::Done => {
-                Completion { kind: EventType::Ok, value: invocation.value.clone(), error: None }
-            }
+            lock::Response::Done => ok(invocation.value.clone()),
             lock::Response::Held => failed(invocation, EventType::Fail, "held", "by another"),
         }
     }

@@ -15,10 +15,10 @@
 
 mod finale;
 
+use crate::completion::{error, failed, mismatch, ok, unanswered};
 use crate::finale::FinalPhase;
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::kv::failed;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::txn::keys::{KEY_COUNT, KeyOptions, Keys, MAX_WRITES_PER_KEY};
 use crate::workload::{Completion, Workload};
@@ -194,35 +194,32 @@ impl Workload for Log {
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        let ok = |value| Completion { kind: EventType::Ok, value, error: None };
+        let Outcome::Answered(api::Response::Log(response)) = outcome else {
+            return unanswered(invocation, EventType::Info, outcome);
+        };
         let steps = invocation.value.as_list().unwrap_or_default();
-        match outcome {
-            Outcome::Answered(api::Response::Log(response)) => match response {
-                Response::Assigned { .. } | Response::Subscribed => ok(invocation.value.clone()),
-                Response::Sent { .. } | Response::Polled { .. } | Response::Consumed { .. } => {
-                    ok(Value::list([done(steps.first().unwrap_or(&Value::Null), response)]))
-                }
-                Response::Transacted { results } => {
-                    let results = steps.iter().zip(results);
-                    ok(Value::list(
-                        results.map(|(step, result)| done(step, result)).collect::<Vec<_>>(),
-                    ))
-                }
-                Response::Aborted { reason } => {
-                    failed(invocation, EventType::Fail, "aborted", reason)
-                }
-                Response::Error { definite: true, reason } => {
-                    failed(invocation, EventType::Fail, "refused", reason)
-                }
-                Response::Error { definite: false, reason } => {
-                    failed(invocation, EventType::Info, "indeterminate", reason)
-                }
-            },
-            Outcome::Answered(_) => {
-                failed(invocation, EventType::Info, "protocol", "a response of another API")
+        match (response, &*invocation.f) {
+            (Response::Assigned { .. }, "assign") | (Response::Subscribed, "subscribe") => {
+                ok(invocation.value.clone())
             }
-            Outcome::Refused(why) => failed(invocation, EventType::Fail, "refused", why),
-            Outcome::Unknown(why) => failed(invocation, EventType::Info, "unknown", why),
+            (result @ Response::Sent { .. }, "send")
+            | (result @ (Response::Polled { .. } | Response::Consumed { .. }), "poll") => {
+                ok(Value::list([done(steps.first().unwrap_or(&Value::Null), result)]))
+            }
+            (Response::Transacted { results }, "txn") if results.len() == steps.len() => {
+                let results = steps.iter().zip(results);
+                ok(results.map(|(step, result)| done(step, result)).collect::<Vec<_>>())
+            }
+            (Response::Aborted { reason }, _) => {
+                failed(invocation, EventType::Fail, "aborted", reason)
+            }
+            (Response::Error { definite: true, reason }, _) => {
+                failed(invocation, EventType::Fail, "refused", reason)
+            }
+            (Response::Error { reason, .. }, _) => {
+                error(invocation, EventType::Info, false, reason)
+            }
+            _ => mismatch(invocation, EventType::Info),
         }
     }
 }

@@ -108,27 +108,32 @@ impl Options {
 
     /// Returns whether an option is `on`. Any value other than `on` and `off` is an error.
     pub fn switch(&self, spec: &OptionSpec) -> Result<bool, OptionError> {
-        match self.text(spec) {
-            "on" => Ok(true),
-            "off" => Ok(false),
-            other => Err(OptionError::Invalid {
-                name: spec.name.to_owned(),
-                value: other.to_owned(),
-                expected: "`on` or `off`".to_owned(),
-            }),
-        }
+        self.choice(spec, [("on", true), ("off", false)])
+    }
+
+    /// Returns the meaning of an option that must be one of two words.
+    pub(crate) fn choice<T: Copy>(
+        &self,
+        spec: &OptionSpec,
+        words: [(&str, T); 2],
+    ) -> Result<T, OptionError> {
+        let chosen = words.iter().find(|(word, _)| *word == self.text(spec));
+        let invalid = || self.invalid(spec, format!("{} or {}", words[0].0, words[1].0));
+        chosen.map(|(_, meaning)| *meaning).ok_or_else(invalid)
+    }
+
+    /// Returns the relative frequency of an operation.
+    pub(crate) fn weight(&self, spec: &OptionSpec) -> Result<u32, OptionError> {
+        Ok(self.number(spec, 0, 1_000_000)? as u32)
     }
 
     /// Returns the value of an option that must be a whole number from `least` to `most`.
     pub fn number(&self, spec: &OptionSpec, least: u64, most: u64) -> Result<u64, OptionError> {
-        let text = self.text(spec);
-        match text.parse::<u64>() {
-            Ok(number) if (least..=most).contains(&number) => Ok(number),
-            _ => Err(OptionError::Invalid {
-                name: spec.name.to_owned(),
-                value: text.to_owned(),
-                expected: format!("a whole number from {least} to {most}"),
-            }),
-        }
+        let number = self.text(spec).parse().ok().filter(|number| (least..=most).contains(number));
+        number.ok_or_else(|| self.invalid(spec, format!("a whole number from {least} to {most}")))
+    }
+
+    fn invalid(&self, spec: &OptionSpec, expected: String) -> OptionError {
+        OptionError::Invalid { name: spec.name.into(), value: self.text(spec).into(), expected }
     }
 }

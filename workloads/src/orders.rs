@@ -56,7 +56,7 @@ impl OrdersOptions {
     /// Parses the options. Those that are not given have their defaults from [`OPTIONS`].
     pub fn from_options(options: &Options) -> Result<OrdersOptions, OptionError> {
         options.expect_only(OPTIONS)?;
-        let weight = |spec| options.number(spec, 0, 1_000_000).map(|weight| weight as u32);
+        let weight = |spec| options.weight(spec);
         let weights =
             Weights { place: weight(&PLACE)?, cancel: weight(&CANCEL)?, read: weight(&READ)? };
         if weights.place == 0 {

@@ -15,10 +15,10 @@
 //! operation is `fail`. If it has a message but does not know whether the queue will deliver it
 //! again, the operation is `info` with the message.
 
+use crate::completion::{error, failed, mismatch, ok, unanswered};
 use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Generator, Invocation};
-use crate::kv::failed;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::{Completion, Workload};
 use quorate_checkers::history::{Event, EventType, Process};
@@ -117,8 +117,7 @@ impl Workload for Queue {
     }
 
     fn encode(&self, invocation: &Invocation, _: Session) -> Request {
-        let key = invocation.key.as_ref().and_then(Value::as_str).unwrap_or_default();
-        let queue = key.to_owned();
+        let queue = invocation.key_name();
         Request::Queue(match &*invocation.f {
             "enqueue" => queue::Request::Enqueue { queue, value: (&invocation.value).into() },
             "redrive" => queue::Request::Redrive { queue },
@@ -127,33 +126,25 @@ impl Workload for Queue {
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        let ok = |value| Completion { kind: EventType::Ok, value, error: None };
-        match outcome {
-            Outcome::Answered(api::Response::Queue(response)) => match response {
-                Response::Done => ok(invocation.value.clone()),
-                Response::Empty => ok(Value::Null),
-                Response::Received { value, is_settled: true } => ok(value.into()),
-                Response::Received { value, .. } => {
-                    let why = "it may be delivered again";
-                    let unsettled = failed(invocation, EventType::Info, "indeterminate", why);
-                    Completion { value: value.into(), ..unsettled }
-                }
-                Response::Error { definite: true, reason } => {
-                    failed(invocation, EventType::Fail, "refused", reason)
-                }
-                Response::Error { definite: false, reason } => {
-                    failed(invocation, EventType::Info, "indeterminate", reason)
-                }
-                Response::Delivered { .. } | Response::UnknownDelivery => {
-                    let why = "the response does not match the request";
-                    failed(invocation, EventType::Info, "protocol", why)
-                }
-            },
-            Outcome::Answered(_) => {
-                failed(invocation, EventType::Info, "protocol", "a response of another API")
+        let Outcome::Answered(api::Response::Queue(response)) = outcome else {
+            return unanswered(invocation, EventType::Info, outcome);
+        };
+        match (response, &*invocation.f) {
+            (Response::Done, "enqueue" | "redrive") => ok(invocation.value.clone()),
+            (Response::Empty, "dequeue" | "redrive") => ok(Value::Null),
+            (Response::Received { value, is_settled: true }, "dequeue") => ok(value),
+            (Response::Received { value, .. }, "dequeue") => {
+                let why = "it may be delivered again";
+                let unsettled = failed(invocation, EventType::Info, "indeterminate", why);
+                Completion { value: value.into(), ..unsettled }
             }
-            Outcome::Refused(why) => failed(invocation, EventType::Fail, "refused", why),
-            Outcome::Unknown(why) => failed(invocation, EventType::Info, "unknown", why),
+            (Response::Error { definite: true, reason }, _) => {
+                failed(invocation, EventType::Fail, "refused", reason)
+            }
+            (Response::Error { reason, .. }, _) => {
+                error(invocation, EventType::Info, false, reason)
+            }
+            _ => mismatch(invocation, EventType::Info),
         }
     }
 }

@@ -6,21 +6,31 @@
 //! operations and crashes (see [`independent`](crate::generator::independent)). After the faults
 //! are healed, every key is read on every node, which finds all acknowledged writes that were
 //! lost.
-
-mod key;
+//!
+//! A cas that expects a random value would nearly always fail and show little. So the generator
+//! remembers the latest values of the key and mostly expects the newest one. Sometimes it expects
+//! an older one, which must fail.
+//!
+//! Some threads only read. After a partition, a client of an isolated leader waits for its first
+//! write and sends nothing else, but one that never writes continues, and sees what such a leader
+//! returns. (Jepsen also reserves threads for reads in `linearizable-register`.)
 
 use crate::finale::FinalPhase;
 use crate::generator::independent::{KeyBounds, independent};
-use crate::generator::{Combine, Generator};
+use crate::generator::source::RoundRobin;
+use crate::generator::{Combine, Context, Generator, Invocation, Next};
+use crate::kv;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::Workload;
-use key::{KeyClient, Roles, Weights};
 use quorate_checkers::history::Event;
-use quorate_checkers::value::Value;
+use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 
 const KEYS: OptionSpec = OptionSpec::new("keys", "5", "keys in use at once");
 const OPS_PER_KEY: OptionSpec = OptionSpec::new(
@@ -46,18 +56,33 @@ const CAS: OptionSpec =
 /// The options of this workload.
 pub const OPTIONS: &[OptionSpec] = &[KEYS, OPS_PER_KEY, CRASHES_PER_KEY, READERS, READ, WRITE, CAS];
 
-/// The parsed options of a register workload.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RegisterOptions {
+/// The number of values that are remembered.
+const RECENT_MAX: usize = 5;
+
+/// Of ten cas operations, this many expect the newest known value, the others any of the latest.
+const NEWEST_OF_TEN: u32 = 8;
+
+/// The register workload.
+#[derive(Debug)]
+pub struct Register {
     bounds: KeyBounds,
-    /// `None` means one per node.
-    readers: Option<usize>,
-    weights: Weights,
+    roles: Roles,
+    seed: Seed,
+    nodes: Vec<NodeId>,
 }
 
-impl RegisterOptions {
-    /// Parses the options. Those that are not given have their defaults from [`OPTIONS`].
-    pub fn from_options(options: &Options) -> Result<RegisterOptions, OptionError> {
+/// The operations of each thread.
+#[derive(Clone, Copy, Debug)]
+struct Roles {
+    /// The number of threads that only read: the first ones, but at most half of all.
+    readers: usize,
+    /// The relative frequencies of read, write and cas on the other threads.
+    weights: [u32; 3],
+}
+
+impl Register {
+    /// Creates the workload for these nodes.
+    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Register, OptionError> {
         options.expect_only(OPTIONS)?;
         let bounds = KeyBounds {
             keys_at_once: options.number(&KEYS, 1, 10_000)? as usize,
@@ -65,73 +90,92 @@ impl RegisterOptions {
             crashes_per_key: options.number(&CRASHES_PER_KEY, 0, u64::MAX)?,
         };
         let readers = match options.text(&READERS) {
-            "n" => None,
-            _ => Some(options.number(&READERS, 0, 100_000)? as usize),
+            "n" => nodes.len(),
+            _ => options.number(&READERS, 0, 100_000)? as usize,
         };
-        let weight = |spec| options.number(spec, 0, 1_000_000).map(|weight| weight as u32);
-        let weights = Weights { read: weight(&READ)?, write: weight(&WRITE)?, cas: weight(&CAS)? };
-        if weights.read + weights.write + weights.cas == 0 {
+        let weights = [options.weight(&READ)?, options.weight(&WRITE)?, options.weight(&CAS)?];
+        if weights == [0; 3] {
             let all_zero = "the weights `read`, `write` and `cas` are all 0";
             return Err(OptionError::Conflict(all_zero.to_owned()));
         }
-        Ok(RegisterOptions { bounds, readers, weights })
+        Ok(Register { bounds, roles: Roles { readers, weights }, seed, nodes: nodes.to_vec() })
     }
-}
-
-/// The keys and values that were used so far.
-#[derive(Debug, Default)]
-struct UsedNames {
-    keys: AtomicU64,
-    values: AtomicI64,
-}
-
-impl UsedNames {
-    /// Returns a new value, unique in the run, from 1.
-    fn fresh_value(&self) -> i64 {
-        self.values.fetch_add(1, Ordering::Relaxed) + 1
-    }
-
-    /// Returns the number of a new key, from 0.
-    fn fresh_key(&self) -> u64 {
-        self.keys.fetch_add(1, Ordering::Relaxed)
-    }
-}
-
-/// The register workload.
-#[derive(Debug)]
-pub struct Register {
-    options: RegisterOptions,
-    seed: Seed,
-    nodes: Vec<NodeId>,
-    used: Arc<UsedNames>,
-}
-
-impl Register {
-    /// Creates the workload for these nodes.
-    pub fn new(options: RegisterOptions, seed: Seed, nodes: &[NodeId]) -> Register {
-        Register { options, seed, nodes: nodes.to_vec(), used: Arc::default() }
-    }
-}
-
-fn key_name(number: u64) -> String {
-    format!("k{number}")
 }
 
 impl Workload for Register {
     fn main(&mut self) -> Box<dyn Generator> {
-        let used = Arc::clone(&self.used);
-        let readers = self.options.readers.unwrap_or(self.nodes.len());
-        let roles = Roles { readers, weights: self.options.weights };
-        let seed = self.seed.fork("main");
+        let (roles, seed) = (self.roles, self.seed.fork("main"));
+        let (mut keys, written) = (0_u64, Arc::default());
         let fresh_key = move || {
-            let name = key_name(used.fresh_key());
-            let client = KeyClient::new(Arc::clone(&used), roles, seed.stream(&name));
-            (Value::str(name), client)
+            let name = format!("k{keys}");
+            keys += 1;
+            let (rng, written) = (seed.stream(&name), Arc::clone(&written));
+            let (turn, recent) = (RoundRobin::default(), VecDeque::new());
+            let names = ["read", "write", "cas"].map(Name::from);
+            (Value::str(name), KeyLoad { roles, rng, turn, names, written, recent })
         };
-        independent(self.options.bounds, seed, fresh_key).boxed()
+        independent(self.bounds, seed, fresh_key).boxed()
     }
 
     fn finale(&mut self, main: &[Event]) -> FinalPhase {
         FinalPhase::reads(&self.nodes, main)
+    }
+}
+
+/// The generator of one key, which never ends. Its owner adds the key to the operations.
+struct KeyLoad {
+    roles: Roles,
+    rng: ChaCha8Rng,
+    turn: RoundRobin,
+    /// The names of read, write and cas, which all operations share.
+    names: [Name; 3],
+    /// The last value that was written to any key.
+    written: Arc<AtomicI64>,
+    /// The latest known values of the key, newest first.
+    recent: VecDeque<i64>,
+}
+
+impl Generator for KeyLoad {
+    fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
+        let readers = self.roles.readers.min(context.threads.len() / 2);
+        match self.turn.take(allowed) {
+            Some(thread) => Next::Op { thread, invocation: self.draw(thread < readers) },
+            None => Next::Pending(None),
+        }
+    }
+
+    fn update(&mut self, _: &Context<'_>, _: usize, event: &Event) {
+        // Reads, writes and even a failed cas show a value that the key had.
+        let Some(value) = kv::shown(event).and_then(Value::as_int) else { return };
+        self.recent.retain(|known| *known != value);
+        self.recent.push_front(value);
+        self.recent.truncate(RECENT_MAX);
+    }
+}
+
+impl KeyLoad {
+    /// Returns the next operation. Threads that only read have `reader` set.
+    fn draw(&mut self, reader: bool) -> Invocation {
+        let [read, write, cas] = self.roles.weights;
+        let drawn = self.rng.random_range(0..read + write + cas);
+        if reader || drawn < read {
+            return Invocation::new(self.names[0].clone());
+        }
+        let new = Value::Int(self.written.fetch_add(1, Ordering::Relaxed) + 1);
+        // If no value is known, write instead of a cas.
+        match (self.expected().filter(|_| drawn >= read + write), &self.names) {
+            (Some(old), [.., cas]) => Invocation::new(cas.clone()).value(vec![old.into(), new]),
+            (None, [_, write, _]) => Invocation::new(write.clone()).value(new),
+        }
+    }
+
+    /// Returns the value that a cas expects; `None` if no value is known.
+    fn expected(&mut self) -> Option<i64> {
+        if self.recent.is_empty() {
+            return None;
+        }
+        let newest = self.rng.random_ratio(NEWEST_OF_TEN, 10);
+        let index = if newest { 0 } else { self.rng.random_range(0..self.recent.len()) };
+        self.recent.get(index).copied()
     }
 }

@@ -7,7 +7,7 @@ use crate::maelstrom::{SingleObject, WithoutFinalPhase};
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::orders::{self, Orders, OrdersOptions};
 use crate::queue::{self, Queue};
-use crate::register::{self, Register, RegisterOptions};
+use crate::register::{self, Register};
 use crate::session::{self, Session};
 use crate::set::{self, Set};
 use crate::txn::{
@@ -51,9 +51,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "reads, writes and compare-and-set on several registers",
         options: register::OPTIONS,
         checks: &[Check::Linearizable(ModelKind::Register), Check::By(&checker::STATS)],
-        construct: |options, seed, nodes| {
-            Ok(Box::new(Register::new(RegisterOptions::from_options(options)?, seed, nodes)))
-        },
+        construct: |options, seed, nodes| Ok(Box::new(Register::new(options, seed, nodes)?)),
     },
     Entry {
         name: "append",
@@ -256,7 +254,7 @@ const LIN_KV: Entry = Entry {
     options: register::OPTIONS,
     checks: &[Check::Linearizable(ModelKind::Register), Check::By(&checker::STATS)],
     construct: |options, seed, nodes| {
-        let register = Register::new(RegisterOptions::from_options(options)?, seed, nodes);
+        let register = Register::new(options, seed, nodes)?;
         Ok(Box::new(WithoutFinalPhase(Box::new(register))))
     },
     ..ECHO

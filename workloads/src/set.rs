@@ -52,18 +52,8 @@ impl Set {
     /// Creates the workload for these nodes.
     pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Set, OptionError> {
         options.expect_only(OPTIONS)?;
-        let kind = match options.text(&TYPE) {
-            "g-set" => SetKind::GSet,
-            "or-set" => SetKind::OrSet,
-            other => {
-                return Err(OptionError::Invalid {
-                    name: TYPE.name.to_owned(),
-                    value: other.to_owned(),
-                    expected: "g-set or or-set".to_owned(),
-                });
-            }
-        };
-        let weight = |spec| options.number(spec, 0, 1_000_000).map(|weight| weight as u32);
+        let kind = options.choice(&TYPE, [("g-set", SetKind::GSet), ("or-set", SetKind::OrSet)])?;
+        let weight = |spec| options.weight(spec);
         let remove = if kind == SetKind::OrSet { weight(&REMOVE)? } else { 0 };
         let weights = [weight(&ADD)?, weight(&READ)?, remove];
         if weights[0] == 0 {

@@ -5,15 +5,8 @@
 //! workloads call the operation `txn`.
 //!
 //! Transactions with an unknown outcome are `info`. But those that only read are `fail` without
-//! an answer, because they have no effect that could matter later. Errors are `[label, detail]`:
-//!
-//! | label | meaning | outcome |
-//! |---|---|---|
-//! | `aborted` | the target reports that the transaction has no effect and never will | `fail` |
-//! | `refused` | no attempt that could have an effect reached the target | `fail` |
-//! | `rejected` | the target refused the request, which has no effect and never will | `fail` |
-//! | `unknown` | there was no reliable answer | `info` |
-//! | `protocol` | the answer does not fit the request | `info` |
+//! an answer, because they have no effect that could matter later. Errors are those of
+//! [`crate::completion`].
 
 mod bank;
 mod causal_reverse;
@@ -34,6 +27,7 @@ pub use monotonic::{Monotonic, OPTIONS as MONOTONIC_OPTIONS};
 pub use random::{MINI_OPTIONS, OPTIONS as RANDOM_OPTIONS, Random, Style};
 pub use write_skew::{OPTIONS as WRITE_SKEW_OPTIONS, WriteSkew};
 
+use crate::completion::{failed, mismatch, ok, unanswered, uncertain};
 use crate::generator::Invocation;
 use crate::workload::Completion;
 use quorate_checkers::history::EventType;
@@ -55,44 +49,28 @@ fn read(key: impl Into<String>) -> MicroOp {
     micro_op(Kind::R, key, serde_json::Value::Null)
 }
 
-/// The outcome of a transaction.
-enum End {
-    /// It was committed, with these results.
-    Committed(Vec<MicroOp>),
-    /// Any other outcome.
-    Other(Completion),
-}
-
-/// Converts the outcome of the request for `ops`.
-fn end(invocation: &Invocation, ops: &[MicroOp], outcome: Outcome) -> End {
-    let reads = |kind| matches!(kind, Kind::R | Kind::Scan | Kind::None);
-    let needs_no_entry = ops.iter().all(|MicroOp(kind, _, _)| reads(*kind));
-    let uncertain = if needs_no_entry { EventType::Fail } else { EventType::Info };
-    let (kind, label, detail) = match outcome {
-        Outcome::Answered(api::Response::Txn(response)) => match response {
-            Response::Committed { ops: done } if done.len() == ops.len() => {
-                return End::Committed(done);
-            }
-            Response::Aborted { reason } | Response::Gone { reason } => {
-                (EventType::Fail, "aborted", reason)
-            }
-            Response::Refused { reason } => (EventType::Fail, "rejected", reason),
-            Response::Unknown { reason } => (uncertain, "unknown", reason),
-            Response::Committed { .. } | Response::Begun { .. } | Response::Step { .. } => {
-                (uncertain, "protocol", "the response does not match the request".to_owned())
-            }
-        },
-        Outcome::Answered(_) => (uncertain, "protocol", "a response of another API".to_owned()),
-        Outcome::Refused(why) => (EventType::Fail, "refused", why),
-        Outcome::Unknown(why) => (uncertain, "unknown", why),
+/// Converts the outcome of the request for `ops`. If the transaction has committed, `result`
+/// computes the result of the operation from those of `ops`.
+fn complete(
+    invocation: &Invocation,
+    ops: &[MicroOp],
+    outcome: Outcome,
+    result: impl FnOnce(Vec<MicroOp>) -> Value,
+) -> Completion {
+    let reads = |op: &MicroOp| matches!(op.0, Kind::R | Kind::Scan | Kind::None);
+    let uncertain = uncertain(ops.iter().all(reads));
+    let Outcome::Answered(api::Response::Txn(response)) = outcome else {
+        return unanswered(invocation, uncertain, outcome);
     };
-    let error = Some(Value::list([Value::str(label), Value::str(detail)]));
-    End::Other(Completion { kind, value: invocation.value.clone(), error })
-}
-
-/// Returns the completion of a successful operation with this result.
-fn ok(value: Value) -> Completion {
-    Completion { kind: EventType::Ok, value, error: None }
+    match response {
+        Response::Committed { ops: done } if done.len() == ops.len() => ok(result(done)),
+        Response::Aborted { reason } | Response::Gone { reason } => {
+            failed(invocation, EventType::Fail, "aborted", reason)
+        }
+        Response::Refused { reason } => failed(invocation, EventType::Fail, "rejected", reason),
+        Response::Unknown { reason } => failed(invocation, uncertain, "unknown", reason),
+        _ => mismatch(invocation, uncertain),
+    }
 }
 
 /// Returns the name of a key in the target, where keys are strings: `7` becomes `"7"`.
@@ -118,29 +96,19 @@ pub fn encode(invocation: &Invocation, session: Session) -> api::Request {
 
 /// Converts the outcome of such an operation to its completion.
 pub fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
-    let ops = micro_ops(&invocation.value);
-    match end(invocation, &ops, outcome) {
-        End::Committed(done) => {
-            let requested = invocation.value.as_list().unwrap_or_default();
-            let results = requested.iter().filter(|op| micro_op_of(op).is_some()).zip(done);
-            ok(results
-                .map(|(requested, done)| with_result(requested, done))
-                .collect::<Vec<_>>()
-                .into())
-        }
-        End::Other(completion) => completion,
-    }
+    complete(invocation, &micro_ops(&invocation.value), outcome, |done| {
+        let requested = invocation.value.as_list().unwrap_or_default();
+        let results = requested.iter().filter(|op| micro_op_of(op).is_some()).zip(done);
+        Value::List(results.map(|(requested, done)| with_result(requested, done)).collect())
+    })
 }
 
 /// Converts the outcome of an operation that reads the rows of a table or inserts one.
 fn decode_rows(invocation: &Invocation, ops: &[MicroOp], outcome: Outcome) -> Completion {
-    match end(invocation, ops, outcome) {
-        End::Committed(mut done) => match done.pop() {
-            Some(MicroOp(Kind::Scan, _, rows)) => ok(Value::from(rows)),
-            _ => ok(invocation.value.clone()),
-        },
-        End::Other(completion) => completion,
-    }
+    complete(invocation, ops, outcome, |mut done| match done.pop() {
+        Some(MicroOp(Kind::Scan, _, rows)) => rows.into(),
+        _ => invocation.value.clone(),
+    })
 }
 
 fn micro_ops(value: &Value) -> Vec<MicroOp> {

@@ -7,10 +7,10 @@
 //! up must then remember both what it has reported and which revision was requested.
 //! `quorate_checkers::invariants` describes the results and the rules for them.
 
+use crate::completion::{ok, unanswered, uncertain};
 use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::kv::failed;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::{Completion, Workload};
 use quorate_checkers::history::{Event, EventType, Process};
@@ -67,17 +67,7 @@ impl Watch {
             "n" => nodes.len(),
             _ => options.number(&WATCHERS, 1, 100_000)? as usize,
         };
-        let progress = match options.text(&PROGRESS) {
-            "true" => true,
-            "false" => false,
-            other => {
-                return Err(OptionError::Invalid {
-                    name: PROGRESS.name.to_owned(),
-                    value: other.to_owned(),
-                    expected: "true or false".to_owned(),
-                });
-            }
-        };
+        let progress = options.choice(&PROGRESS, [("true", true), ("false", false)])?;
         Ok(Watch { watchers, progress, seed, nodes: nodes.to_vec() })
     }
 }
@@ -131,9 +121,7 @@ impl Workload for Watch {
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
         // A restarted watch returns all changes that a failed poll has lost.
-        let watches = invocation.value.as_list().is_none();
-        let uncertain = if watches { EventType::Fail } else { EventType::Info };
-        let ok = |value| Completion { kind: EventType::Ok, value, error: None };
+        let uncertain = uncertain(invocation.value.as_list().is_none());
         match outcome {
             Outcome::Answered(api::Response::Watch(watch::Response::Put { revision })) => {
                 ok(Value::list([Value::Int(revision as i64), invocation.value.clone()]))
@@ -141,11 +129,7 @@ impl Workload for Watch {
             Outcome::Answered(api::Response::Watch(watch::Response::Messages { messages })) => {
                 ok(Value::list(messages.into_iter().map(message).collect::<Vec<_>>()))
             }
-            Outcome::Answered(_) => {
-                failed(invocation, uncertain, "protocol", "a response of another API")
-            }
-            Outcome::Refused(why) => failed(invocation, EventType::Fail, "refused", why),
-            Outcome::Unknown(why) => failed(invocation, uncertain, "unknown", why),
+            other => unanswered(invocation, uncertain, other),
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The state that a Maelstrom client keeps between operations: its position in each log.
 
 use super::rpc::{Rpc, RpcError};
+use crate::completion::{failed, ok};
 use crate::generator::Invocation;
-use crate::kv::failed;
 use crate::workload::Completion;
 use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
@@ -42,8 +42,7 @@ impl Client {
             "assign" => match value.as_map() {
                 Some(offsets) => {
                     self.offsets = offsets.iter().cloned().collect();
-                    let value = value.clone();
-                    ClientStep::Done(Completion { kind: EventType::Ok, value, error: None })
+                    ClientStep::Done(ok(value.clone()))
                 }
                 None => ClientStep::Send(Rpc::committed(value.clone())),
             },

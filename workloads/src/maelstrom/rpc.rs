@@ -4,8 +4,9 @@
 //! defines which errors are definite. It uses numbers as the keys of registers: `k7` becomes 7.
 
 use crate::answer::is_same;
+use crate::completion::{failed, ok, uncertain};
 use crate::generator::Invocation;
-use crate::kv::{self, failed};
+use crate::kv;
 use crate::workload::Completion;
 use quorate_checkers::history::EventType;
 use quorate_checkers::protocol::MALFORMED_REPLY;
@@ -129,7 +130,7 @@ impl Rpc {
         invocation: &Invocation,
         reply: Result<Value, RpcError>,
     ) -> Completion {
-        let uncertain = if self.needs_no_entry() { EventType::Fail } else { EventType::Info };
+        let uncertain = uncertain(self.is_read_only());
         let reply = match reply {
             Ok(reply) => reply,
             Err(RpcError::Refused(why)) => {
@@ -147,7 +148,7 @@ impl Rpc {
             Err(format!("a reply of type `{}_ok`", self.kind))
         };
         match result {
-            Ok(value) => Completion { kind: EventType::Ok, value, error: None },
+            Ok(value) => ok(value),
             Err(wanted) => {
                 let why = format!("expected {wanted}, but got {reply}");
                 failed(invocation, uncertain, MALFORMED_REPLY, why)
@@ -155,7 +156,7 @@ impl Rpc {
         }
     }
 
-    fn needs_no_entry(&self) -> bool {
+    fn is_read_only(&self) -> bool {
         let reads = |op: &Value| op.as_list().is_some_and(|op| op[0].as_str() == Some("r"));
         match self.fields.first() {
             Some(("txn", ops)) => ops.as_list().unwrap_or_default().iter().all(reads),
@@ -213,7 +214,7 @@ impl Rpc {
         match (self.kind, code) {
             // The value of a register that was never written.
             ("read", Some(KEY_DOES_NOT_EXIST)) if matches!(self.form, Form::Any(_)) => {
-                return Completion { kind: EventType::Ok, value: Value::Null, error: None };
+                return ok(Value::Null);
             }
             ("cas", Some(KEY_DOES_NOT_EXIST)) => {
                 return failed(invocation, EventType::Fail, kv::PRECONDITION_FAILED, ());

@@ -11,8 +11,9 @@
 //! | `audit` | the service | | all accounts with their entries |
 //!
 //! Operations that only read are never `info`. Errors are `[label, detail]`, with the labels of
-//! [`kv`](crate::kv) and one more: `open` means that this many orders are in progress.
+//! [`crate::completion`] and one more: `open` means that this many orders are in progress.
 
+use crate::completion::{error, failed, mismatch, ok, unanswered, uncertain};
 use crate::generator::Invocation;
 use crate::workload::Completion;
 use quorate_checkers::history::EventType;
@@ -64,44 +65,23 @@ pub fn encode(invocation: &Invocation) -> api::Request {
 
 /// Converts the outcome of an operation to its completion.
 pub fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
-    let changes = matches!(&*invocation.f, "place" | "cancel");
-    let uncertain = if changes { EventType::Info } else { EventType::Fail };
-    let failed = |kind, label: &str, detail: Value| {
-        let error = Value::list([Value::str(label), detail]);
-        Completion { kind, value: invocation.value.clone(), error: Some(error) }
+    let uncertain = uncertain(!matches!(&*invocation.f, "place" | "cancel"));
+    let Outcome::Answered(api::Response::Orders(response)) = outcome else {
+        return unanswered(invocation, uncertain, outcome);
     };
-    let response = match outcome {
-        Outcome::Answered(api::Response::Orders(response)) => response,
-        Outcome::Answered(_) => {
-            return failed(uncertain, "protocol", "a response of another API".into());
-        }
-        Outcome::Refused(why) => return failed(EventType::Fail, "refused", why.into()),
-        Outcome::Unknown(why) => return failed(uncertain, "unknown", why.into()),
-    };
-    let done = |value| Completion { kind: EventType::Ok, value, error: None };
     match (&*invocation.f, response) {
         ("place" | "cancel" | "read", Response::Order { state }) => {
-            done(state.map_or(Value::Null, Value::from))
+            ok(state.map_or(Value::Null, Value::from))
         }
         ("balance" | "stock", Response::Amount { amount, version }) => {
-            done(Value::list([Value::Int(amount), Value::Int(version as i64)]))
+            ok(Value::list([Value::Int(amount), Value::Int(version as i64)]))
         }
-        ("drain", Response::Open { orders: 0 }) => done(Value::Int(0)),
-        ("drain", Response::Open { orders }) => {
-            failed(EventType::Fail, "open", Value::Int(orders as i64))
-        }
+        ("drain", Response::Open { orders: 0 }) => ok(0),
+        ("drain", Response::Open { orders }) => failed(invocation, EventType::Fail, "open", orders),
         ("book" | "audit", Response::Snapshot(snapshot)) => {
-            done(serde_json::to_value(snapshot).unwrap_or_default().into())
+            ok(serde_json::to_value(snapshot).unwrap_or_default())
         }
-        (_, Response::Error { definite: true, reason }) => {
-            failed(EventType::Fail, "rejected", reason.into())
-        }
-        (_, Response::Error { definite: false, reason }) => {
-            failed(uncertain, "indeterminate", reason.into())
-        }
-        (_, Response::Order { .. }) => failed(uncertain, "protocol", "order".into()),
-        (_, Response::Amount { .. }) => failed(uncertain, "protocol", "amount".into()),
-        (_, Response::Open { .. }) => failed(uncertain, "protocol", "open".into()),
-        (_, Response::Snapshot(_)) => failed(uncertain, "protocol", "snapshot".into()),
+        (_, Response::Error { definite, reason }) => error(invocation, uncertain, definite, reason),
+        _ => mismatch(invocation, uncertain),
     }
 }

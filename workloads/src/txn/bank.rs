@@ -7,11 +7,15 @@
 //! | `transfer` | `{"from":0,"to":3,"amount":2}` | the same |
 //! | `read` | | the balances by account |
 //!
+//! A transfer changes two accounts, and a read returns all. So the total is wrong for a moment if a
+//! read sees half of a transfer (read skew), and for ever if two transfers overwrite each other
+//! (lost update). Each read can be checked on its own, whichever transfers took effect.
+//!
 //! A transfer that would make a balance negative aborts, unless the option allows it. At the
 //! beginning, account 0 has all the money. The first operation opens the accounts; if a late
 //! attempt finds them open, it changes nothing.
 
-use super::{End, end, micro_op, ok, read, request};
+use super::{complete, micro_op, read, request};
 use crate::finale::FinalPhase;
 use crate::generator::mix::mix;
 use crate::generator::opening::opening;
@@ -20,7 +24,7 @@ use crate::generator::{Combine, Generator, Invocation};
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::{Completion, Workload};
 use quorate_checkers::history::Event;
-use quorate_checkers::value::{Name, Value};
+use quorate_checkers::value::Value;
 use quorate_targets::api::txn::{Kind, MicroOp};
 use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::node::NodeId;
@@ -56,22 +60,11 @@ impl Bank {
     /// Creates the workload for these nodes.
     pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Bank, OptionError> {
         options.expect_only(OPTIONS)?;
-        let negative = match options.text(&NEGATIVE) {
-            "yes" => true,
-            "no" => false,
-            other => {
-                return Err(OptionError::Invalid {
-                    name: NEGATIVE.name.to_owned(),
-                    value: other.to_owned(),
-                    expected: "yes or no".to_owned(),
-                });
-            }
-        };
         Ok(Bank {
             accounts: options.number(&ACCOUNTS, 2, 10_000)? as i64,
             total: options.number(&TOTAL, 0, 1 << 40)? as i64,
             transfer_max: options.number(&MAX_TRANSFER, 1, 1 << 40)? as i64,
-            negative,
+            negative: options.choice(&NEGATIVE, [("yes", true), ("no", false)])?,
             seed,
             nodes: nodes.to_vec(),
         })
@@ -86,7 +79,8 @@ impl Bank {
         Invocation::new("open").value(map(fields))
     }
 
-    /// Returns the micro-operations of an operation.
+    /// Returns the steps of the transaction for an operation. `Init` writes a key unless it exists,
+    /// and `Take` subtracts, but aborts the transaction if the result would be negative.
     fn ops(&self, invocation: &Invocation) -> Vec<MicroOp> {
         let number = |name| invocation.value.get(name).and_then(Value::as_int).unwrap_or(0);
         match &*invocation.f {
@@ -122,17 +116,18 @@ impl Workload for Bank {
     fn main(&mut self) -> Box<dyn Generator> {
         let (accounts, most) = (self.accounts, self.transfer_max);
         let mut rng = self.seed.stream("transfers");
-        let transfer = Name::from("transfer");
         let transfers = from_fn(move |_| {
             let from = rng.random_range(0..accounts);
+            // Any account but `from`.
             let to = (from + rng.random_range(1..accounts)) % accounts;
             let amount = rng.random_range(1..=most);
             let fields = [("from", from), ("to", to), ("amount", amount)];
             let value = map(fields.map(|(name, number)| (name, Value::Int(number))));
-            Some(Invocation::new(transfer.clone()).value(value))
+            Some(Invocation::new("transfer").value(value))
         });
         let reads = repeat(Invocation::new("read"));
         let main = mix(self.seed, vec![reads.boxed(), transfers.boxed()]);
+        // The load begins when an attempt to open the accounts has succeeded.
         opening(self.opening(), OPENING_EVERY, main).boxed()
     }
 
@@ -149,15 +144,14 @@ impl Workload for Bank {
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        match end(invocation, &self.ops(invocation), outcome) {
-            End::Committed(done) if &*invocation.f == "read" => {
-                let balance = |(account, MicroOp(_, _, value))| {
-                    (Value::str(i64::to_string(&account)), Value::from(value))
-                };
-                ok(Value::Map((0i64..).zip(done).map(balance).collect()))
+        complete(invocation, &self.ops(invocation), outcome, |done| {
+            let balance = |(account, MicroOp(_, _, balance)): (usize, _)| {
+                (Value::str(account.to_string()), Value::from(balance))
+            };
+            match &*invocation.f {
+                "read" => Value::Map(done.into_iter().enumerate().map(balance).collect()),
+                _ => invocation.value.clone(),
             }
-            End::Committed(_) => ok(invocation.value.clone()),
-            End::Other(completion) => completion,
-        }
+        })
     }
 }

@@ -15,7 +15,7 @@
 //! order. The number of rows is fixed and small: once all are used, transactions only read and
 //! delete.
 
-use super::{End, end, key_name, micro_op, ok, probe, read_value, request, value_of};
+use super::{complete, key_name, micro_op, probe, read_value, request, value_of};
 use crate::finale::FinalPhase;
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Context, Generator, Invocation};
@@ -162,13 +162,11 @@ impl Workload for ClosedPredicate {
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        match end(invocation, &ops(invocation), outcome) {
-            End::Committed(done) => {
-                let requested = invocation.value.as_list().unwrap_or_default();
-                let results = requested.iter().zip(done).map(|(item, done)| decoded(item, done));
-                ok(results.collect::<Vec<_>>().into())
-            }
-            End::Other(completion) => completion,
-        }
+        complete(invocation, &ops(invocation), outcome, |done| {
+            let requested = invocation.value.as_list().unwrap_or_default();
+            Value::List(
+                requested.iter().zip(done).map(|(item, done)| decoded(item, done)).collect(),
+            )
+        })
     }
 }

@@ -34,17 +34,8 @@ pub(crate) struct KeyOptions {
 
 impl KeyOptions {
     pub(crate) fn from_options(options: &Options) -> Result<KeyOptions, OptionError> {
-        let base = match options.text(&KEY_DIST) {
-            "uniform" => 1.0,
-            "exponential" => options.number(&KEY_DIST_BASE, 2, 100)? as f64,
-            other => {
-                return Err(OptionError::Invalid {
-                    name: KEY_DIST.name.to_owned(),
-                    value: other.to_owned(),
-                    expected: "exponential or uniform".to_owned(),
-                });
-            }
-        };
+        let is_uniform = options.choice(&KEY_DIST, [("exponential", false), ("uniform", true)])?;
+        let base = if is_uniform { 1.0 } else { options.number(&KEY_DIST_BASE, 2, 100)? as f64 };
         let count = match options.text(&KEY_COUNT) {
             "auto" if base > 1.0 => 10,
             "auto" => 3,

@@ -6,7 +6,7 @@
 //! | `inc` | the counter | | its new value |
 //! | `read` | the counter | | its value; 0 if it was never incremented |
 
-use super::{End, UNUSED_KEY, end, micro_op, ok, read, request};
+use super::{UNUSED_KEY, complete, micro_op, read, request};
 use crate::finale::FinalPhase;
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Context, Generator, Invocation};
@@ -73,13 +73,9 @@ impl Workload for Monotonic {
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        match end(invocation, &[op(invocation)], outcome) {
-            End::Committed(mut done) => match done.pop() {
-                Some(MicroOp(_, _, serde_json::Value::Null)) => ok(Value::Int(0)),
-                Some(MicroOp(_, _, value)) => ok(Value::from(value)),
-                None => ok(Value::Null),
-            },
-            End::Other(completion) => completion,
-        }
+        complete(invocation, &[op(invocation)], outcome, |mut done| match done.pop() {
+            Some(MicroOp(_, _, value)) if !value.is_null() => value.into(),
+            _ => Value::Int(0),
+        })
     }
 }
