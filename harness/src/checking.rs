@@ -1,17 +1,24 @@
-//! Checks a history: chooses its `claims`, runs the checkers and merges their reports into one
+//! Checks a history: runs the checkers that its claims need, and merges their reports into one
 //! verdict.
 //!
-//! The checkers are those of [`checker`] and two that need to know about the run. A checker that
-//! fails or exceeds its budget reports "unknown" with a reason, and never hides violations that
-//! others found.
+//! A *claim* is a guarantee that the history must satisfy, such as "each key is a linearizable
+//! register". The claims follow from the plan of a run (`claims`), from the user's options
+//! (`choice`), or from the operations (`guess`). Each checker knows which claims it decides.
+//!
+//! The worst report wins: invalid, then unknown, then valid. So a checker that exceeds its budget
+//! never hides violations that others found. [`check`] adds two doubts of its own: a history
+//! without answers is not valid, and one whose beginning may be missing is not invalid.
 
+mod choice;
 mod claims;
 pub mod compare;
 mod finding;
+mod guess;
 pub mod headline;
 pub mod live_check;
 pub mod load;
 mod longest_prefix;
+mod minimize;
 mod model_options;
 mod run;
 pub mod share;
@@ -21,13 +28,11 @@ pub mod stopped;
 
 pub use claims::{claims_for, default_guarantee};
 pub use longest_prefix::add_longest_prefixes;
-pub use model_options::ModelOptions;
+pub use minimize::minimize;
+pub use model_options::{ModelOptions, models};
 
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
-use quorate_checkers::linearizable::{self, ModelKind};
-use quorate_checkers::models::{Family, Model};
-use quorate_checkers::reduce;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
@@ -43,39 +48,6 @@ const HISTORY: &str = "history";
 
 /// The default time limit of a check.
 const TIMEOUT: Duration = Duration::from_mins(10);
-
-/// Returns the names and descriptions of all models: first the consistency models, then the types
-/// of object, which are checked for linearizability.
-pub fn models() -> Vec<(&'static str, String)> {
-    let describe = |model: &Model| {
-        let of = match model.family() {
-            _ if *model == Model::Linearizable => "",
-            Family::Registers => "registers: ",
-            Family::Transactions | Family::Sessions => "transactions: ",
-        };
-        let also = match model.synonyms() {
-            [] => String::new(),
-            names => format!(" (also {})", names.join(", ")),
-        };
-        (model.name(), format!("{of}{}{also}", model.about()))
-    };
-    let objects = ModelKind::ALL.into_iter().map(|kind| (kind.name(), kind.describe().to_owned()));
-    let mut all: Vec<(&str, String)> = Vec::new();
-    for model in Model::ALL.iter().map(describe).chain(objects) {
-        if all.iter().all(|(known, _)| *known != model.0) {
-            all.push(model);
-        }
-    }
-    all
-}
-
-/// Checkers that apply to runs only: whether the run tested anything, and why it stopped.
-static RUN_CHECKERS: [&Checker; 2] = [&run::RUN, &stopped::STOPPED];
-
-/// Returns all checkers.
-pub fn checkers() -> impl Iterator<Item = &'static &'static Checker> {
-    checker::CHECKERS.iter().chain(&RUN_CHECKERS)
-}
 
 /// The guarantees to check and the budget for it.
 #[derive(Clone, Debug)]
@@ -109,52 +81,12 @@ impl From<Claims> for Request {
     }
 }
 
-/// Returns the smallest part found of the history that still fails in the same way, or `None` if
-/// `verdict` does not say that the history fails.
-pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Option<History> {
-    if verdict.valid != Valid::False {
-        return None;
-    }
-    let claims = &request.claims;
-    let stop = stop_after(request.timeout);
-    let options = linearizable::Options {
-        threads: request.threads.unwrap_or(0),
-        variant: claims.variant,
-        clients: claims.clients,
-        stop: Some(&stop),
-        ..linearizable::Options::default()
-    };
-    let object = claims.objects.first();
-    let linearizable = object.and_then(|kind| linearizable::minimize(history, *kind, &options));
-    let mut smallest = linearizable.unwrap_or_else(|| {
-        let request = &Request { in_depth: false, starts_empty: true, ..request.clone() };
-        // Removing a write while keeping a read of its value also makes a history invalid, but by
-        // new types of anomaly. So only those of the whole history count.
-        let fails = |part: &History| {
-            !stop() && {
-                let smaller = check(part, request);
-                let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
-                smaller.valid == Valid::False && smaller.anomaly_types.iter().all(is_known)
-            }
-        };
-        let evidence = verdict.anomalies.first().map(|anomaly| anomaly.ops.clone());
-        reduce::reduce(history, &evidence.unwrap_or_default(), fails)
-    });
-    // In a part, any read can be the first. It still proves what it proves in the whole history.
-    smallest.set_initial(history.initial().clone());
-    Some(smallest)
-}
-
-/// Returns a function that checks whether this time has passed since now.
-fn stop_after(time: Duration) -> impl Fn() -> bool + Sync {
-    let end = Instant::now().checked_add(time);
-    move || end.is_some_and(|end| Instant::now() >= end)
-}
-
 /// Checks a history.
 pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
     let mut verdict = Verdict::merge(run_checkers(history, request, &stop));
+    // A read of a value that nobody wrote is no violation if the value was there before. So check
+    // again with such writes at the beginning.
     if verdict.valid == Valid::False
         && !request.starts_empty
         && let Some((assumed, value)) = history.with_earlier_writes()
@@ -177,6 +109,7 @@ pub fn check(history: &History, request: &Request) -> Verdict {
     verdict
 }
 
+/// Returns the reports of all checkers that apply, by name.
 fn run_checkers(
     history: &History,
     request: &Request,
@@ -186,11 +119,7 @@ fn run_checkers(
     let run = |claims: &Claims| checker::run(checkers(), &Case { history, claims, threads, stop });
     if !lacks_operations(history, &request.claims) {
         let mut reports = run(&request.claims);
-        // Only answers can show a violation, but without questions there is none. If every
-        // operation was refused, nothing happened, and nothing can be wrong.
-        let asks = |op: OpView<'_>| op.input().is_null() || op.f().as_str() == "txn";
-        let has = |outcome| history.ops().any(|op| op.outcome == outcome);
-        if history.ops().any(asks) && !has(EventType::Ok) && has(EventType::Info) {
+        if lacks_answers(history) {
             reports.push((HISTORY.into(), CheckerReport::unknown(NO_SUCCESS.into())));
         }
         return reports;
@@ -209,4 +138,28 @@ fn run_checkers(
 fn lacks_operations(history: &History, claims: &Claims) -> bool {
     let objects = !claims.objects.is_empty() && claims.guarantees.is_empty();
     history.operations().is_empty() && (history.events().is_empty() || !objects)
+}
+
+/// Checks whether nothing succeeded although something may have happened.
+///
+/// Only answers can show a violation, but without questions there is none. If every operation was
+/// refused, nothing happened, and nothing can be wrong.
+fn lacks_answers(history: &History) -> bool {
+    let asks = |op: OpView<'_>| op.input().is_null() || op.f().as_str() == "txn";
+    let has = |outcome| history.ops().any(|op| op.outcome == outcome);
+    history.ops().any(asks) && !has(EventType::Ok) && has(EventType::Info)
+}
+
+/// Checkers that apply to runs only: whether the run tested anything, and why it stopped.
+static RUN_CHECKERS: [&Checker; 2] = [&run::RUN, &stopped::STOPPED];
+
+/// Returns all checkers.
+pub fn checkers() -> impl Iterator<Item = &'static &'static Checker> {
+    checker::CHECKERS.iter().chain(&RUN_CHECKERS)
+}
+
+/// Returns a function that checks whether this time has passed since now.
+pub(crate) fn stop_after(time: Duration) -> impl Fn() -> bool + Sync {
+    let end = Instant::now().checked_add(time);
+    move || end.is_some_and(|end| Instant::now() >= end)
 }

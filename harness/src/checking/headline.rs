@@ -1,12 +1,12 @@
 //! Summarizes a verdict in one sentence, which the report, the terminal and the live page share.
 
-use crate::checking::{self, finding, stopped};
+use crate::checking::{claims, finding, stopped};
 use crate::plan::{Plan, known};
 use crate::text;
+use quorate_checkers::models::Family;
 use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_workloads::registry;
-use quorate_workloads::workload::Check;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of types of anomaly in the sentence.
@@ -48,7 +48,7 @@ pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
             text::list(&bugs)
         );
     }
-    match (verdict.valid, plan.and_then(guarantee).map(|model| noun(&model))) {
+    match (verdict.valid, plan.and_then(guarantee)) {
         (Valid::True, Some(promise)) => format!("{target} showed no violation of {promise}."),
         (Valid::True, None) => {
             let models = strongest(verdict);
@@ -196,34 +196,14 @@ fn noun(model: &str) -> String {
     }
 }
 
-/// Returns the model that a run is checked against, if its check is a model.
+/// Returns the models that a run is checked against. The names of other promises mean nothing to
+/// readers.
 fn guarantee(plan: &Plan) -> Option<String> {
-    let entry = registry::find(&plan.workload).ok()?;
-    let first = entry.checks.first()?;
-    if let Some(external) = &plan.external {
-        // The names of other checks mean nothing to readers.
-        let is_model = !matches!(
-            first,
-            Check::By(checker) | Check::At(_, checker) if checker.name == external.promise
-        );
-        return is_model.then(|| text::label(&external.promise));
-    }
-    match first {
-        Check::Linearizable(_) => Some(checking::default_guarantee(entry).to_owned()),
-        Check::Transactions(_) | Check::At(..) => {
-            if let Some(maelstrom) = &plan.maelstrom {
-                let models = maelstrom.models.iter().map(|name| text::label(name));
-                return Some(text::list(&models.collect::<Vec<_>>()));
-            }
-            let level = plan.target_options.get("isolation").map(String::as_str);
-            Some(match level {
-                None => checking::default_guarantee(entry).to_owned(),
-                Some("snapshot") => "snapshot isolation".to_owned(),
-                Some(level) => text::label(level),
-            })
-        }
-        Check::By(_) => None,
-    }
+    let promises = claims::promises(plan, registry::find(&plan.workload).ok()?);
+    let is_model =
+        |name: &&str| Family::Registers.find(name).or(Family::Transactions.find(name)).is_some();
+    let nouns: Vec<String> = promises.into_iter().filter(is_model).map(noun).collect();
+    (!nouns.is_empty()).then(|| text::list(&nouns))
 }
 
 /// Lists the anomalies, such as `stale reads (12 times) and lost updates (twice)`, simplest types
@@ -231,8 +211,10 @@ fn guarantee(plan: &Plan) -> Option<String> {
 pub fn describe_anomalies(verdict: &Verdict) -> String {
     let mut kinds = counts(verdict);
     // Next to other types, these add no information about consistency.
-    if kinds.len() > 1 {
-        kinds.retain(|(kind, _)| !["nonlinearizable", "unavailable-after-heal"].contains(kind));
+    for vague in ["unavailable-after-heal", "nonlinearizable"] {
+        if kinds.len() > 1 {
+            kinds.retain(|(kind, _)| *kind != vague);
+        }
     }
     let words: BTreeMap<&str, &str> = ANOMALY_NAMES.iter().copied().collect();
     let name =

@@ -1,8 +1,8 @@
 //! The command-line options that choose models, and their meaning for transactions.
 
-use crate::plan::{Plan, maelstrom};
 use crate::usage::usage_error_from;
 use anyhow::Result;
+use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::transactions::{AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options};
 use quorate_targets::names::UnknownName;
@@ -34,52 +34,6 @@ pub struct ModelOptions {
 }
 
 impl ModelOptions {
-    /// Returns the options for the guarantees of a run's target: strict serializability, unless
-    /// the target's own options name another isolation level.
-    ///
-    /// Real time orders the versions of a register only if snapshots are never stale. A
-    /// transaction that reads one version and writes another orders the two only if it cannot
-    /// read uncommitted data.
-    pub(crate) fn of_plan(plan: &Plan) -> ModelOptions {
-        let Some(speakers) = &plan.maelstrom else {
-            // The isolation of sagas is not a model of transactions.
-            let level = plan.target_options.get("isolation").filter(|_| plan.workload != "orders");
-            return ModelOptions::of_level(level.map(String::as_str));
-        };
-        // The strictest model implies all others.
-        let models = &speakers.models;
-        if models.is_empty() || models.iter().any(|model| model == maelstrom::STRICTEST) {
-            return ModelOptions::of_level(None);
-        }
-        let levels = models.iter().map(|model| ModelOptions::of_level(Some(model)));
-        let all = levels.reduce(|mut all, level| {
-            all.models.extend(level.models);
-            all.sequential_keys |= level.sequential_keys;
-            all.linearizable_keys |= level.linearizable_keys;
-            all.wfr_keys |= level.wfr_keys;
-            all
-        });
-        all.unwrap_or_else(|| ModelOptions::of_level(None))
-    }
-
-    /// Returns the options for a target with this isolation level; `None` is the strictest level.
-    pub(super) fn of_level(level: Option<&str>) -> ModelOptions {
-        let (model, in_time, wfr_keys) = match level {
-            None | Some("strict-serializable") => (None, true, true),
-            Some("snapshot") => (Some("strong-snapshot-isolation"), true, true),
-            Some("read-uncommitted") => (level, false, false),
-            Some(_) => (level, false, true),
-        };
-        ModelOptions {
-            models: model.map(str::to_owned).into_iter().collect(),
-            anomalies: Vec::new(),
-            sequential_keys: in_time,
-            linearizable_keys: in_time,
-            wfr_keys,
-            transaction_order: None,
-        }
-    }
-
     /// Checks whether the options name models and nothing else.
     pub(super) fn is_models_alone(&self) -> bool {
         let rules = self.sequential_keys || self.linearizable_keys || self.wfr_keys;
@@ -115,16 +69,7 @@ impl ModelOptions {
             })
         };
         let anomalies: KindSet = self.anomalies.iter().map(kind).collect::<Result<_>>()?;
-        let Some(models) = self.models_of(Family::Transactions) else {
-            let known = Family::Transactions.models().map(Model::name);
-            let unknown = self.models.iter().find(|name| Family::Transactions.find(name).is_none());
-            let unknown = unknown.map_or("", String::as_str);
-            return Err(usage_error_from(UnknownName::new(
-                "model of transactions",
-                unknown,
-                known,
-            )));
-        };
+        let models = levels(&self.models)?;
         let transaction_order = self.transaction_order.clone();
         let keys = self.key_rules();
         Ok(Options {
@@ -136,4 +81,40 @@ impl ModelOptions {
             ..Options::default()
         })
     }
+}
+
+/// Returns the names and descriptions of all models: first the consistency models, then the types
+/// of object, which are checked for linearizability.
+pub fn models() -> Vec<(&'static str, String)> {
+    let describe = |model: &Model| {
+        let of = match model.family() {
+            _ if *model == Model::Linearizable => "",
+            Family::Registers => "registers: ",
+            Family::Transactions | Family::Sessions => "transactions: ",
+        };
+        let also = match model.synonyms() {
+            [] => String::new(),
+            names => format!(" (also {})", names.join(", ")),
+        };
+        (model.name(), format!("{of}{}{also}", model.about()))
+    };
+    let objects = ModelKind::ALL.into_iter().map(|kind| (kind.name(), kind.describe().to_owned()));
+    let mut all: Vec<(&str, String)> = Vec::new();
+    for model in Model::ALL.iter().map(describe).chain(objects) {
+        if all.iter().all(|(known, _)| *known != model.0) {
+            all.push(model);
+        }
+    }
+    all
+}
+
+/// Finds the models of transactions with these names.
+pub(super) fn levels(names: &[impl AsRef<str>]) -> Result<Vec<Model>> {
+    let find = |name: &str| {
+        Family::Transactions.find(name).ok_or_else(|| {
+            let known = Family::Transactions.models().map(Model::name);
+            usage_error_from(UnknownName::new("model of transactions", name, known))
+        })
+    };
+    names.iter().map(|name| find(name.as_ref())).collect()
 }

@@ -182,3 +182,30 @@ fn impossible_plans_are_rejected_before_they_run() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn a_named_model_is_checked_and_means_the_same_as_a_promise() {
+    let claims = |target: &str, workload: &str, model: &str| {
+        let fixed = FixedParameters { rate: Some(20.0), ..short(target, workload) };
+        let plan = random_plan(&fixed, Seed(1)).unwrap();
+        let history = carry_out(&plan, Detail::Digest).unwrap().history;
+        let named = ModelOptions { models: vec![model.to_owned()], ..ModelOptions::default() };
+        Request::choose(&history, Some(&plan), None, &named).map(|request| request.claims)
+    };
+    assert!(!claims("eventual", "session", "linearizable").unwrap().objects.is_empty());
+    assert!(claims("raft-kv", "bank", "linearizable").is_err());
+    assert!(claims("raft-kv", "bank", "read-committed").is_err());
+    assert_eq!(claims("raft-kv", "bank", "serializable").unwrap().guarantees[0].name, "bank");
+    assert!(claims("raft-kv", "wr", "read-committed").unwrap().isolation.is_empty());
+}
+
+#[test]
+fn a_promise_implies_no_more_than_it_says() {
+    let transactions = |workload, promise| {
+        let entry = quorate_workloads::registry::find(workload).unwrap();
+        checking::claims_for(entry, promise).map(|claims| claims.transactions)
+    };
+    assert!(transactions("long-fork", "long-fork").unwrap().is_none());
+    assert!(!transactions("wr", "PL-1").unwrap().unwrap().keys.reads_before_writes);
+    assert!(transactions("wr", "snapshot").is_err());
+}

@@ -1,0 +1,230 @@
+//! Chooses the claims for `quorate check`.
+//!
+//! They come from the first of these sources that applies: the workload that the user names, the
+//! models and anomalies that the user names, the plan of the run, and the operations themselves.
+
+use super::claims::{claims_at, has_levels, promised, transactions_of, with_run};
+use super::guess::{
+    expect_transactions, for_objects, guess, guess_objects, guess_transactions, operation_names,
+};
+use super::{ModelOptions, Request, models};
+use crate::plan::Plan;
+use crate::usage::{usage_error, usage_error_from};
+use anyhow::Result;
+use quorate_checkers::checker::Claims;
+use quorate_checkers::history::History;
+use quorate_checkers::linearizable::{self, ModelKind};
+use quorate_checkers::models::{DecidedBy, Family, Model};
+use quorate_checkers::transactions::{IfOrderUnknown, Options, isolation};
+use quorate_targets::names::UnknownName;
+use quorate_workloads::registry::{self, Entry};
+use std::collections::BTreeSet;
+
+impl Request {
+    /// Chooses the checks from the user's options, else from the plan, else from the operations.
+    pub fn choose(
+        history: &History,
+        plan: Option<&Plan>,
+        workload: Option<&str>,
+        requested: &ModelOptions,
+    ) -> Result<Request> {
+        // The name of the run's own workload adds nothing to its plan.
+        let own = plan.map(|plan| plan.workload.as_str()).filter(|_| !requested.names_anything());
+        let workload = workload.filter(|name| Some(*name) != own);
+        let mut request = match (workload, plan) {
+            (Some(name), _) => for_workload(history, plan, name, requested)?.into(),
+            (None, _) if requested.names_anything() => for_models(history, plan, requested)?,
+            (None, Some(plan)) => return Request::of_plan(plan),
+            (None, None) if history.operations().is_empty() => for_empty_history(requested)?.into(),
+            (None, None) => guess(history, requested)?,
+        };
+        match plan {
+            Some(plan) => request.claims = with_run(request.claims, plan),
+            None => request.starts_empty = false,
+        }
+        Ok(request)
+    }
+}
+
+/// Returns the claims of the workload, or type of object, with this name.
+fn for_workload(
+    history: &History,
+    plan: Option<&Plan>,
+    name: &str,
+    requested: &ModelOptions,
+) -> Result<Claims> {
+    let (entry, is_empty) = (registry::find(name), history.operations().is_empty());
+    if requested.names_anything()
+        && !is_empty
+        && !entry.as_deref().is_ok_and(|entry| takes(entry, requested))
+    {
+        return Err(usage_error(format!(
+            "--workload {name} has a fixed check; remove --model and --anomaly, or choose a \
+             workload with transactions"
+        )));
+    }
+    let entry = match (entry, name.parse::<ModelKind>()) {
+        (Err(_), Ok(object)) => return Ok(for_objects(vec![object])),
+        (entry, _) => entry.map_err(usage_error_from)?,
+    };
+    let has_transactions = transactions_of(entry).is_some() && !is_empty;
+    if has_transactions {
+        expect_transactions(history)?;
+    }
+    let planned = plan.filter(|_| !requested.names_anything());
+    if let Some(claims) = planned.and_then(|plan| promised(plan, entry).ok()) {
+        return Ok(claims);
+    }
+    let mut claims = claims_at(entry, &requested.options(IfOrderUnknown::Search)?);
+    if has_transactions {
+        // The search decides the models completely.
+        claims.guarantees.clear();
+    }
+    Ok(claims)
+}
+
+/// Checks whether the checks of a workload depend on the named models and anomalies.
+fn takes(entry: &Entry, requested: &ModelOptions) -> bool {
+    // A workload with a single invariant must not pass only because the models allow anything.
+    let applies = |options: Options| {
+        let checkers = |options| claims_at(entry, options).guarantees;
+        options.anomalies.is_empty() && checkers(&options) == checkers(&Options::default())
+    };
+    transactions_of(entry).is_some()
+        || has_levels(entry) && requested.options(IfOrderUnknown::Pass).is_ok_and(applies)
+}
+
+/// Chooses the checks by the models and anomalies that the user named.
+fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) -> Result<Request> {
+    if history.operations().is_empty() {
+        return for_empty_history(requested).map(Request::from);
+    }
+    let entry = plan.and_then(|plan| registry::find(&plan.workload).ok());
+    let entry = entry.filter(|entry| takes(entry, requested));
+    // Names such as `read-committed` have a second, stricter meaning with sessions. In a run, they
+    // mean the same as in the promise of its target.
+    let levels = requested.models_of(Family::Transactions).filter(|_| entry.is_some());
+    if requested.is_models_alone()
+        && let Some(request) = for_registers(history, requested)
+        && levels.is_none_or(|levels| levels == request.claims.isolation)
+    {
+        return Ok(request);
+    }
+    // The user wants a decision even if the rules leave the version order open.
+    let options = || requested.options(IfOrderUnknown::Search);
+    if let Some(entry) = entry {
+        return Ok(claims_at(entry, &options()?).into());
+    }
+    if !requested.anomalies.is_empty() || requested.models_of(Family::Transactions).is_some() {
+        return guess_transactions(history, options()?);
+    }
+    if let Some(object) = named_object(history, &requested.models)? {
+        // A set that is read as a whole is called a set, too.
+        let is_read =
+            object == ModelKind::Set && linearizable::guess(history) == [ModelKind::GrowOnlySet];
+        let object = if is_read { ModelKind::GrowOnlySet } else { object };
+        return Ok(for_objects(vec![object]).into());
+    }
+    let planned = plan.map(Request::of_plan).transpose()?.map(|request| request.claims.objects);
+    match planned.filter(|objects| !objects.is_empty()) {
+        Some(objects) => Ok(for_objects(objects).into()),
+        None => guess_objects(history),
+    }
+}
+
+/// Returns the claims for a history without operations. Unknown names are errors here too.
+fn for_empty_history(requested: &ModelOptions) -> Result<Claims> {
+    if let Some(unknown) = requested.models.iter().find(|name| !is_model(name)) {
+        return Err(unknown_model(unknown));
+    }
+    let object = |name: &String| name.parse::<ModelKind>().ok();
+    let is_object = |name: &String| is_linearizable(name) || object(name).is_some();
+    if !requested.models.iter().all(is_object) || !requested.anomalies.is_empty() {
+        return Ok(Claims::default());
+    }
+    let named = requested.models.iter().find_map(object);
+    Ok(for_objects(vec![named.unwrap_or(ModelKind::Register)]))
+}
+
+/// Returns the checks for models of registers, if the history consists of registers and all the
+/// named models have a checker for them. Linearizability alone is left to the checker that also
+/// supports other objects.
+fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request> {
+    if let Some(registers) = requested.models_of(Family::Registers)
+        && registers.iter().any(|model| *model != Model::Linearizable)
+        && linearizable::guess(history).contains(&ModelKind::Register)
+    {
+        return Some(Claims { registers, ..Claims::default() }.into());
+    }
+    let models = requested.models.iter().map(|name| isolation::find(name));
+    let isolation: Vec<Model> = models.collect::<Option<_>>()?;
+    if !isolation::is_lists(history, &isolation) && !isolation::is_registers(history) {
+        return None;
+    }
+    let method = |model: &Model| match model.decided_by() {
+        DecidedBy::Sources => "which transaction read from which",
+        _ => "a search for a serial order",
+    };
+    let methods: BTreeSet<&str> = isolation.iter().map(method).collect();
+    let methods: Vec<&str> = methods.into_iter().collect();
+    let source = format!(
+        "checked as registers whose version order is unknown, based on {}",
+        methods.join(" and ")
+    );
+    let claims = Claims { isolation, ..Claims::default() };
+    Some(Request { source: Some(source), ..claims.into() })
+}
+
+/// Returns the type of object among these models, or `None` if only linearizability is named. Two
+/// types of object contradict each other, in any order.
+fn named_object(history: &History, names: &[String]) -> Result<Option<ModelKind>> {
+    let mut object: Option<ModelKind> = None;
+    for name in names.iter().filter(|name| !is_linearizable(name)) {
+        let Ok(kind) = name.parse::<ModelKind>() else {
+            return Err(inapplicable(history, name, names));
+        };
+        if let Some(other) = object.filter(|other| *other != kind) {
+            return Err(usage_error(format!(
+                "--model names two object types, {other} and {kind}; choose one"
+            )));
+        }
+        object = Some(kind);
+    }
+    Ok(object)
+}
+
+/// Returns the error for a model that is not a type of object and does not fit the history.
+fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Error {
+    if !is_model(name) {
+        return unknown_model(name);
+    }
+    let is_of_registers = Family::Registers.find(name).is_some();
+    let of = if is_of_registers { "single operations on registers" } else { "transactions" };
+    if let Some(other) = names.iter().find(|other| other.parse::<ModelKind>().is_ok()) {
+        return usage_error(format!(
+            "`{name}` is a model for {of}, but `{other}` is an object type; choose one of the two"
+        ));
+    }
+    usage_error(format!(
+        "`{name}` is a model for {of}, but this history contains other operations: {}",
+        operation_names(history)
+    ))
+}
+
+fn is_linearizable(name: &str) -> bool {
+    Family::Registers.find(name) == Some(Model::Linearizable)
+}
+
+/// Checks whether any checker supports this model.
+fn is_model(name: &str) -> bool {
+    let families = [Family::Registers, Family::Transactions, Family::Sessions];
+    families.iter().any(|family| family.find(name).is_some()) || name.parse::<ModelKind>().is_ok()
+}
+
+fn unknown_model(name: &str) -> anyhow::Error {
+    if registry::find(name).is_ok() {
+        return usage_error(format!("`{name}` is a workload, not a model; use --workload {name}"));
+    }
+    let names = models().into_iter().map(|(known, _)| known);
+    usage_error_from(UnknownName::new("model", name, names))
+}

@@ -1,0 +1,132 @@
+//! Guesses from the operations of a history what it should be checked against.
+
+use super::{ModelOptions, Request};
+use crate::usage::{usage_error, usage_error_from};
+use anyhow::Result;
+use quorate_checkers::checker::{
+    BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, LOG, ORDERS, SET, TOTAL_QUEUE, UNIQUE_IDS, WATCH,
+};
+use quorate_checkers::history::History;
+use quorate_checkers::invariants;
+use quorate_checkers::linearizable::{self, ModelKind};
+use quorate_checkers::models::Model;
+use quorate_checkers::orders;
+use quorate_checkers::transactions::{self, IfOrderUnknown, Options, Table, Workload, isolation};
+use std::collections::BTreeSet;
+
+/// Guesses the checks from the operations.
+///
+/// It does not claim that each kind of operation succeeded at least once: that only makes sense
+/// for Quorate's own runs.
+pub(super) fn guess(history: &History, requested: &ModelOptions) -> Result<Request> {
+    if let Some(checker) = own_checker(history) {
+        return Ok(guessed(
+            Claims { guarantees: vec![checker], ..Claims::default() },
+            checker.name,
+        ));
+    }
+    let is_transaction = history.ops().next().is_some_and(|op| op.f().as_str() == "txn");
+    if !is_transaction || !isolation::is_registers(history) {
+        return if transactions::is_transactional(history) {
+            guess_transactions(history, requested.options(IfOrderUnknown::Search)?)
+        } else {
+            guess_objects(history)
+        };
+    }
+    // The strongest model that can be checked without real time.
+    if !history.has_real_time() {
+        let model = Model::StrongSessionSerializable;
+        let claims = Claims { isolation: vec![model], ..Claims::default() };
+        let source =
+            format!("checked as transactions over registers against {model} (choose with --model)");
+        return Ok(Request { source: Some(source), ..claims.into() });
+    }
+    let mut request = guess_transactions(history, requested.options(IfOrderUnknown::Leave)?)?;
+    request.claims.isolation = vec![Model::StrictSerializable];
+    Ok(request)
+}
+
+/// Guesses the type of the transactions (lists, registers or rows) from their operations.
+pub(super) fn guess_transactions(history: &History, options: Options) -> Result<Request> {
+    expect_transactions(history)?;
+    let workload = Workload::guess(history).map_err(usage_error_from)?;
+    let ignored = match Table::others(history) {
+        0 => String::new(),
+        others => format!("; ignored operations that are not transactions: {others}"),
+    };
+    let source = format!(
+        "checked as transactions of the workload {workload} (guessed from the operations; choose \
+         with --workload){ignored}"
+    );
+    let transactions = Some(Options { workload: Some(workload), ..options });
+    let claims = Claims { transactions, ..Claims::default() };
+    Ok(Request { source: Some(source), ..claims.into() })
+}
+
+/// Guesses the types of object that the operations may belong to.
+pub(super) fn guess_objects(history: &History) -> Result<Request> {
+    let objects = linearizable::guess(history);
+    let names: Vec<&str> = objects.iter().map(|object| object.name()).collect();
+    if names.is_empty() || linearizable::has_rows(history) {
+        return Err(usage_error(format!(
+            "cannot infer the object type from the operations ({}); set it with --model \
+             (`quorate list models`)",
+            operation_names(history)
+        )));
+    }
+    Ok(guessed(for_objects(objects), &names.join(" and as ")))
+}
+
+fn guessed(claims: Claims, names: &str) -> Request {
+    let source = format!("checked as {names} (guessed from the operations; choose with --model)");
+    Request { source: Some(source), ..claims.into() }
+}
+
+/// Operations that no consistency model covers: one that shows what the history is about, all that
+/// may occur with it, and their checker.
+static OWN_CHECKERS: [(&str, &[&str], &Checker); 7] = [
+    ("broadcast", &["broadcast", "read"], &SET),
+    ("drain", &["enqueue", "dequeue", "drain", "redrive"], &TOTAL_QUEUE),
+    ("echo", &["echo"], &ECHO),
+    ("generate", &["generate"], &UNIQUE_IDS),
+    ("remove", &["add", "remove", "read"], &SET),
+    ("transfer", &["open", "transfer", "read"], &BANK),
+    ("watch", &["put", "watch"], &WATCH),
+];
+
+/// Returns the checker for operations that no consistency model covers, by their names.
+fn own_checker(history: &History) -> Option<&'static Checker> {
+    let names: BTreeSet<&str> = history.ops().map(|op| op.f().as_str()).collect();
+    let fits = |(sign, known, _): &&(&str, &[&str], _)| {
+        names.contains(sign) && names.iter().all(|name| known.contains(name))
+    };
+    if orders::fits(history) {
+        Some(&ORDERS)
+    } else if invariants::is_log(history) {
+        Some(&LOG)
+    } else if linearizable::has_rows(history) {
+        Some(&CAUSAL_REVERSE)
+    } else {
+        OWN_CHECKERS.iter().find(fits).map(|(.., checker)| *checker)
+    }
+}
+
+pub(super) fn for_objects(objects: Vec<ModelKind>) -> Claims {
+    Claims { objects, ..Claims::default() }
+}
+
+/// Fails if none of the operations is a transaction.
+pub(super) fn expect_transactions(history: &History) -> Result<()> {
+    if Table::others(history) < history.operations().len() {
+        return Ok(());
+    }
+    let why = "the history contains no transactions (operations `txn`), so it cannot be checked \
+               for isolation";
+    Err(usage_error(why))
+}
+
+/// Returns the names of a history's operations for messages.
+pub(super) fn operation_names(history: &History) -> String {
+    let names: BTreeSet<&str> = history.ops().map(|op| op.f().as_str()).collect();
+    names.into_iter().collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,42 @@
+//! Shrinks a history that fails its check.
+
+use super::{Request, check, stop_after};
+use quorate_checkers::history::History;
+use quorate_checkers::verdict::{Valid, Verdict};
+use quorate_checkers::{linearizable, reduce};
+
+/// Returns the smallest part found of the history that still fails in the same way, or `None` if
+/// `verdict` does not say that the history fails.
+pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Option<History> {
+    if verdict.valid != Valid::False {
+        return None;
+    }
+    let claims = &request.claims;
+    let stop = stop_after(request.timeout);
+    let options = linearizable::Options {
+        threads: request.threads.unwrap_or(0),
+        variant: claims.variant,
+        clients: claims.clients,
+        stop: Some(&stop),
+        ..linearizable::Options::default()
+    };
+    let object = claims.objects.first();
+    let linearizable = object.and_then(|kind| linearizable::minimize(history, *kind, &options));
+    let mut smallest = linearizable.unwrap_or_else(|| {
+        let request = &Request { in_depth: false, starts_empty: true, ..request.clone() };
+        // Removing a write while keeping a read of its value also makes a history invalid, but by
+        // new types of anomaly. So only those of the whole history count.
+        let fails = |part: &History| {
+            !stop() && {
+                let smaller = check(part, request);
+                let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
+                smaller.valid == Valid::False && smaller.anomaly_types.iter().all(is_known)
+            }
+        };
+        let evidence = verdict.anomalies.first().map(|anomaly| anomaly.ops.clone());
+        reduce::reduce(history, &evidence.unwrap_or_default(), fails)
+    });
+    // In a part, any read can be the first. It still proves what it proves in the whole history.
+    smallest.set_initial(history.initial().clone());
+    Some(smallest)
+}
