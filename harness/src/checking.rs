@@ -92,14 +92,7 @@ pub fn check(history: &History, request: &Request) -> Verdict {
         && let Some((assumed, value)) = history.with_earlier_writes()
         && Verdict::merge(run_checkers(&assumed, request, &stop)).valid != Valid::False
     {
-        let remedy = match value {
-            Value::List(_) => "Then check the whole history".to_owned(),
-            _ => format!("Then say so with --initial {value}, or check the whole history"),
-        };
-        let why = format!(
-            "The first reads return values that nobody had written, such as {value}. If the \
-             database had them before, the history is right. {remedy}"
-        );
+        let why = earlier_writes(&value);
         return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
     }
     simplest::sort_for_display(history, &mut verdict.anomalies);
@@ -107,6 +100,18 @@ pub fn check(history: &History, request: &Request) -> Verdict {
         add_longest_prefixes(history, *object, &mut verdict, &stop);
     }
     verdict
+}
+
+/// Explains that the database may have had this value before the history began.
+fn earlier_writes(value: &Value) -> String {
+    let remedy = match value {
+        Value::List(_) => "Then check the whole history".to_owned(),
+        _ => format!("Then say so with --initial {value}, or check the whole history"),
+    };
+    format!(
+        "The first reads return values that nobody had written, such as {value}. If the \
+             database had them before, the history is right. {remedy}"
+    )
 }
 
 /// Returns the reports of all checkers that apply, by name.
@@ -159,7 +164,7 @@ pub fn checkers() -> impl Iterator<Item = &'static &'static Checker> {
 }
 
 /// Returns a function that checks whether this time has passed since now.
-pub(crate) fn stop_after(time: Duration) -> impl Fn() -> bool + Sync {
+fn stop_after(time: Duration) -> impl Fn() -> bool + Sync {
     let end = Instant::now().checked_add(time);
     move || end.is_some_and(|end| Instant::now() >= end)
 }

@@ -16,11 +16,12 @@ mod list;
 mod live;
 mod recheck;
 mod runs;
+mod stored;
 
 use anyhow::{Context, Result};
 use axum::Router;
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::{StatusCode, header};
+use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use files::Root;
 use guard::Guard;
@@ -116,8 +117,30 @@ const LIST: &str = include_str!("../assets/serve/list.js");
 const LIVE: &str = include_str!("../assets/serve/live.js");
 
 fn asset(kind: &'static str, text: &'static str) -> Response {
-    let kind = HeaderValue::from_static(kind);
     ([(header::CONTENT_TYPE, kind)], text).into_response()
+}
+
+/// Answers with the result of a check, unless another one is in progress.
+async fn checked(
+    state: &State,
+    check: impl FnOnce() -> Result<Response> + Send + 'static,
+) -> Response {
+    let Ok(permit) = Arc::clone(&state.checks).try_acquire_owned() else {
+        return problem(StatusCode::CONFLICT, "Other runs are being checked; try again later.");
+    };
+    blocking(move || {
+        let _permit = permit;
+        check()
+    })
+    .await
+}
+
+/// Answers with the result of a function that blocks its thread.
+async fn blocking(answer: impl FnOnce() -> Result<Response> + Send + 'static) -> Response {
+    let answer = tokio::task::spawn_blocking(answer).await;
+    answer.context("the request failed unexpectedly").flatten().unwrap_or_else(|error| {
+        problem(StatusCode::INTERNAL_SERVER_ERROR, &crate::text::visible(&format!("{error:#}")))
+    })
 }
 
 /// Renders a page of this server.
@@ -137,8 +160,7 @@ fn page(title: &str, script: Option<&str>, body: &Markup) -> Response {
             body { (body) }
         }
     };
-    let kind = HeaderValue::from_static("text/html; charset=utf-8");
-    ([(header::CONTENT_TYPE, kind)], page.into_string()).into_response()
+    Html(page.into_string()).into_response()
 }
 
 /// Renders an error page.
@@ -151,9 +173,4 @@ fn problem(status: StatusCode, what: &str) -> Response {
         }
     };
     (status, page("Error", None, &body)).into_response()
-}
-
-/// Renders an error page for an internal error.
-fn failed(error: &anyhow::Error) -> Response {
-    problem(StatusCode::INTERNAL_SERVER_ERROR, &crate::text::visible(&format!("{error:#}")))
 }

@@ -1,6 +1,7 @@
 //! Formats text for people: numbers with units, and strings without invisible characters.
 
 use quorate_checkers::value::Value;
+use quorate_checkers::verdict::Valid;
 use std::fmt::Write;
 
 /// The maximum length of a label, in characters; longer texts are cut.
@@ -162,6 +163,15 @@ pub(crate) fn list(items: &[String]) -> String {
         [] => String::new(),
         [one] => one.clone(),
         [head @ .., last] => format!("{} and {last}", head.join(", ")),
+    }
+}
+
+/// Returns the word for a verdict.
+pub(crate) fn verdict(valid: Valid) -> &'static str {
+    match valid {
+        Valid::True => "valid",
+        Valid::False => "invalid",
+        Valid::Unknown => "unknown",
     }
 }
 

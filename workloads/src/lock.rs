@@ -5,8 +5,8 @@
 //! its critical section does not notice that its lease expires, like any program that relies on
 //! such a lock.
 //!
-//! Errors are those of [`crate::completion`]. Acquiring a lock that another client holds is `fail` with
-//! the label `held`.
+//! Errors are those of [`crate::completion`]. Acquiring a lock that another client holds is `fail`
+//! with the label `held`.
 
 use crate::completion::{failed, ok};
 use crate::finale::FinalPhase;

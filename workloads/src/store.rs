@@ -10,7 +10,7 @@
 //! | register | `write` | the new value | the same |
 //! | register | `read` | | the value; `null` if it was never written |
 //!
-//! Outcomes and error labels are those of [`crate::completion`]: a read without an answer is `fail`.
+//! Outcomes and errors are those of [`crate::completion`]: a read without an answer is `fail`.
 
 use crate::completion::{error, mismatch, ok, unanswered, uncertain};
 use crate::generator::Invocation;

@@ -71,7 +71,7 @@ impl Comparison {
             column.name = { names }.find(|name| used.insert(name.clone())).unwrap_or_default();
         }
         let all = Family::Transactions.models().chain(Family::Registers.models());
-        let rows = all.filter(|row| columns.iter().any(|column| column.models.contains(row)));
+        let rows = all.filter(|row| columns.iter().any(|column| column.cells.contains_key(row)));
         Comparison { rows: rows.collect(), columns }
     }
 

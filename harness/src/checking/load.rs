@@ -61,12 +61,13 @@ pub fn load(
         }
         return load_file(path, format);
     }
-    if let Some(logs) = named.map(cobra_logs).transpose()?.filter(|logs| !logs.is_empty()) {
+    let other = named.filter(|path| !results::is_run(path));
+    if let Some(logs) = other.map(cobra_logs).transpose()?.filter(|logs| !logs.is_empty()) {
         let loaded = format::read_cobra(logs).map_err(usage_error_from)?;
         let (history, notes) = (loaded.history, loaded.notes);
         return Ok(LoadedHistory { history, plan: None, folder: None, notes, missing: Vec::new() });
     }
-    if let Some(file) = named.map(jepsen_history).transpose()?.flatten() {
+    if let Some(file) = other.map(jepsen_history).transpose()?.flatten() {
         return load_file(&file, format);
     }
     let folder =
@@ -74,7 +75,8 @@ pub fn load(
     load_run(&folder)
 }
 
-fn load_run(folder: &Path) -> Result<LoadedHistory> {
+/// Loads the run in exactly this folder.
+pub fn load_run(folder: &Path) -> Result<LoadedHistory> {
     // The last line of a run that crashed may be incomplete.
     let path = folder.join(file::HISTORY);
     let (history, notes) = read(&path, Some(Format::Jsonl), true)?;
@@ -95,17 +97,9 @@ fn load_run(folder: &Path) -> Result<LoadedHistory> {
 const NO_PLAN: &str = "; checking the history without its plan";
 
 fn load_file(path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
-    let plan_path = path.parent().map(|folder| folder.join(file::PLAN));
-    let mut missing = Vec::new();
-    let plan = match plan_path {
-        Some(plan_path)
-            if path.file_name().is_some_and(|name| name == file::HISTORY)
-                && plan_path.is_file() =>
-        {
-            load_plan(&plan_path, &mut missing)
-        }
-        _ => None,
-    };
+    let (plan, mut missing) = (path.with_file_name(file::PLAN), Vec::new());
+    let is_of_run = path.ends_with(file::HISTORY) && plan.is_file();
+    let plan = if is_of_run { load_plan(&plan, &mut missing) } else { None };
     let (history, notes) = read(path, format, false)?;
     Ok(LoadedHistory { history, plan, folder: None, notes, missing })
 }
@@ -118,9 +112,6 @@ fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
 
 /// Returns the history file in a folder that Jepsen stored, if it is one.
 fn jepsen_history(folder: &Path) -> Result<Option<PathBuf>> {
-    if folder.join(file::HISTORY).is_file() {
-        return Ok(None);
-    }
     let mut texts = ["history.edn", "history.txt", "jepsen.log"].map(|name| folder.join(name));
     if let Some(found) = texts.iter_mut().find(|path| path.is_file()) {
         return Ok(Some(std::mem::take(found)));
@@ -146,7 +137,7 @@ fn cobra_logs(folder: &Path) -> Result<Vec<(u64, String, fs::File)>> {
         let number = name.strip_prefix('T').and_then(|rest| rest.strip_suffix(".log"));
         let Some(number) = number.and_then(|number| number.parse().ok()) else { continue };
         let origin = path.display().to_string();
-        let file = fs::File::open(&path).with_context(|| format!("cannot open {origin}"))?;
+        let file = results::open(&path).with_context(|| format!("cannot open {origin}"))?;
         logs.push((number, origin, file));
     }
     logs.sort_unstable_by_key(|(number, ..)| *number);

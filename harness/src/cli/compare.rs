@@ -5,7 +5,6 @@
 
 use super::run::{self as plans, RunOptions};
 use super::{Format, usage_error};
-use crate::checking::compare::cell::Limits;
 use crate::checking::compare::column::Column;
 use crate::checking::compare::service::Service;
 use crate::checking::compare::{Comparison, page, text};
@@ -24,12 +23,11 @@ use crate::world::external::secret;
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
 use anyhow::{Result, ensure};
-use quorate_checkers::history::History;
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Show which consistency models histories or databases satisfy.
 #[derive(clap::Args, Debug)]
@@ -106,7 +104,7 @@ fn recorded(args: &Args, path: &Path) -> Result<Column> {
         None => path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned(),
     };
     let source = path.display().to_string();
-    compare_history(args, name, source, &loaded.history)
+    Column::of(name, source, &loaded.history, args.timeout)
 }
 
 /// Returns the name of a target with its bugs and options, without options that all others share.
@@ -120,12 +118,6 @@ fn name_of(plan: &Plan, others: &[Run]) -> String {
     let options = options.map(|(key, value)| format!("{key}={value}"));
     let all: Vec<String> = bugs.chain(options).collect();
     if all.is_empty() { plan.target.clone() } else { format!("{}:{}", plan.target, all.join(",")) }
-}
-
-fn compare_history(args: &Args, name: String, source: String, history: &History) -> Result<Column> {
-    let begun = Instant::now();
-    let stop = || begun.elapsed() > args.timeout;
-    Column::of(name, source, history, Limits { threads: 0, stop: &stop })
 }
 
 /// A target with its options and bugs.
@@ -264,7 +256,7 @@ fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column
     let mut done = args.options.output.run(run)?;
     // The next run starts before this one is dropped.
     done.leftovers = Leftovers::default();
-    let column = compare_history(args, name, done.folder.display().to_string(), &done.history)?;
+    let column = Column::of(name, done.folder.display().to_string(), &done.history, args.timeout)?;
     let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
     Ok((done, column, consistent))
 }

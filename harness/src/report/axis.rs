@@ -63,7 +63,7 @@ impl Frame {
     /// Draws labelled lines at round times.
     pub(super) fn times(&self) -> Markup {
         let step = round_step(self.end.saturating_sub(self.begin), 8);
-        let ticks = (self.begin.div_ceil(step)..).map(|k| k * step).take_while(|t| *t <= self.end);
+        let ticks = (self.begin.div_ceil(step)..=self.end / step).map(|k| k * step);
         html! {
             g class="grid times" aria-hidden="true" {
                 @for tick in ticks {

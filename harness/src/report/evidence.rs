@@ -76,7 +76,7 @@ pub(super) fn neighbours<'a>(
     let room = (end - begin).max(ROOM_MIN);
     let is_near = |op: &OpView<'_>| {
         let (from, to) = (ops::start(op), ops::end(op).unwrap_or(u64::MAX));
-        own.is_empty() || (from <= end + room && to.saturating_add(room) >= begin)
+        own.is_empty() || (from <= end.saturating_add(room) && to.saturating_add(room) >= begin)
     };
     let alternatives = anomaly.evidence.longest_prefix.iter().flat_map(|end| &end.alternatives);
     let open = alternatives.flat_map(|one| one.possible.iter().chain(&one.impossible));

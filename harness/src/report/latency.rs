@@ -49,7 +49,7 @@ impl Scale {
         html! {
             g class="grid" aria-hidden="true" {
                 @for decade in self.low..=self.high {
-                    @let ns = 10u64.pow(decade);
+                    @let ns = 10u64.saturating_pow(decade);
                     (axis::level(self.y(frame, ns), &text::span(ns)))
                 }
             }

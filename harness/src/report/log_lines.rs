@@ -41,9 +41,9 @@ pub struct LogLine {
 pub(super) fn read(folder: &Path, logs: &[String], spans: &[(u64, u64)]) -> Result<Vec<LogLine>> {
     let Some(began) = Began::read(folder)? else { return Ok(Vec::new()) };
     let wanted = |time: u64| {
-        spans
-            .iter()
-            .any(|(begin, end)| (begin.saturating_sub(BEFORE)..=end + AFTER).contains(&time))
+        spans.iter().any(|(begin, end)| {
+            (begin.saturating_sub(BEFORE)..=end.saturating_add(AFTER)).contains(&time)
+        })
     };
     let mut lines = Vec::new();
     for log in logs {

@@ -119,7 +119,7 @@ fn length(label: &str) -> f64 {
 fn extent(shown: &[OpView<'_>], marks: &[&Event]) -> (u64, u64) {
     let (begin, end) = ops::extent(shown, marks);
     let margin = ((end - begin) / 20).max(50_000);
-    (begin.saturating_sub(margin), end + 2 * margin)
+    (begin.saturating_sub(margin), end.saturating_add(2 * margin))
 }
 
 /// Places the operations. Their labels do not overlap if the picture has at least this width.

@@ -4,7 +4,7 @@ use super::{State, problem};
 use crate::run::results;
 use axum::body::{Body, Bytes};
 use axum::extract::Path as UrlPath;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use std::fs;
@@ -44,12 +44,8 @@ pub(super) async fn zip(state: State, UrlPath(path): UrlPath<String>) -> Respons
         receive.recv().await.map(|chunk| (chunk, receive))
     });
     let disposition = format!("attachment; filename=\"{name}.zip\"");
-    let disposition = HeaderValue::from_str(&disposition)
-        .unwrap_or_else(|_| HeaderValue::from_static("attachment; filename=\"run.zip\""));
-    let headers = [
-        (header::CONTENT_TYPE, HeaderValue::from_static("application/zip")),
-        (header::CONTENT_DISPOSITION, disposition),
-    ];
+    let headers =
+        [(header::CONTENT_TYPE, "application/zip"), (header::CONTENT_DISPOSITION, &disposition)];
     (headers, Body::from_stream(chunks)).into_response()
 }
 

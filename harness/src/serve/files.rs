@@ -1,11 +1,11 @@
 //! Serves files from the results folder.
 
-use super::{State, failed, problem};
+use super::{State, blocking, problem};
 use crate::run::results;
 use anyhow::{Context, Result};
 use axum::body::Body;
 use axum::extract::Path as UrlPath;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use std::path::{Path, PathBuf};
 use tokio::fs::File;
@@ -50,9 +50,7 @@ impl Root {
         let full = self.0.join(path).canonicalize().ok()?;
         (full.starts_with(&self.0) && full != self.0).then_some(full)
     }
-}
 
-impl Root {
     /// Returns the run at this path, unless it contains a link that leads outside the results
     /// folder. Checking a run reads its files and writes new ones, so links are a risk.
     pub(super) fn run(&self, path: &str) -> Option<PathBuf> {
@@ -91,22 +89,14 @@ pub(super) async fn file(state: State, UrlPath(path): UrlPath<String>) -> Respon
             None => missing(),
         };
     }
-    match open(&full).await {
-        Ok(response) => response,
-        Err(error) => failed(&error),
-    }
+    blocking(move || open(&full)).await
 }
 
-async fn open(path: &Path) -> Result<Response> {
+fn open(path: &Path) -> Result<Response> {
     let message = || format!("cannot read {}", path.display());
-    let opened = path.to_owned();
-    let file = tokio::task::spawn_blocking(move || results::open(&opened)).await?;
-    let file = File::from_std(file.with_context(message)?);
+    let file = File::from_std(results::open(path).with_context(message)?);
     let (kind, policy) = kind(path);
-    let headers = [
-        (header::CONTENT_TYPE, HeaderValue::from_static(kind)),
-        (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy)),
-    ];
+    let headers = [(header::CONTENT_TYPE, kind), (header::CONTENT_SECURITY_POLICY, policy)];
     Ok((headers, Body::from_stream(ReaderStream::new(file))).into_response())
 }
 

@@ -1,16 +1,18 @@
 //! Follows a run while its history grows, and derives counts, rate, latencies, active faults, the
 //! leader and a preliminary verdict from the new lines.
 
+use super::stored::{self, StoredVerdict};
 use crate::checking::Request;
 use crate::checking::live_check::LiveCheck;
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::ActiveFaults;
 use crate::report::StatusLine;
-use crate::run::results::{self, file};
+use crate::run::results::file;
+use crate::text;
 use quorate_checkers::history::{Event, EventType, Process, jsonl};
+use quorate_checkers::verdict::Valid;
 use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 /// The maximum number of bytes of a history to read at once. Longer lines are skipped.
@@ -23,8 +25,6 @@ const RECENT_MAX: usize = 20_000;
 const POINTS_MAX: usize = 480;
 /// The initial length of a point's interval, in nanoseconds.
 const POINT: u64 = 250_000_000;
-/// The number of bytes to read from the end of `status.jsonl`.
-const STATUS_TAIL: u64 = 64 << 10;
 
 /// The activity over the whole run, in equal intervals.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -70,7 +70,7 @@ impl Point {
         points.iter().fold(Point::default(), |sum, point| Point {
             done: sum.done + point.done,
             ok: sum.ok + point.ok,
-            took: sum.took + point.took,
+            took: sum.took.saturating_add(point.took),
             fault: sum.fault || point.fault,
         })
     }
@@ -122,11 +122,9 @@ impl Follower {
     /// Starts at the beginning of a run's history.
     pub(super) fn new(root: &Path, folder: PathBuf) -> Follower {
         let run = folder.strip_prefix(root).unwrap_or(&folder).to_string_lossy().into_owned();
-        let plan = results::read(&folder.join(file::PLAN)).ok();
-        let plan: Option<Plan> = plan.and_then(|text| serde_json::from_str(&text).ok());
-        let object = plan
-            .as_ref()
-            .and_then(|plan| Request::of_plan(plan).ok()?.claims.objects.first().copied());
+        let plan: Option<Plan> = stored::json(&folder, file::PLAN);
+        let request = plan.as_ref().and_then(|plan| Request::of_plan(plan).ok());
+        let object = request.and_then(|request| request.claims.objects.first().copied());
         let (target, workload) =
             plan.map_or_else(Default::default, |plan| (plan.target, plan.workload));
         let state = RunState { run, target, workload, going: true, ..RunState::default() };
@@ -168,17 +166,11 @@ impl Follower {
     }
 
     fn new_lines(&mut self) -> String {
-        let mut bytes = Vec::new();
-        let read = results::open(&self.folder.join(file::HISTORY)).and_then(|mut file| {
-            file.seek(SeekFrom::Start(self.read))?;
-            file.take(READ_MAX).read_to_end(&mut bytes)
-        });
-        let whole = match read {
-            // The parts of a line that is too long are no events, so they are ignored.
-            Ok(_) if bytes.len() as u64 == READ_MAX && !bytes.contains(&b'\n') => bytes.len(),
-            Ok(_) => bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1),
-            Err(_) => 0,
-        };
+        let bytes = stored::bytes(&self.folder, file::HISTORY, self.read, READ_MAX);
+        let mut bytes = bytes.unwrap_or_default();
+        // The parts of a line that is too long are no events, so they are ignored.
+        let skipped = if bytes.len() as u64 == READ_MAX { bytes.len() } else { 0 };
+        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(skipped, |at| at + 1);
         bytes.truncate(whole);
         self.read += whole as u64;
         String::from_utf8_lossy(&bytes).into_owned()
@@ -226,7 +218,7 @@ impl Follower {
     /// Updates the rate and the latencies of the last second.
     fn update_recent(&mut self) {
         let now = self.recent.back().map_or(0, |(time, _)| *time);
-        while self.recent.front().is_some_and(|(time, _)| time + RECENT < now) {
+        while self.recent.front().is_some_and(|(time, _)| *time < now.saturating_sub(RECENT)) {
             self.recent.pop_front();
         }
         let mut spans: Vec<u64> = self.recent.iter().filter_map(|(_, took)| *took).collect();
@@ -240,29 +232,16 @@ impl Follower {
 
 /// Returns the verdict in a few words, if there is one.
 fn conclusion(folder: &Path) -> Option<String> {
-    #[derive(serde::Deserialize)]
-    struct VerdictFields {
-        valid: serde_json::Value,
-        #[serde(default)]
-        anomaly_types: Vec<String>,
-    }
-    let text = results::read(&folder.join(file::VERDICT)).ok()?;
-    let verdict: VerdictFields = serde_json::from_str(&text).ok()?;
-    Some(match verdict.valid.as_bool() {
-        Some(true) => "VALID".to_owned(),
-        Some(false) => format!("INVALID: {}", verdict.anomaly_types.join(", ")),
-        None => "UNKNOWN".to_owned(),
+    let verdict = StoredVerdict::read(folder)?;
+    Some(match verdict.valid() {
+        Valid::False => format!("INVALID: {}", verdict.anomaly_types.join(", ")),
+        other => text::verdict(other).to_uppercase(),
     })
 }
 
 /// Returns the leader of the highest term, according to the last line of `status.jsonl`.
 fn leader(folder: &Path) -> Option<String> {
-    let mut file = results::open(&folder.join(file::STATUS)).ok()?;
-    let length = file.metadata().ok()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(STATUS_TAIL))).ok()?;
-    let mut tail = String::new();
-    file.take(STATUS_TAIL).read_to_string(&mut tail).ok()?;
-    let last = tail.lines().rev().find_map(|line| serde_json::from_str::<StatusLine>(line).ok())?;
+    let last: StatusLine = stored::last_line(folder, file::STATUS)?;
     let leaders = last.nodes.iter().filter(|(_, status)| status.role == "leader");
     let (node, status) = leaders.max_by_key(|(_, status)| status.term)?;
     Some(format!("{node} (term {})", status.term))

@@ -1,11 +1,12 @@
 //! The page with the table of runs.
 
-use super::runs::{self, Conclusion, Row};
-use super::{State, failed, page as whole_page};
+use super::runs::{self, Row};
+use super::{State, blocking, page as whole_page};
 use crate::text;
-use anyhow::{Context, Result};
+use anyhow::Context;
 use axum::response::Response;
 use maud::{Markup, html};
+use quorate_checkers::verdict::Valid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -24,13 +25,12 @@ const COLUMNS: [(&str, bool); 10] = [
 ];
 
 pub(super) async fn page(state: State) -> Response {
-    let rows = tokio::task::spawn_blocking(move || -> Result<Vec<Arc<Row>>> {
-        state.index.rows(state.root.path()).context("the results folder cannot be read")
-    });
-    match rows.await.context("listing the runs failed unexpectedly").flatten() {
-        Ok(rows) => whole_page("Runs", Some("list.js"), &body(&rows)),
-        Err(error) => failed(&error),
-    }
+    let page = move || {
+        let rows = state.index.rows(state.root.path());
+        let rows = rows.context("the results folder cannot be read")?;
+        Ok(whole_page("Runs", Some("list.js"), &body(&rows)))
+    };
+    blocking(page).await
 }
 
 fn body(rows: &[Arc<Row>]) -> Markup {
@@ -76,9 +76,9 @@ fn filter(rows: &[Arc<Row>]) -> Markup {
         rows.iter().map(|row| text::label(field(row))).collect()
     };
     let choices = [
-        ("target", distinct(|row| &row.target)),
-        ("workload", distinct(|row| &row.workload)),
-        ("verdict", distinct(|row| row.verdict.as_str())),
+        ("target", distinct(|row| &row.plan.target)),
+        ("workload", distinct(|row| &row.plan.workload)),
+        ("verdict", distinct(verdict)),
     ];
     html! {
         form id="filter" role="search" aria-label="Filter runs" hidden {
@@ -96,17 +96,16 @@ fn filter(rows: &[Arc<Row>]) -> Markup {
     }
 }
 
+fn verdict(row: &Row) -> &str {
+    row.verdict.map_or("none yet", text::verdict)
+}
+
 fn line(row: &Row) -> Markup {
     let url = text::url(&row.path);
     let began = moment(runs::start(&row.path));
     let joined = |names: &[String]| text::cut(&text::visible(&names.join(" ")), 120);
     let number = |n: Option<u64>| n.map_or_else(|| "–".to_owned(), text::thousands);
-    let class = match row.verdict {
-        Conclusion::Valid => "valid",
-        Conclusion::Invalid => "invalid",
-        Conclusion::Unknown => "unknown",
-        Conclusion::None => "none",
-    };
+    let class = row.verdict.map_or("none", text::verdict);
     html! {
         tr id=(url) {
             th scope="row" data-key=(text::visible(runs::start(&row.path))) {
@@ -114,20 +113,20 @@ fn line(row: &Row) -> Markup {
                 @else { (began) }
                 @if row.path.ends_with("/minimal") { span.note { "shrunk" } }
                 @if row.broken { span.note title="plan.json cannot be read" { "broken" } }
-                @if row.simulated { span.note title="in virtual time" { "simulated" } }
+                @if row.plan.conditions.is_some() { span.note title="in virtual time" { "simulated" } }
             }
-            td data-key=(row.verdict.as_str()) {
-                span class={ "tag " (class) } { (row.verdict.as_str()) }
-                @if row.verdict == Conclusion::Valid && !row.bugs.is_empty() {
+            td data-key=(verdict(row)) {
+                span class={ "tag " (class) } { (verdict(row)) }
+                @if row.verdict == Some(Valid::True) && !row.plan.bugs.is_empty() {
                     span.note title="a built-in bug was enabled, but the checkers found nothing" { "bug missed" }
                 }
             }
-            td { (text::label(&row.target)) }
-            td { (text::label(&row.workload)) }
+            td { (text::label(&row.plan.target)) }
+            td { (text::label(&row.plan.workload)) }
             td { (joined(&row.anomalies)) }
-            td { (joined(&row.faults)) }
-            td { (joined(&row.bugs)) }
-            td.number data-key=[row.seed] { (row.seed.map_or_else(|| "–".to_owned(), |seed| seed.to_string())) }
+            td { (joined(&row.plan.nemesis)) }
+            td { (joined(&row.plan.bugs)) }
+            td.number data-key=[row.plan.seed] { (row.plan.seed.map_or_else(|| "–".to_owned(), |seed| seed.to_string())) }
             td.number data-key=[row.duration] { (row.duration.map_or_else(|| "–".to_owned(), text::span)) }
             td.number data-key=[row.operations] { (number(row.operations)) }
             td.actions {
@@ -157,7 +156,8 @@ mod tests {
     #[test]
     fn folder_names_are_escaped() {
         let path = "<img src=x onerror=alert(1)>/\u{202e}\"x".to_owned();
-        let row = Row { path: path.clone(), target: path, report: true, ..Row::default() };
+        let plan = runs::PlanFields { target: path.clone(), ..Default::default() };
+        let row = Row { path, plan, report: true, ..Row::default() };
         let page = body(&[Arc::new(row)]).into_string();
         assert!(!page.contains("<img") && !page.contains("\"x/report"));
         // The value of the checkbox must be the exact path, and it is not visible.

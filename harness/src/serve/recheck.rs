@@ -1,6 +1,6 @@
 //! Checks a run again, and replaces its verdict and its report.
 
-use super::{State, failed, problem};
+use super::{State, checked, problem};
 use crate::checking;
 use crate::checking::load;
 use crate::report;
@@ -10,33 +10,18 @@ use axum::extract::Path as UrlPath;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use std::path::Path;
-use std::sync::Arc;
 
 /// Checks a run, and then redirects to its row in the list.
 pub(super) async fn check(state: State, UrlPath(path): UrlPath<String>) -> Response {
     let Some(folder) = state.root.run(&path) else {
         return problem(StatusCode::NOT_FOUND, "No such run in the results folder.");
     };
-    let Ok(permit) = Arc::clone(&state.checks).try_acquire_owned() else {
-        return problem(
-            StatusCode::CONFLICT,
-            "Another run is being checked; try again when that is done.",
-        );
-    };
-    let checked = tokio::task::spawn_blocking(move || {
-        let checked = check_again(&folder);
-        drop(permit);
-        checked
-    });
-    match checked.await.context("the check failed unexpectedly").flatten() {
-        Ok(()) => Redirect::to(&format!("/#{}", crate::text::url(path.trim_end_matches('/'))))
-            .into_response(),
-        Err(error) => failed(&error),
-    }
+    let row = Redirect::to(&format!("/#{}", crate::text::url(path.trim_end_matches('/'))));
+    checked(&state, move || check_again(&folder).map(|()| row.into_response())).await
 }
 
 fn check_again(folder: &Path) -> Result<()> {
-    let loaded = load::load(folder, Some(folder), None)?;
+    let loaded = load::load_run(folder)?;
     let plan = loaded.plan.as_ref().context("the run has no readable plan.json")?;
     let mut verdict = checking::check(&loaded.history, &checking::Request::of_plan(plan)?);
     verdict.notes = loaded.remarks();

@@ -4,13 +4,14 @@
 //! are cached until one of the run's files changes, so each of thousands of runs is read only
 //! once.
 
+use super::stored::{self, StoredVerdict};
 use crate::run::results::{self, file};
+use quorate_checkers::verdict::Valid;
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::Value as Json;
+use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
@@ -19,53 +20,24 @@ use std::time::SystemTime;
 const DEPTH_MAX: usize = 5;
 /// The maximum number of runs in the list.
 const RUNS_MAX: usize = 50_000;
-/// The number of bytes to read from the end of a history.
-const TAIL: u64 = 64 << 10;
 /// The number of threads that read runs.
 const READERS: usize = 4;
 
 /// A run in the list.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Debug, Default)]
 pub(super) struct Row {
     /// The path in the results folder, with `/` between the parts.
     pub(super) path: String,
-    pub(super) target: String,
-    pub(super) workload: String,
-    pub(super) faults: Vec<String>,
-    pub(super) bugs: Vec<String>,
+    pub(super) plan: PlanFields,
     /// Whether the plan is missing or cannot be read.
     pub(super) broken: bool,
-    /// The seed, if the plan has one.
-    pub(super) seed: Option<u64>,
-    pub(super) simulated: bool,
-    pub(super) verdict: Conclusion,
+    /// `None` if the run is still in progress, or if it crashed.
+    pub(super) verdict: Option<Valid>,
     pub(super) anomalies: Vec<String>,
     /// The duration of the history in nanoseconds.
     pub(super) duration: Option<u64>,
     pub(super) operations: Option<u64>,
     pub(super) report: bool,
-}
-
-/// The verdict of a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Conclusion {
-    Valid,
-    Invalid,
-    Unknown,
-    /// There is no verdict: the run is still in progress, or it crashed.
-    #[default]
-    None,
-}
-
-impl Conclusion {
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Conclusion::Valid => "valid",
-            Conclusion::Invalid => "invalid",
-            Conclusion::Unknown => "unknown",
-            Conclusion::None => "none yet",
-        }
-    }
 }
 
 /// The modification time and the size of each file on which a row depends.
@@ -81,32 +53,19 @@ impl Index {
         let mut folders = Vec::new();
         walk(root, 0, &mut folders)?;
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let with_stamp = |folder: PathBuf| {
-            let stamp = stamp(&folder);
-            (folder, stamp)
+        let current = |folder: &PathBuf| {
+            let stamp = stamp(folder);
+            let cached = known.get(folder).filter(|(old, _)| *old == stamp).cloned();
+            (folder.clone(), cached.unwrap_or_else(|| (stamp, Arc::new(row(root, folder)))))
         };
-        let stamped: Vec<(PathBuf, Stamp)> = folders.into_iter().map(with_stamp).collect();
-        let changed: Vec<&(PathBuf, Stamp)> = stamped
-            .iter()
-            .filter(|(folder, stamp)| known.get(folder).is_none_or(|(old, _)| old != stamp))
-            .collect();
-        let read = |part: &[&(PathBuf, Stamp)]| -> Vec<(PathBuf, (Stamp, Arc<Row>))> {
-            let row = |(folder, stamp): &&(PathBuf, Stamp)| {
-                (folder.clone(), (*stamp, Arc::new(row(root, folder))))
-            };
-            part.iter().map(row).collect()
-        };
-        let parts: Vec<_> = std::thread::scope(|scope| {
-            let size = changed.len().div_ceil(READERS).max(1);
-            let parts = changed.chunks(size).map(|part| scope.spawn(move || read(part)));
+        *known = std::thread::scope(|scope| {
+            let parts = folders.chunks(folders.len().div_ceil(READERS).max(1));
+            let parts =
+                parts.map(|part| scope.spawn(|| part.iter().map(&current).collect::<Vec<_>>()));
             let parts: Vec<_> = parts.collect();
-            parts.into_iter().map(|part| part.join().unwrap_or_default()).collect()
+            parts.into_iter().flat_map(|part| part.join().unwrap_or_default()).collect()
         });
-        known.extend(parts.into_iter().flatten());
-        let mut rows: Vec<Arc<Row>> = stamped
-            .iter()
-            .filter_map(|(folder, _)| Some(Arc::clone(&known.get(folder)?.1)))
-            .collect();
+        let mut rows: Vec<Arc<Row>> = known.values().map(|(_, row)| Arc::clone(row)).collect();
         rows.sort_by(|a, b| start(&b.path).cmp(start(&a.path)).then(a.path.cmp(&b.path)));
         Ok(rows)
     }
@@ -128,14 +87,10 @@ fn walk(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) -> io::Result<()>
             continue;
         }
         let path = entry.path();
-        let is_run = results::is_run(&path);
-        if is_run {
-            found.push(path.clone());
-        }
-        let inner = if is_run { path.join(file::MINIMAL_RUN) } else { PathBuf::new() };
-        if is_run && results::is_run(&inner) {
-            found.push(inner);
-        } else if !is_run && depth < DEPTH_MAX {
+        if results::is_run(&path) {
+            found.extend(stored::path(&path, file::MINIMAL_RUN).filter(|run| results::is_run(run)));
+            found.push(path);
+        } else if depth < DEPTH_MAX {
             // Ignore folders that cannot be read.
             let _ = walk(&path, depth + 1, found);
         }
@@ -152,91 +107,34 @@ fn stamp(folder: &Path) -> Stamp {
 
 /// The fields of a plan that the list needs. All are optional, because any version may have written
 /// the plan.
-#[derive(Default, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct PlanFields {
-    target: String,
-    workload: String,
-    nemesis: Vec<String>,
-    bugs: Vec<String>,
-    seed: Option<u64>,
-    conditions: Option<IgnoredAny>,
-}
-
-/// The fields of a verdict that the list needs.
-#[derive(Deserialize)]
-struct VerdictFields {
-    valid: Json,
-    #[serde(default)]
-    anomaly_types: Vec<String>,
-    #[serde(default)]
-    checkers: Checkers,
-}
-
-#[derive(Default, Deserialize)]
-struct Checkers {
-    stats: Option<Stats>,
-}
-
-#[derive(Deserialize)]
-struct Stats {
-    total: Option<Total>,
-}
-
-#[derive(Deserialize)]
-struct Total {
-    count: u64,
+pub(super) struct PlanFields {
+    pub(super) target: String,
+    pub(super) workload: String,
+    pub(super) nemesis: Vec<String>,
+    pub(super) bugs: Vec<String>,
+    pub(super) seed: Option<u64>,
+    pub(super) conditions: Option<IgnoredAny>,
 }
 
 /// Reads a run. Fields that cannot be read are omitted.
 fn row(root: &Path, folder: &Path) -> Row {
-    let relative = folder.strip_prefix(root).unwrap_or(folder);
-    let parts: Vec<_> = relative.iter().map(|part| part.to_string_lossy()).collect();
-    let mut row = Row { path: parts.join("/"), ..Row::default() };
-    let plan = read_json::<PlanFields>(&folder.join(file::PLAN));
-    row.broken = plan.is_none();
-    if let Some(plan) = plan {
-        (row.target, row.workload, row.faults) = (plan.target, plan.workload, plan.nemesis);
-        (row.bugs, row.seed, row.simulated) = (plan.bugs, plan.seed, plan.conditions.is_some());
-    }
-    if let Some(verdict) = read_json::<VerdictFields>(&folder.join(file::VERDICT)) {
-        row.verdict = match verdict.valid.as_bool() {
-            Some(true) => Conclusion::Valid,
-            Some(false) => Conclusion::Invalid,
-            None => Conclusion::Unknown,
-        };
-        row.anomalies = verdict.anomaly_types;
-        row.operations = verdict.checkers.stats.and_then(|stats| Some(stats.total?.count));
-    }
-    row.duration = duration(&folder.join(file::HISTORY)).ok().flatten();
-    row.report = folder.join(file::REPORT).is_file();
-    row
-}
-
-fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
-    serde_json::from_str(&results::read(path).ok()?).ok()
-}
-
-/// Returns the time of the last event in a history.
-fn duration(history: &Path) -> io::Result<Option<u64>> {
     #[derive(Deserialize)]
     struct EventTime {
         time: u64,
     }
-    let mut file = results::open(history)?;
-    let length = file.metadata()?.len();
-    // The last events may be long, for example if they contain all orders.
-    for tail in [TAIL, 128 * TAIL] {
-        file.seek(SeekFrom::Start(length.saturating_sub(tail)))?;
-        let mut bytes = Vec::new();
-        (&file).take(tail).read_to_end(&mut bytes)?;
-        let mut lines = bytes.rsplit(|byte| *byte == b'\n');
-        let event = lines.find_map(|line| serde_json::from_slice::<EventTime>(line).ok());
-        if let Some(EventTime { time }) = event {
-            return Ok(Some(time));
-        }
+    let (plan, verdict) = (stored::json(folder, file::PLAN), StoredVerdict::read(folder));
+    Row {
+        path: folder.strip_prefix(root).unwrap_or(folder).to_string_lossy().into_owned(),
+        broken: plan.is_none(),
+        plan: plan.unwrap_or_default(),
+        verdict: verdict.as_ref().map(StoredVerdict::valid),
+        operations: verdict.as_ref().and_then(StoredVerdict::operations),
+        anomalies: verdict.map(|verdict| verdict.anomaly_types).unwrap_or_default(),
+        duration: stored::last_line(folder, file::HISTORY).map(|EventTime { time }| time),
+        report: folder.join(file::REPORT).is_file(),
     }
-    Ok(None)
 }
 
 #[cfg(test)]
@@ -255,16 +153,19 @@ mod tests {
         let rows = index.rows(root.path()).unwrap();
         assert_eq!(rows.len(), 1, "a link is not a run: {rows:?}");
         assert_eq!(rows[0].path, "kv-register/20260101T000000.000Z");
-        assert_eq!((rows[0].duration, rows[0].verdict), (Some(7), Conclusion::None));
+        assert_eq!((rows[0].duration, rows[0].verdict), (Some(7), None));
         let verdict = r#"{"valid":"unknown","anomaly_types":["a"],"checkers":{"stats":{"valid":true,"total":{"count":3}}},"anomalies":[{}]}"#;
         fs::write(run.join(file::VERDICT), verdict).unwrap();
         let rows = index.rows(root.path()).unwrap();
-        assert_eq!((rows[0].verdict, rows[0].operations), (Conclusion::Unknown, Some(3)));
+        assert_eq!((rows[0].verdict, rows[0].operations), (Some(Valid::Unknown), Some(3)));
         assert_eq!(rows[0].anomalies, ["a"]);
         assert!(rows[0].broken, "there is no plan");
         fs::write(run.join(file::PLAN), "{\"target\":\"kv\"}").unwrap();
         let rows = index.rows(root.path()).unwrap();
-        assert_eq!((rows[0].broken, rows[0].target.as_str()), (false, "kv"));
+        assert_eq!((rows[0].broken, rows[0].plan.target.as_str()), (false, "kv"));
+        fs::rename(run.join(file::PLAN), root.path().join("secret")).unwrap();
+        std::os::unix::fs::symlink(root.path().join("secret"), run.join(file::PLAN)).unwrap();
+        assert!(row(root.path(), &run).broken, "links are not followed");
     }
 
     #[test]

@@ -94,7 +94,7 @@ impl Scene {
         ops.sort_by_key(|op| op.invoke.index);
         let from = ops.iter().map(|op| op.invoke.time.0).min()?;
         let ends = ops.iter().map(|op| op.complete.map_or(op.invoke.time.0, |end| end.time.0));
-        let to = ends.max()?.max(from + 1);
+        let to = ends.max()?.max(from.saturating_add(1));
         let one_key = ops.iter().all(|op| op.key() == ops[0].key());
         let mut scene = Scene { from, to, one_key, lanes: BTreeMap::new() };
         for op in &ops {
@@ -125,7 +125,7 @@ impl Scene {
         let widest = places.iter().max_by_key(|(_, room)| *room);
         let (label_at, room) = *fits.or(widest).unwrap_or(&places[0]);
         shorten(&mut label, room);
-        Bar { from, to, end, label, label_at }
+        Bar { from, to, end, label, label_at: label_at.min(TIME) }
     }
 
     fn column(&self, time: u64) -> usize {

@@ -94,6 +94,29 @@ fn findings_in_recorded_histories_are_simple_sentences() {
     }
 }
 
+#[test]
+fn odd_histories_are_shown_without_a_panic_or_a_wrong_verdict() {
+    let folder = tempfile::tempdir().unwrap();
+    let op = |f: &str, kind: &str, value: u8, [begin, end]: [u64; 2]| {
+        let event = format!(r#"{{"process":0,"f":"{f}","time":"#);
+        let invoke = format!(r#"{event}{begin},"type":"invoke"}}"#);
+        format!("{invoke}\n{event}{end},\"type\":\"{kind}\",\"value\":{value}}}\n")
+    };
+    let first = op("read", "ok", 5, [0, 1]);
+    let then = |next: String| first.clone() + &next;
+    for (history, command, expected) in [
+        (first.clone(), "compare", "is undecided"),
+        (op("read", "info", 5, [0, 1]), "compare", "is undecided"),
+        (then(op("", "fail", 0, [9, 9])), "show --around 2", "9 ns later"),
+        (then(op("read", "ok", 6, [2, u64::MAX])), "check -m register --html h", "INVALID"),
+    ] {
+        std::fs::write(folder.path().join("h.jsonl"), history).unwrap();
+        let args: Vec<&str> = command.split(' ').chain(["h.jsonl"]).collect();
+        let output = quorate(folder.path(), &args);
+        assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{output:?}");
+    }
+}
+
 /// Returns the finding, which may be broken into several lines.
 fn last_line(stdout: Vec<u8>) -> String {
     let text = String::from_utf8(stdout).unwrap();

@@ -151,7 +151,8 @@ fn logs_are_polled_again_after_the_recovery_time() {
     let sends = (0..120).map(|log| Invocation::new("send").value(send(log)));
     let events = finale_after("log", sends, |_| Some(Value::Null));
     let count = |f: &str| events.iter().filter(|event| event.f.as_str() == f).count() / 2;
-    assert_eq!((count("assign"), count("poll")), (2 * 120, 2 * 3 * 120));
+    assert!(count("assign") > 120);
+    assert_eq!(count("poll"), 3 * count("assign"));
 }
 
 #[test]

@@ -21,15 +21,6 @@ pub struct Cell {
     pub implied_by: Option<Model>,
 }
 
-/// The resources for checking one column.
-#[derive(Clone, Copy)]
-pub struct Limits<'a> {
-    /// The number of threads; 0 means one per core.
-    pub threads: usize,
-    /// Polled regularly; returns true to cancel the check.
-    pub stop: &'a (dyn Fn() -> bool + Sync),
-}
-
 /// All cells, and an anomaly for each violated model.
 pub(super) type Results = (BTreeMap<Model, Cell>, BTreeMap<Model, Anomaly>);
 

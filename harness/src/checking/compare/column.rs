@@ -1,6 +1,6 @@
 //! Checks one history against all models that apply to it.
 
-use super::cell::{Cell, Limits, Results};
+use super::cell::{Cell, Results};
 use super::service::Service;
 use super::transactions;
 use crate::checking;
@@ -8,6 +8,7 @@ use crate::terminal::summary;
 use crate::text;
 use anyhow::Result;
 use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, ModelResult, SmallestK};
+use quorate_checkers::final_phase;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::{self, ModelKind, Staleness};
 use quorate_checkers::models::{DecidedBy, Family, Model, deduce};
@@ -17,6 +18,7 @@ use quorate_checkers::verdict::{Anomaly, Valid};
 use serde_json::{Value, json};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// The maximum number of steps of the search for the least k, for each key and k.
 const ATOMICITY_STEPS_MAX: u64 = 200_000;
@@ -39,11 +41,9 @@ pub struct Column {
     pub name: String,
     /// The file or target that the history came from.
     pub source: String,
-    /// The models that apply, stronger ones first.
-    pub models: Vec<Model>,
     /// The number of operations.
     pub operations: usize,
-    /// The result for each model.
+    /// The result for each model that applies, stronger ones first.
     pub cells: BTreeMap<Model, Cell>,
     /// The strongest models that the history satisfies.
     pub strongest: Vec<Model>,
@@ -61,26 +61,29 @@ impl Column {
         name: String,
         source: String,
         history: &History,
-        limits: Limits<'_>,
+        timeout: Duration,
     ) -> Result<Column> {
         let family = family(history);
-        let (cells, anomalies) = match family {
-            _ if history.operations().is_empty() => undecided(),
-            None if linearizable::guess(history).is_empty() => Results::default(),
-            Some(Family::Registers) => registers(history, limits),
-            Some(_) => transactions::check(history, limits)?,
-            None => object(history, limits),
+        let stop = checking::stop_after(timeout);
+        let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
+        let check = |history: &History| match family {
+            _ if history.operations().is_empty() => Ok(undecided()),
+            None if linearizable::guess(history).is_empty() => Ok(Results::default()),
+            Some(Family::Registers) => Ok(registers(history, &options)),
+            Some(_) => transactions::check(history, &stop),
+            None => Ok(object(history, &options)),
         };
+        let (mut cells, anomalies) = check(history)?;
+        add_doubts(history, &mut cells, check)?;
         let staleness = (family == Some(Family::Registers)).then(|| {
             (
                 consistency::atomicity(history, ATOMICITY_STEPS_MAX),
-                linearizable::staleness(history, &linearizable::Options::default()),
+                linearizable::staleness(history, &options),
             )
         });
         Ok(Column {
             name,
             source,
-            models: cells.keys().copied().collect(),
             operations: history.operations().len(),
             strongest: strongest(&cells),
             evidence: evidence(&cells, &anomalies, history),
@@ -145,6 +148,33 @@ impl Column {
     }
 }
 
+/// Replaces results by "unknown" where [`checking::check`] does: a history without answers or a
+/// run without an end satisfies nothing, and a missing beginning violates nothing.
+fn add_doubts(
+    history: &History,
+    cells: &mut BTreeMap<Model, Cell>,
+    check: impl Fn(&History) -> Result<Results>,
+) -> Result<()> {
+    let silent = || checking::lacks_answers(history).then(|| checking::NO_SUCCESS.to_owned());
+    if let Some(why) = final_phase::unfinished(history).or_else(silent) {
+        for cell in cells.values_mut().filter(|cell| cell.valid == Valid::True) {
+            *cell = Cell::new(Valid::Unknown, Some(why.clone()));
+        }
+    }
+    let is_run = history.nemesis().any(|event| event.f.as_str() == final_phase::MAIN_PHASE);
+    let mut violated = models(cells, Valid::False);
+    if !is_run
+        && !violated.is_empty()
+        && let Some((assumed, value)) = history.with_earlier_writes()
+    {
+        let certain = models(&check(&assumed)?.0, Valid::False);
+        violated.retain(|model| !certain.contains(model));
+        let cell = Cell::new(Valid::Unknown, Some(checking::earlier_writes(&value)));
+        cells.extend(violated.into_iter().map(|model| (model, cell.clone())));
+    }
+    Ok(())
+}
+
 /// Returns the cells of a history without operations: all models are undecided.
 fn undecided() -> Results {
     let cell = || Cell::new(Valid::Unknown, Some(checking::NO_OPERATIONS.to_owned()));
@@ -163,12 +193,10 @@ fn family(history: &History) -> Option<Family> {
         .then_some(Family::Registers)
 }
 
-fn registers(history: &History, limits: Limits<'_>) -> Results {
-    let Limits { threads, stop } = limits;
-    let options = consistency::Options { threads, stop: Some(stop), ..Default::default() };
+fn registers(history: &History, options: &linearizable::Options<'_>) -> Results {
     let (guarantees, models): (Vec<Model>, Vec<Model>) =
         Family::Registers.models().partition(|model| model.decided_by() == DecidedBy::Guarantees);
-    let results = ConsistencyChecker::new(history, options).all(&models);
+    let results = ConsistencyChecker::new(history, *options).all(&models);
     let anomaly = |j: &ModelResult| Some((j.model, j.anomaly.clone()?));
     let mut anomalies = results.iter().filter_map(anomaly).collect();
     let mut cells = results.iter().map(|j| (j.model, Cell::of(j))).collect();
@@ -209,10 +237,8 @@ fn add_guarantees(
     }
 }
 
-fn object(history: &History, limits: Limits<'_>) -> Results {
-    let Limits { threads, stop } = limits;
-    let options = linearizable::Options { threads, stop: Some(stop), ..Default::default() };
-    let report = linearizable::check_each(history, &linearizable::guess(history), &options);
+fn object(history: &History, options: &linearizable::Options<'_>) -> Results {
+    let report = linearizable::check_each(history, &linearizable::guess(history), options);
     let (model, unit) = (Model::Linearizable, consistency::unit(Model::Linearizable));
     let violations = report.anomalies.len() as u64;
     let cell = Cell { valid: report.valid, violations, unit, why: report.why, implied_by: None };

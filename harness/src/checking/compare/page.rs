@@ -71,6 +71,9 @@ fn letters(comparison: &Comparison) -> Markup {
 /// Names the difference, or else what the columns have in common.
 fn headline(comparison: &Comparison) -> String {
     let words = |column: &Column| match column.strongest[..] {
+        [] if column.cells.values().any(|cell| cell.valid == Valid::Unknown) => {
+            "is not known to satisfy any model".to_owned()
+        }
         [] => "satisfies none of the models".to_owned(),
         _ => {
             satisfies(&column.strongest.iter().map(|model| model.name().into()).collect::<Vec<_>>())

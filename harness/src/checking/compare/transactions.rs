@@ -4,7 +4,7 @@
 //! without an anomaly is satisfied. Registers reveal less, so their models need a search for an
 //! order of the transactions.
 
-use super::cell::{Cell, Limits, Results};
+use super::cell::{Cell, Results};
 use crate::usage::usage_error;
 use anyhow::Result;
 use quorate_checkers::history::History;
@@ -13,9 +13,9 @@ use quorate_checkers::transactions::{self, AnomalyKind, IfOrderUnknown, Options}
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
 
 /// Returns the cells for a history of transactions.
-pub(super) fn check(history: &History, limits: Limits<'_>) -> Result<Results> {
+pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Result<Results> {
     let options = Options { if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
-    let report = transactions::check_until(history, &options, limits.stop);
+    let report = transactions::check_until(history, &options, stop);
     if report.models.is_empty() {
         let why = report.why.unwrap_or_default();
         return Err(usage_error(format!("the transactions cannot be checked: {why}")));
