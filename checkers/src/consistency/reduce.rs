@@ -7,8 +7,8 @@
 //! model.
 
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
-use crate::transactions::{Action, Outcome, Session, Table, TxnId, ValueId};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::transactions::{Action, Outcome, Table, TxnId, ValueId};
+use std::collections::BTreeSet;
 
 /// Larger parts than this are not reduced.
 const OPERATIONS_MAX: usize = 400;
@@ -108,12 +108,9 @@ pub(super) fn some_rows(
     rows: impl IntoIterator<Item = (TxnId, Outcome, bool)>,
 ) -> Table {
     let mut part = Table::with_initial(whole.value(ValueId::NIL));
-    let mut sessions: BTreeMap<Session, Session> = BTreeMap::new();
     for (id, outcome, sees) in rows {
         let row = whole.txn(id);
-        let session = *sessions
-            .entry(row.session)
-            .or_insert_with(|| part.add_session(whole.process(row.session)));
+        let session = part.session(whole.process(row.session));
         part.begin(session, outcome, row.invoke, row.complete);
         for op in whole.ops(id) {
             let key = part.key_id(whole.key(op.key));

@@ -76,6 +76,7 @@ pub(crate) fn components_of<I: Iterator<Item = u32>>(
 
 impl Components {
     /// Returns whether two nodes can reach each other.
+    #[inline]
     pub fn same(&self, a: u32, b: u32) -> bool {
         self.of[a as usize] == self.of[b as usize]
     }

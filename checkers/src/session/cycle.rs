@@ -6,8 +6,8 @@
 //! short cycle. Takes linear time in the number of edges, except for a sort.
 
 use super::sessions::Version;
-use crate::graph::{self, Components, components};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use crate::graph::{self, Components, Paths, components};
+use std::collections::BTreeSet;
 
 /// A graph with labelled edges.
 #[derive(Debug)]
@@ -47,7 +47,7 @@ impl Graph {
     pub(super) fn cycles(&self, group: impl Fn(Version) -> u32) -> Vec<Vec<usize>> {
         let components = components(&self.edges);
         let mut done = BTreeSet::new();
-        let mut cycles = Vec::new();
+        let (mut cycles, mut paths) = (Vec::new(), Paths::new(2 * self.edges.nodes()));
         for component in components.members().groups() {
             let component = component.iter().filter(|node| self.is_version(**node));
             let two = component.clone().nth(1).is_some();
@@ -55,7 +55,7 @@ impl Graph {
                 continue;
             }
             let beginnings = component.take(BEGINNINGS_MAX);
-            let found = beginnings.filter_map(|start| self.cycle(*start, &components));
+            let found = beginnings.filter_map(|start| self.cycle(*start, &components, &mut paths));
             cycles.extend(found.min_by_key(Vec::len));
         }
         cycles
@@ -66,32 +66,21 @@ impl Graph {
     }
 
     /// Returns the shortest cycle through `start` and another version, within its component.
-    fn cycle(&self, start: Version, components: &Components) -> Option<Vec<usize>> {
-        // Search states consist of a node, and whether another version was passed on the way to
-        // it.
-        let begin = (start, false);
-        let mut reached_by: BTreeMap<(Version, bool), ((Version, bool), u32)> = BTreeMap::new();
-        let mut queue = VecDeque::from([begin]);
-        while let Some(at) = queue.pop_front() {
-            for Labelled(to, label) in self.edges.arcs(at.0) {
-                let next = (*to, at.1 || self.is_version(*to) && *to != start);
-                if *to == start && next.1 {
-                    let mut labels = vec![*label as usize];
-                    let mut place = at;
-                    while place != begin {
-                        let (before, label) = reached_by[&place];
-                        labels.push(label as usize);
-                        place = before;
-                    }
-                    labels.reverse();
-                    return Some(labels);
-                }
-                if components.same(start, *to) && next != begin && !reached_by.contains_key(&next) {
-                    reached_by.insert(next, (at, *label));
-                    queue.push_back(next);
-                }
-            }
-        }
-        None
+    fn cycle(
+        &self,
+        start: Version,
+        components: &Components,
+        paths: &mut Paths,
+    ) -> Option<Vec<usize>> {
+        // Each node has two states: the odd one means that another version was passed on the way.
+        let edges = |state: u32| {
+            let inside =
+                self.edges.arcs(state / 2).iter().filter(|arc| components.same(start, arc.0));
+            inside.map(move |&Labelled(to, label)| {
+                (2 * to + u32::from(state % 2 == 1 || self.is_version(to) && to != start), label)
+            })
+        };
+        let labels = paths.shortest((2 * start, 2 * start + 1), usize::MAX, edges)?;
+        Some(labels.into_iter().rev().map(|label| label as usize).collect())
     }
 }

@@ -65,15 +65,13 @@ pub fn is_registers(history: &History) -> bool {
     table.is_some_and(|table| {
         let register = |action: &Action| match action {
             Action::Write(_) | Action::ReadUnknown => true,
-            Action::Read(value) => *value == ValueId::NIL || is_register_value(&table, *value),
+            Action::Read(value) => {
+                *value == ValueId::NIL || table.value(*value).as_items().is_none()
+            }
             _ => false,
         };
         !table.is_empty() && table.all_ops().iter().all(|op| register(&op.action))
     })
-}
-
-fn is_register_value(table: &Table, value: ValueId) -> bool {
-    table.value(value).as_items().is_none()
 }
 
 /// Returns the transactions of a history, or its single operations if it has no transactions.
@@ -155,6 +153,9 @@ fn add(report: &mut CheckerReport, model: Model, findings: Conclusion, effort: O
     let why = why.map(|why| format!("{}: {why}", model.name()));
     if valid < report.valid {
         report.why = why;
+    }
+    if (model, valid) == (Model::StrictSerializable, Valid::True) {
+        report.details.insert("strongest".into(), json!([model.name()]));
     }
     report.valid = report.valid.and(valid);
     report.models.insert(model.name().into(), valid);

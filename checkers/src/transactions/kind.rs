@@ -106,20 +106,10 @@ kinds! {
 
 /// For each kind, the set of all kinds that it implies, directly or indirectly.
 static IMPLIED: LazyLock<Vec<KindSet>> = LazyLock::new(|| {
-    let mut closed: Vec<KindSet> =
-        AnomalyKind::ALL.iter().map(|kind| KindSet::EMPTY.with(*kind)).collect();
-    loop {
-        let before = closed.clone();
-        for kind in AnomalyKind::ALL {
-            for next in kind.implied() {
-                let more = closed[*next as usize];
-                closed[*kind as usize] = closed[*kind as usize].or(more);
-            }
-        }
-        if closed == before {
-            return closed;
-        }
+    fn closed(kind: AnomalyKind) -> KindSet {
+        kind.implied().iter().copied().map(closed).fold(KindSet::EMPTY.with(kind), KindSet::or)
     }
+    AnomalyKind::ALL.iter().copied().map(closed).collect()
 });
 
 impl AnomalyKind {

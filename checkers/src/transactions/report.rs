@@ -323,7 +323,10 @@ impl Report<'_, '_> {
         details.insert("found".into(), json!(counts));
         details.insert("not".into(), names(&boundary.weakest_violated));
         details.insert("also_not".into(), names(&boundary.other_violated));
-        details.insert("strongest".into(), names(&boundary.strongest));
+        // If another checker decides the rest, it may rule out more.
+        if self.options.if_order_unknown != IfOrderUnknown::Leave {
+            details.insert("strongest".into(), names(&boundary.strongest));
+        }
         if !findings.unchecked.is_empty() {
             details.insert("undecided".into(), json!(findings.unchecked));
         }

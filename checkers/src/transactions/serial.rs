@@ -195,7 +195,7 @@ pub fn check_with_effort(
     let stronger = goal.with_sessions().unwrap_or(goal);
     let few = few_steps(registers, options);
     let (mut decided, mut effort) = decide(registers, stronger, &few);
-    if matches!(decided, Decision::Open(_)) && options.steps > few.steps {
+    if matches!(decided, Decision::Open) && options.steps > few.steps {
         if !goal.real_time()
             && let Some(effort) = strict_order(registers, options)
         {
@@ -213,17 +213,23 @@ pub fn check_with_effort(
                     return (found(vec![anomaly]), effort);
                 }
             }
-            Decision::Order => return (Conclusion::default(), effort),
-            Decision::Open(_) => {}
+            Decision::Possible => return (Conclusion::default(), effort),
+            Decision::Open => {}
         }
         (decided, effort) = decide(registers, goal, options);
     }
     match decided {
-        Decision::Order => (Conclusion::default(), effort),
+        Decision::Possible => (Conclusion::default(), effort),
         Decision::Impossible(blamed) => {
             (found(vec![reduce::explain(registers, goal, options, &blamed)]), effort)
         }
-        Decision::Open(why) => (Conclusion { anomalies: Vec::new(), undecided: Some(why) }, effort),
+        Decision::Open => {
+            let why = format!(
+                "the search for an order was given up after {} choices and {} conflicts",
+                effort.decisions, effort.conflicts
+            );
+            (Conclusion { anomalies: Vec::new(), undecided: Some(why) }, effort)
+        }
     }
 }
 
@@ -240,17 +246,11 @@ pub(super) fn strict_order(registers: &ReadsFrom<'_>, options: &Options<'_>) -> 
     }
     let few = few_steps(registers, options);
     let (decided, effort) = decide(registers, Goal::StrictSerializable, &few);
-    matches!(decided, Decision::Order).then_some(effort)
+    matches!(decided, Decision::Possible).then_some(effort)
 }
 
-/// The answer to whether an order exists.
-enum Decision {
-    Order,
-    /// No order exists; these transactions are in conflict.
-    Impossible(Vec<Node>),
-    /// The search was inconclusive, for this reason.
-    Open(String),
-}
+/// Whether an order exists; if not, with the transactions in conflict.
+type Decision = Solution<Vec<Node>>;
 
 /// Runs saturation and search, without the checks that come before them.
 fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Decision, Effort) {
@@ -269,17 +269,7 @@ fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Deci
     let (mut solver, mut search) = (Solver::default(), Search::new(&problem, *options));
     let outcome = solver.solve(&mut search);
     (effort.decisions, effort.conflicts) = (solver.decisions, solver.conflicts);
-    let decided = match outcome {
-        Solution::Possible => Decision::Order,
-        Solution::Impossible(_) => {
-            Decision::Impossible(reduce::transactions_behind_search(&search))
-        }
-        Solution::Open => Decision::Open(format!(
-            "the search for an order was given up after {} choices and {} conflicts",
-            effort.decisions, effort.conflicts
-        )),
-    };
-    (decided, effort)
+    (outcome.map(|_| reduce::transactions_behind_search(&search)), effort)
 }
 
 /// Finds two transactions that read the same version of a key and both overwrite it.

@@ -15,6 +15,8 @@
 //! Level 0 has what follows without any decision. A conflict there proves that no order exists.
 
 mod choices;
+#[cfg(test)]
+mod tests;
 
 pub(super) use choices::{Choice, Literal, not};
 
@@ -57,6 +59,17 @@ pub(super) enum Solution<Proof = Vec<u32>> {
     Impossible(Proof),
     /// The budget ran out.
     Open,
+}
+
+impl Solution {
+    /// Converts the proof.
+    pub(super) fn map<Proof>(self, convert: impl FnOnce(Vec<u32>) -> Proof) -> Solution<Proof> {
+        match self {
+            Solution::Possible => Solution::Possible,
+            Solution::Impossible(proof) => Solution::Impossible(convert(proof)),
+            Solution::Open => Solution::Open,
+        }
+    }
 }
 
 /// Literals of which at least one must hold.

@@ -4,6 +4,7 @@
 use crate::transactions_support::database::{Isolation, Load, simulate};
 use crate::transactions_support::notation::history;
 use crate::transactions_support::shown;
+use quorate_checkers::history::jsonl;
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::transactions::AnomalyKind as Kind;
 use quorate_checkers::transactions::{
@@ -297,6 +298,28 @@ fn levels_show_only_anomalies_that_they_allow() {
         }
     }
     assert_eq!(seen[0], KindSet::EMPTY);
+}
+
+#[test]
+fn what_a_history_does_not_record_is_no_anomaly() {
+    // Successive operations, each as its name, input, outcome and output (`=` repeats the input).
+    let valid = |ops: &[[&str; 4]]| {
+        let events = ops.iter().enumerate().flat_map(|(process, &[f, input, outcome, output])| {
+            [("invoke", input.into()), (outcome, output.replace('=', input))].map(|(kind, of)| {
+                let head = format!(r#""time":0,"process":{process},"type":"{kind}","f":"{f}""#);
+                format!("{{{head},\"value\":{of}}}\n")
+            })
+        });
+        let history = jsonl::read(events.collect::<String>().as_bytes(), "test").unwrap();
+        check(&history, &Options::default()).valid
+    };
+    let ok = |ops| ["txn", ops, "ok", "="];
+    let (one, none) = (r#"[["r",1,1]]"#, r#"[["r",1,null]]"#);
+    let placeholder = ["txn", r#"[["r",2,0],["w",1,1]]"#, "info", "="];
+    assert_eq!(valid(&[placeholder, ok(one)]), Valid::True);
+    assert_eq!(valid(&[ok(r#"[["insert",1,1]]"#), ["txn", none, "ok", "null"]]), Valid::True);
+    assert_eq!(valid(&[["init", r#"{"1":1}"#, "fail", "="], ok(none)]), Valid::True);
+    assert_eq!(valid(&[["write", "[1,1]", "ok", "="], ok(one)]), Valid::Unknown);
 }
 
 #[test]

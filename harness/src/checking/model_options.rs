@@ -21,7 +21,7 @@ pub struct ModelOptions {
     /// Registers: assume that each session sees the versions of a key in order
     #[arg(long)]
     pub sequential_keys: bool,
-    /// Registers: assume that the versions of a key follow real time
+    /// Registers and lists: assume that the versions of a key follow real time
     #[arg(long)]
     pub linearizable_keys: bool,
     /// Registers: assume that a transaction that reads a version and writes another wrote the later

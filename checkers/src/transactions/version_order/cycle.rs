@@ -34,6 +34,7 @@ impl<'a> Graph<'a> {
         self.out.count()
     }
 
+    #[inline]
     fn of(&self, node: u32) -> &[u32] {
         self.out.of(node)
     }

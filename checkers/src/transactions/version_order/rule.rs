@@ -150,12 +150,14 @@ impl Rule {
     }
 
     /// Returns whether anti-dependencies matter.
+    #[inline]
     pub(super) fn looks_for_anti_dependencies(self) -> bool {
         self.scope != Scope::Nothing || self.is_serial()
     }
 
     /// Returns whether a forbidden walk may continue with this dependency, and the state after
     /// it. The state `saw` is whether the last step was one by which a transaction sees another.
+    #[inline]
     pub(super) fn step(self, saw: bool, why: DependencyKind) -> Option<bool> {
         if self.scope == Scope::Prefix && self.anti_dependencies.contains(why) {
             return saw.then_some(false);

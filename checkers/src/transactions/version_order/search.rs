@@ -83,12 +83,7 @@ pub(super) fn search(
         stop,
     };
     let solution = Solver::default().solve(&mut search);
-    let cycle = |at: u32| search.cycles[at as usize].clone();
-    match solution {
-        Solution::Possible => Solution::Possible,
-        Solution::Impossible(proof) => Solution::Impossible(proof.into_iter().map(cycle).collect()),
-        Solution::Open => Solution::Open,
-    }
+    solution.map(|proof| proof.iter().map(|at| search.cycles[*at as usize].clone()).collect())
 }
 
 impl Theory for Search<'_> {
