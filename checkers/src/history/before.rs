@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 impl History {
     /// Returns this history after writes of the values that the first reads returned although
     /// nobody had written them yet, with one of these values. Returns `None` if there are none, if
-    /// the history says what its objects held at first, or if they are neither registers nor lists
+    /// the history says what its objects held at first, or if they are not registers, rows or lists
     /// in transactions. A first read of a register began before any write to it had ended. The
     /// elements that a list had at first are those at its beginning that nobody appended.
     pub fn with_earlier_writes(&self) -> Option<(History, Value)> {
@@ -57,6 +57,13 @@ impl History {
         let mut accesses: Vec<Access<'_>> = Vec::new();
         for op in self.ops() {
             collect(&op, &mut accesses)?;
+        }
+        // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
+        let keys = accesses.iter().filter_map(|access| access.object.1);
+        let numbers: BTreeMap<_, _> = keys.filter_map(|key| Some((key.as_int()?, key))).collect();
+        for key in accesses.iter_mut().filter_map(|access| access.object.1.as_mut()) {
+            let number = key.as_str().and_then(|text| numbers.get(&text.parse::<i64>().ok()?));
+            *key = number.copied().unwrap_or(key);
         }
         // The first end of a write to each object, and the first begin of a write of each value.
         let mut ended: BTreeMap<Object<'_>, OpIndex> = BTreeMap::new();
@@ -156,9 +163,15 @@ fn collect<'a>(op: &OpView<'a>, accesses: &mut Vec<Access<'a>>) -> Option<()> {
         }
         "txn" => {
             for step in output.as_list()? {
-                let [name, key, value] = step.as_list()? else { return None };
+                let [name, key, rest @ ..] = step.as_list()? else { return None };
+                let value = rest.first().unwrap_or(&Value::Null);
                 match name.as_str() {
-                    Some("w") => add(Some(key), value, true),
+                    Some("w" | "insert" | "delete") => add(Some(key), value, true),
+                    Some("rp") => {
+                        for (row, value) in value.as_map().unwrap_or_default() {
+                            add(Some(row), value, false);
+                        }
+                    }
                     Some("r") if value.as_items().is_none() => add(Some(key), value, false),
                     _ => return None,
                 }

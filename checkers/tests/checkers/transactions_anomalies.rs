@@ -366,3 +366,10 @@ fn linearizable_lists_allow_read_skew_but_no_stale_read() {
     assert_eq!(check(&history(stale), &options).valid, Valid::False);
     assert_eq!(check(&history(&format!("(\n{stale}\n)")), &options).valid, Valid::True);
 }
+
+#[test]
+fn rows_that_nobody_inserted_may_be_older_than_the_history() {
+    let excerpt = history("0 ok [\"rp\",true,{\"1\":5}],[\"delete\",1]\n0 ok [\"rp\",true,{}]");
+    let (whole, _) = excerpt.with_earlier_writes().unwrap();
+    assert_eq!(check(&whole, &Options::default()).valid, Valid::True);
+}
