@@ -28,8 +28,12 @@ pub const CHECKER: &str = "recovery";
 pub const NO_FINAL_PHASE: &str = "no final phase was recorded";
 
 /// The label of errors `[label, text]` of client processes that were not ready for the operation,
-/// so the database never got it.
+/// so the database never got it. If the error has another label, its text begins with this one.
 pub const CLIENT_NOT_READY: &str = "client-not-ready";
+
+/// The nemesis event of a database that may be unable to recover without a person, as its
+/// documentation says. The value describes what this person must do.
+pub const MANUAL_RECOVERY: &str = "manual-recovery";
 
 /// The maximum number of unanswered requests in an anomaly.
 const LISTED_MAX: usize = 8;
@@ -41,6 +45,12 @@ pub fn check(history: &History) -> CheckerReport {
     let disturbance = final_phase::disturbance(history);
     let finished = begun.is_some() && disturbance.is_none();
     let unanswered = if finished { unanswered_requests(history) } else { Vec::new() };
+    if !unanswered.is_empty()
+        && let Some(event) = nemesis_events(history, MANUAL_RECOVERY).next()
+    {
+        let how = final_phase::key_text(&event.value);
+        return CheckerReport::unknown(format!("the database may need a person to recover: {how}"));
+    }
     let mut sent: BTreeMap<&str, usize> = BTreeMap::new();
     for request in &unanswered {
         *sent.entry(&request.node).or_default() += request.sent;
@@ -131,8 +141,9 @@ fn unanswered_requests(history: &History) -> Vec<UnansweredRequest> {
         let completion = operation.complete.map(|index| history.event(index));
         *answered |= completion
             .is_some_and(|event| event.kind == EventType::Ok || still_open(event).is_some());
-        let label = completion.and_then(|event| event.error.as_ref()?.as_list()?.first()?.as_str());
-        request.sent += usize::from(label != Some(CLIENT_NOT_READY));
+        let error = completion.and_then(|event| event.error.as_ref()?.as_list());
+        let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
+        request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));
     }
     let unanswered = requests.into_values().filter(|(answered, _)| !answered);
     unanswered.map(|(_, request)| request).collect()
@@ -212,6 +223,7 @@ mod tests {
             (&[refused], Valid::Unknown),
             (&[unready, unready], Valid::Unknown),
             (&[refused, unready], Valid::Unknown),
+            (&[refused, r#"["refused","client-not-ready: 5 s"]"#], Valid::Unknown),
         ] {
             let mut lines = vec![phase(final_phase::MAIN_PHASE), phase(FINAL_PHASE)];
             lines.extend(errors.iter().enumerate().map(|(process, error)| read(process, error)));

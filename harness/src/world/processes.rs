@@ -230,8 +230,10 @@ impl World for Processes {
 
     fn end_disturbances(&mut self) {
         self.is_healed = true;
-        if let NodeKind::External(deployment) = &self.nodes {
-            deployment.set_healed();
+        if let NodeKind::External(deployment) = &self.nodes
+            && let Some(event) = deployment.set_healed()
+        {
+            let _ = self.threads.sender.send(event);
         }
     }
 

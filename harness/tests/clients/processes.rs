@@ -9,10 +9,17 @@ use tempfile::TempDir;
 
 /// Runs a client for a second. Returns the folder, the exit code and stderr.
 fn run(script: &str) -> (TempDir, Option<i32>, String) {
+    run_with(script, "", "-t 1s")
+}
+
+/// The same with more lines in the target file, and with these options.
+fn run_with(script: &str, lines: &str, options: &str) -> (TempDir, Option<i32>, String) {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("client.sh"), script).unwrap();
-    fs::write(folder.path().join("a.toml"), "client = 'exec sh client.sh'").unwrap();
-    let ran = quorate(folder.path(), &["run", "a.toml", "-t", "1s", "-r", "100"]);
+    fs::write(folder.path().join("a.toml"), format!("client = 'exec sh client.sh'\n{lines}"))
+        .unwrap();
+    let arguments = format!("run a.toml -r 100 {options}");
+    let ran = quorate(folder.path(), &arguments.split(' ').collect::<Vec<_>>());
     (folder, ran.status.code(), String::from_utf8_lossy(&ran.stderr).into_owned())
 }
 
@@ -60,4 +67,21 @@ fn the_final_phase_replaces_processes_that_refuse_everything() {
     let history = fs::read_to_string(folder.path().join("results/latest/history.jsonl")).unwrap();
     let end = history.lines().last().unwrap();
     assert!(end.contains(r#""f":"run-ended","value":null"#), "{end}");
+}
+
+/// The node starts only once, and its clients are refused after its second attempt.
+#[test]
+fn a_database_that_needs_a_person_to_recover_is_not_invalid() {
+    let client = r#"while read -r next; do
+        [ -e results/latest/nodes/n1/data/stuck ] && type=fail || type=ok
+        echo '{"type":"'$type'","value":null}'; done"#;
+    let lines = "start = 'cd {data}; [ ! -e up ] || exec touch stuck; touch up; exec sleep 999'
+        recovery = 0.3
+        manual_recovery = 'call the operator'
+        workload_options = { write = 0, cas = 0 }";
+    let (folder, code, stderr) =
+        run_with(client, lines, "-t 300ms --nemesis kill --nemesis-interval 100ms --seed 1");
+    assert_eq!(code, Some(2), "{stderr}");
+    let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
+    assert!(verdict.contains("to recover: call the operator"), "{verdict}");
 }

@@ -352,7 +352,7 @@ impl CommandClient {
         match job {
             _ if error.is_bug() => Answer::ClientBug(with_log(&self.deployment, &why)),
             Job::Request(_) if was_sent => Answer::Outcome(Outcome::Unknown(why)),
-            Job::Request(_) => Answer::Outcome(Outcome::Refused(why)),
+            Job::Request(_) => Answer::Outcome(Outcome::Refused(format!("{label}: {why}"))),
             Job::Operation { invocation, .. } => Answer::Completion(Completion {
                 kind: if was_sent { EventType::Info } else { EventType::Fail },
                 value: invocation.value,

@@ -7,6 +7,7 @@ use super::scratch::Scratch;
 use super::shell::{NOT_FOUND, Shell, nobody};
 use super::supervise::Supervised;
 use super::template::{Place, Scope};
+use crate::world::WorldEvent;
 use crate::world::cluster::{
     Child, ClusterError, Launch, SignalScope, UnexpectedExit, logs, node_folder,
 };
@@ -15,6 +16,7 @@ use crate::world::switch::{Switch, namespace};
 use anyhow::{Context, Result};
 use futures_util::future::BoxFuture;
 use nix::unistd::geteuid;
+use quorate_checkers::recovery::MANUAL_RECOVERY;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -239,9 +241,13 @@ impl Deployment {
         locked(&self.0.down).contains(&node)
     }
 
-    /// Records that all faults have ended.
-    pub fn set_healed(&self) {
+    /// Records that all faults have ended. Returns an event for the history if a node has not
+    /// rejoined yet, and may need a person for that.
+    pub fn set_healed(&self) -> Option<WorldEvent> {
         self.0.is_healed.store(true, Ordering::Relaxed);
+        let value = self.0.file.manual_recovery.as_deref()?.into();
+        let is_complete = self.is_ready() && locked(&self.0.down).is_empty();
+        (!is_complete).then_some(WorldEvent::Noted { f: MANUAL_RECOVERY, value })
     }
 
     /// Returns whether all faults have ended.

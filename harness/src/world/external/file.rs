@@ -25,7 +25,7 @@ const TIMEOUT_MAX_S: f64 = 3600.0;
 pub const NODES_MAX: u16 = 25;
 
 /// The keys at the top level of a file, in the order in which errors list them.
-const KEYS: [&str; 17] = [
+const KEYS: [&str; 18] = [
     "nodes",
     "setup",
     "start",
@@ -38,6 +38,7 @@ const KEYS: [&str; 17] = [
     "cleanup",
     "timeout",
     "recovery",
+    "manual_recovery",
     "options",
     "promises",
     "workload_options",
@@ -82,7 +83,7 @@ pub struct Commands {
 }
 
 /// A parsed target file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TargetFile {
     /// The folder of the file, in which its commands run.
     pub folder: PathBuf,
@@ -100,6 +101,8 @@ pub struct TargetFile {
     pub ready_timeout: Duration,
     /// How long the database may take to recover from faults, if the file says so.
     pub recovery: Option<Duration>,
+    /// What a person must do if killed nodes cannot rejoin by themselves.
+    pub manual_recovery: Option<String>,
     /// Options for the workloads that have them, such as `cas = 0`.
     pub workload_options: BTreeMap<String, String>,
     /// The placeholders that the file defines, with their default values.
@@ -278,18 +281,9 @@ impl Source<'_> {
         let mut file = TargetFile {
             folder: parent.unwrap_or(Path::new(".")).to_owned(),
             nodes: 1,
-            one_by_one: false,
-            bootstrap: None,
-            cleanup: None,
             timeout: TIMEOUT,
             ready_timeout: READY_TIMEOUT,
-            recovery: None,
-            workload_options: BTreeMap::new(),
-            options: BTreeMap::new(),
-            promises: BTreeMap::new(),
-            install: None,
-            commands: Commands::default(),
-            own: BTreeMap::new(),
+            ..TargetFile::default()
         };
         for (key, value) in table {
             let name: &str = key.get_ref();
@@ -305,6 +299,7 @@ impl Source<'_> {
                 "timeout" => file.timeout = self.seconds(name, value)?,
                 "ready_timeout" => file.ready_timeout = self.seconds(name, value)?,
                 "recovery" => file.recovery = Some(self.seconds(name, value)?),
+                "manual_recovery" => file.manual_recovery = Some(self.command(name, value)?),
                 "workload_options" => file.workload_options = self.workload_options(value)?,
                 "options" => file.options = self.options(value)?,
                 "promises" => file.promises = self.promises(value)?,
