@@ -38,8 +38,8 @@ use tokio::time::Instant;
 
 /// How long nodes may take to exit after SIGTERM, before they are killed.
 const STOP_MAX: Duration = Duration::from_secs(2);
-/// How long the kernel may take to end a process after SIGKILL.
-const KILL_MAX: Duration = Duration::from_secs(5);
+/// How long the kernel may take to end a process after SIGKILL. It first waits for the disk.
+const KILL_MAX: Duration = Duration::from_mins(1);
 
 /// Starts the processes of nodes.
 pub trait Launch: Send + Sync {
@@ -174,6 +174,14 @@ pub enum ClusterError {
         /// The cause.
         why: String,
     },
+}
+
+impl ClusterError {
+    /// Returns whether Quorate or the machine has failed, and not the database.
+    pub fn is_of_harness(&self) -> bool {
+        use ClusterError::{Disk, Folder, Signal, Spawn};
+        matches!(self, Spawn { .. } | Folder { .. } | Disk { .. } | Signal { .. })
+    }
 }
 
 /// A node that exited although it was not killed.

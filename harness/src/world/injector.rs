@@ -114,23 +114,23 @@ impl FaultActions for Injector {
     }
 
     async fn kill(&mut self, nodes: &[NodeId]) -> FaultOutcome {
-        outcome_of(self.cluster.kill(nodes).await, "the node was already down")
+        outcome_of(&self.events, self.cluster.kill(nodes).await, "the node was already down")
     }
 
     async fn cut_power(&mut self, nodes: &[NodeId]) -> FaultOutcome {
-        outcome_of(self.cluster.cut_power(nodes).await, "the node was already down")
+        outcome_of(&self.events, self.cluster.cut_power(nodes).await, "the node was already down")
     }
 
     async fn start_stopped(&mut self) -> FaultOutcome {
-        outcome_of(self.cluster.start_stopped().await, "no node is down")
+        outcome_of(&self.events, self.cluster.start_stopped().await, "no node is down")
     }
 
     async fn pause(&mut self, nodes: &[NodeId]) -> FaultOutcome {
-        outcome_of(self.cluster.pause(nodes), "the node is not running")
+        outcome_of(&self.events, self.cluster.pause(nodes), "the node is not running")
     }
 
     async fn resume(&mut self) -> FaultOutcome {
-        outcome_of(self.cluster.resume(), "no node is paused")
+        outcome_of(&self.events, self.cluster.resume(), "no node is paused")
     }
 
     async fn partition(&mut self, grudge: &Grudge) -> FaultOutcome {
@@ -175,10 +175,15 @@ fn no_network() -> FaultOutcome {
 }
 
 /// Converts the result of an action on nodes to an outcome. `idle` is the reason if there was
-/// nothing to do.
-fn outcome_of(result: ActionResult, idle: &str) -> FaultOutcome {
+/// nothing to do. An error of the harness interrupts the run, because the database would be blamed
+/// for a node that stays down or has lost its disk.
+fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> FaultOutcome {
     match result.error {
         Some(error) => {
+            if error.is_of_harness() {
+                crate::errln!("{}", with_sources(&error));
+                let _ = events.send(WorldEvent::Interrupted);
+            }
             let done = nodes_json(&result.nodes);
             FaultOutcome::Indeterminate(format!("{}; succeeded on {done}", with_sources(&error)))
         }

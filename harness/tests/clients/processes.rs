@@ -85,3 +85,20 @@ fn a_database_that_needs_a_person_to_recover_is_not_invalid() {
     let verdict = fs::read_to_string(folder.path().join("results/latest/verdict.json")).unwrap();
     assert!(verdict.contains("to recover: call the operator"), "{verdict}");
 }
+
+/// The client puts a folder where Quorate must open the log of the node for its restart.
+#[test]
+fn a_node_that_quorate_cannot_restart_is_not_blamed() {
+    let client = r#"log=results/latest/nodes/n1/stdout.log; rm -f $log; mkdir -p $log
+        while read -r next; do echo '{"type":"ok","value":null}'; done"#;
+    let lines = "start = 'exec sleep 999'\nworkload_options = { write = 0, cas = 0 }";
+    let (_folder, code, stderr) =
+        run_with(client, lines, "-t 300ms --nemesis kill --nemesis-interval 100ms --seed 1");
+    assert!(code == Some(2) && stderr.contains("Is a directory"), "{code:?} {stderr}");
+}
+
+#[test]
+fn ready_is_also_run_for_nodes_that_quorate_does_not_start() {
+    let (_folder, code, stderr) = run_with("", "ready = 'no-such-program'", "-t 1s");
+    assert!(code == Some(254) && stderr.contains("`ready` failed on n1"), "{stderr}");
+}

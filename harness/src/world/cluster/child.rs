@@ -72,11 +72,13 @@ impl Child {
     }
 
     /// Waits until it exits. Returns its exit status and last log lines.
-    pub async fn end(&self) -> String {
+    pub fn end(&self) -> impl Future<Output = String> + use<> {
         let mut ended = self.ended.clone();
-        // The sender is only dropped after it has sent.
-        let how = ended.wait_for(Option::is_some).await;
-        how.map_or_else(|_| String::new(), |how| how.clone().unwrap_or_default())
+        async move {
+            // The sender is only dropped after it has sent.
+            let how = ended.wait_for(Option::is_some).await;
+            how.map_or_else(|_| String::new(), |how| how.clone().unwrap_or_default())
+        }
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -112,9 +114,7 @@ impl Child {
         signal: Signal,
         until: Instant,
     ) -> Result<(), ClusterError> {
-        let mut ended = self.ended.clone();
-        let ended = timeout_at(until, ended.wait_for(Option::is_some)).await;
-        ended.map(|_| ()).map_err(|_| {
+        timeout_at(until, self.end()).await.map(drop).map_err(|_| {
             let why = "it is still running".into();
             ClusterError::Signal { node: self.node, signal, why }
         })

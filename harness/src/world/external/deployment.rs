@@ -314,8 +314,13 @@ impl Deployment {
         self.check_success(node, "setup", ended)
     }
 
-    /// Repeats `bootstrap` until it succeeds.
+    /// Repeats `bootstrap` until it succeeds. Before, waits for nodes that Quorate has not started.
     pub async fn bootstrap(&self) -> Result<(), ClusterError> {
+        for node in self.0.members.iter().filter(|_| !self.0.file.starts_nodes()) {
+            if let Some(template) = self.commands(*node).ready {
+                self.repeat(*node, "ready", &template).await?;
+            }
+        }
         let node = self.0.members[0];
         let Some(template) = self.0.file.bootstrap.clone() else { return Ok(()) };
         self.repeat(node, "bootstrap", &template).await
@@ -451,13 +456,18 @@ impl Deployment {
         exits: &UnboundedSender<UnexpectedExit>,
     ) -> Result<Child, ClusterError> {
         let child = self.spawn(node, exits)?;
-        let deployment = self.clone();
+        let (deployment, end) = (self.clone(), child.end());
         let mut ready = tokio::spawn(async move {
-            let ready = deployment.ready(node).await;
-            if ready.is_ok() {
-                deployment.unready().remove(&node);
+            tokio::select! {
+                ready = deployment.ready(node) => ready?,
+                ended = end => {
+                    let code = ended.starts_with("exit status: 127").then_some(NOT_FOUND);
+                    let ended = deployment.with_hint(ended, code);
+                    return Err(ClusterError::Ended { node, ended });
+                }
             }
-            ready
+            deployment.unready().remove(&node);
+            Ok(())
         });
         let limit = match (incarnation, self.0.members.len()) {
             (1, _) => self.0.file.ready_timeout,
@@ -465,17 +475,11 @@ impl Deployment {
             _ => RESTART_MAX,
         };
         tokio::select! {
-            ended = child.end() => {
-                ready.abort();
-                let code = ended.starts_with("exit status: 127").then_some(NOT_FOUND);
-                return Err(ClusterError::Ended { node, ended: self.with_hint(ended, code) });
-            }
             result = &mut ready => {
                 let ended = "the start was abandoned".to_owned();
                 result.map_err(|_| ClusterError::Ended { node, ended })??;
             }
             () = sleep(limit) => if incarnation == 1 {
-                ready.abort();
                 let log = logs::log_excerpt(&node_folder(&self.0.folder, node));
                 let log = format!("to allow more time, set `ready_timeout` in the target \
                                    file\n{log}");
