@@ -14,7 +14,7 @@ const MESSAGES_MAX: usize = 100_000;
 #[derive(Default)]
 pub(super) struct Journal {
     /// The number of the next message.
-    next: u64,
+    pub(super) next: u64,
     /// The number of messages that clients sent or received.
     clients: u64,
     /// The messages between nodes and services, ordered by number. Numbers have gaps.

@@ -86,10 +86,7 @@ impl Nodes {
         let child = self.spawn(node, exits)?;
         tokio::select! {
             ended = child.end() => return Err(ClusterError::Ended { node, ended }),
-            initialized = self.initialize(node) => initialized?,
-        }
-        if incarnation > 1 {
-            self.send_topology(node).await?;
+            initialized = self.initialize(node, incarnation) => initialized?,
         }
         child.report_exit();
         Ok(child)
@@ -141,7 +138,7 @@ impl Nodes {
         self.plan.members.iter().position(|member| *member == node).unwrap_or(0) as u64
     }
 
-    async fn initialize(&self, node: NodeId) -> Result<(), ClusterError> {
+    async fn initialize(&self, node: NodeId, incarnation: u32) -> Result<(), ClusterError> {
         let names = self.plan.members.iter().map(|node| Value::str(node.to_string()));
         let fields = [
             ("type".into(), "init".into()),
@@ -158,8 +155,13 @@ impl Nodes {
             self.network.initialized(node);
             std::future::pending::<()>().await;
         };
+        let requests = async {
+            self.request(node, "init", Value::Map(fields.into())).await?;
+            // After a restart, clients are waiting. The node needs its neighbours to serve them.
+            if incarnation > 1 { self.send_topology(node).await } else { Ok(()) }
+        };
         tokio::select! {
-            initialized = self.request(node, "init", Value::Map(fields.into())) => initialized?,
+            initialized = requests => initialized?,
             () = release_requests => {}
         }
         self.network.initialized(node);

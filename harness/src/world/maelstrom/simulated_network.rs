@@ -93,15 +93,15 @@ struct Inbox {
     /// Whether the node has sent a message.
     has_spoken: bool,
     /// The requests that wait for this answer; `None` once the node has answered.
-    held_back: Option<Vec<(u64, Endpoint, Bytes)>>,
+    held_back: Option<Vec<(u64, Bytes)>>,
 }
 
 impl Inbox {
-    /// Removes the requests of a client that still wait. Returns whether there was one.
-    fn withdraw(&mut self, client: u64) -> bool {
+    /// Removes the message with this number if it still waits. Returns whether it did.
+    fn withdraw(&mut self, number: u64) -> bool {
         let Some(held_back) = &mut self.held_back else { return false };
         let before = held_back.len();
-        held_back.retain(|(_, from, _)| *from != Endpoint::Client(client));
+        held_back.retain(|(waiting, _)| *waiting != number);
         held_back.len() < before
     }
 }
@@ -109,6 +109,9 @@ impl Inbox {
 /// The latest request of a client, whose reply may still be missing.
 struct PendingRequest {
     node: NodeId,
+    /// The number of its message. The sender does not identify it, because a node may apply the
+    /// request and also forward it in the name of the client.
+    number: u64,
     msg_id: u64,
     reply: Option<oneshot::Sender<Result<Value, RpcError>>>,
     answered: bool,
@@ -235,8 +238,8 @@ impl SimulatedNetwork {
     pub(super) fn initialized(&self, node: NodeId) {
         let (mut state, now) = (self.lock(), self.now());
         let held_back = state.inboxes.get_mut(&node).and_then(|inbox| inbox.held_back.take());
-        for (number, from, line) in held_back.unwrap_or_default() {
-            state.write(node, number, from, line, now);
+        for (number, line) in held_back.unwrap_or_default() {
+            state.write(node, number, line, now);
         }
     }
 
@@ -244,11 +247,11 @@ impl SimulatedNetwork {
     pub(super) fn close(&self, node: NodeId) {
         let mut state = self.lock();
         let mut inbox = state.inboxes.remove(&node);
-        for (client, request) in &mut state.requests {
+        for request in state.requests.values_mut() {
             if request.node == node
                 && let Some(reply) = request.reply.take()
             {
-                let never_sent = inbox.as_mut().is_some_and(|inbox| inbox.withdraw(*client));
+                let never_sent = inbox.as_mut().is_some_and(|inbox| inbox.withdraw(request.number));
                 let _ = reply.send(Err(if never_sent {
                     RpcError::Refused(format!("{node} is down"))
                 } else {
@@ -268,15 +271,18 @@ impl SimulatedNetwork {
         limit: Duration,
     ) -> Result<Value, RpcError> {
         let (reply, answer) = oneshot::channel();
-        {
+        let number = {
             let mut state = self.lock();
+            let number = state.journal.next;
             let msg_id = state.requests.get(&client).map_or(1, |last| last.msg_id + 1);
-            let request = PendingRequest { node, msg_id, reply: Some(reply), answered: false };
+            let request =
+                PendingRequest { node, number, msg_id, reply: Some(reply), answered: false };
             state.requests.insert(client, request);
             let envelope =
                 Envelope::new(Endpoint::Client(client), Endpoint::Node(node), body(msg_id));
             state.send(envelope, self.now());
-        }
+            number
+        };
         if let Ok(Ok(answer)) = timeout(limit, answer).await {
             return answer;
         }
@@ -284,7 +290,7 @@ impl SimulatedNetwork {
         if let Some(request) = state.requests.get_mut(&client) {
             request.reply = None;
         }
-        if state.inboxes.get_mut(&node).is_some_and(|inbox| inbox.withdraw(client)) {
+        if state.inboxes.get_mut(&node).is_some_and(|inbox| inbox.withdraw(number)) {
             return Err(RpcError::Refused(format!("{node} has not answered `init` yet")));
         }
         Err(RpcError::Unknown(format!("no answer within {} s", limit.as_secs_f64())))
@@ -442,23 +448,23 @@ impl State {
             && !is_reply()
         {
             if held_back.len() < INBOX_MAX {
-                held_back.push((number, from, line.clone()));
+                held_back.push((number, line.clone()));
             }
             return;
         }
-        self.write(node, number, from, line.clone(), now);
+        self.write(node, number, line.clone(), now);
     }
 
     /// Puts a line into a node's inbox. If there is none, a client learns that the node is down.
-    fn write(&mut self, node: NodeId, number: u64, from: Endpoint, line: Bytes, now: Nanos) {
+    fn write(&mut self, node: NodeId, number: u64, line: Bytes, now: Nanos) {
         if self.log.received {
             errln!("recv {}", String::from_utf8_lossy(&line).trim_end());
         }
         let inbox = self.inboxes.get(&node);
         let written = inbox.is_some_and(|inbox| inbox.to.try_send(line).is_ok());
         self.journal.set_fate(number, if written { Fate::Delivered } else { Fate::Dropped }, now);
-        if let (false, Endpoint::Client(client)) = (written, from)
-            && let Some(request) = self.requests.get_mut(&client)
+        if !written
+            && let Some(request) = self.requests.values_mut().find(|sent| sent.number == number)
             && let Some(reply) = request.reply.take()
         {
             let _ = reply.send(Err(RpcError::Refused(format!("{node} is down"))));
@@ -497,5 +503,29 @@ impl State {
             // Cannot fail: the receiver lives as long as the run.
             let _ = self.events.send(WorldEvent::Noted { f, value });
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_request_is_not_refused_because_a_forwarded_copy_is_lost() {
+        let (members, epoch) = (vec![NodeId(1), NodeId(2)], Instant::now());
+        let links = Links::new(&members, epoch, 0);
+        let (network, log) = Default::default();
+        let (seed, events) = (Seed(1), std::sync::mpsc::channel().0);
+        let network =
+            SimulatedNetwork::new(Options { members, network, log, seed, epoch, events }, &links);
+        let mut inbox = network.open(NodeId(1), 7);
+        let node = async {
+            inbox.recv().await;
+            network.take(NodeId(1), r#"{"src":"c7","dest":"n2","body":{"msg_id":1}}"#);
+            network.take(NodeId(1), r#"{"src":"n1","dest":"c7","body":{"in_reply_to":1}}"#);
+        };
+        let ask = |node| network.ask(7, node, |_| Value::Null, Duration::from_mins(1));
+        assert!(tokio::join!(ask(NodeId(1)), node).0.is_ok());
+        assert!(matches!(ask(NodeId(2)).await, Err(RpcError::Refused(_))));
     }
 }
