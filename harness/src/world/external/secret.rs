@@ -106,9 +106,10 @@ pub fn split(url: &Url) -> (String, Option<String>) {
     (shown.into(), password)
 }
 
-/// Checks whether a command contains a password that was hidden.
+/// Checks whether a command contains a password that was hidden, or that of the variable.
 pub(super) fn is_in(command: &str) -> bool {
-    hidden().passwords.iter().any(|password| command.contains(password))
+    let variable = std::env::var(VARIABLE).ok();
+    hidden().passwords.iter().chain(&variable).any(|password| command.contains(password))
 }
 
 fn is_secret(name: &str) -> bool {
@@ -116,21 +117,27 @@ fn is_secret(name: &str) -> bool {
     NAMES.iter().any(|end| name.ends_with(end))
 }
 
+/// Finds the password of the URL whose `://` ends at `begin`. People do not always escape their
+/// passwords, so it may contain `&`, `#`, `/` or `@`.
+fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
+    let url = text[begin..].split(|c: char| c.is_whitespace() || c == '"').next()?;
+    let (user, rest) = url.split("://").next()?.split_once(':')?;
+    let (first, host) = rest.split_once('@')?;
+    let is_port = |port: &str| port.parse::<u16>().is_ok() || port.starts_with('{');
+    if user.contains('/') || first.split_once(['/', '?']).is_some_and(|(port, _)| is_port(port)) {
+        return None;
+    }
+    let more = host.split(['/', '?']).next()?.rfind('@').map_or(0, |at| at + 1);
+    let begin = begin + user.len() + 1;
+    Some(begin..begin + first.len() + more)
+}
+
 /// Finds the passwords in a text: `://USER:PASSWORD@`, `password=PASSWORD`,
 /// `"password": "PASSWORD"`, `--password PASSWORD` and the like.
 fn passwords(text: &str) -> Vec<Range<usize>> {
-    let mut found = Vec::new();
+    let urls = text.match_indices("://");
+    let mut found: Vec<_> = urls.filter_map(|(at, _)| password_of_url(text, at + 3)).collect();
     let ends = |c: char| c.is_whitespace() || "\"'`\\;&,".contains(c);
-    for (at, _) in text.match_indices("://") {
-        let begin = at + 3;
-        let rest = &text[begin..];
-        let authority = &rest[..rest.find(|c| ends(c) || "/?#".contains(c)).unwrap_or(rest.len())];
-        if let Some((user, _)) = authority.rsplit_once('@')
-            && let Some((name, _)) = user.split_once(':')
-        {
-            found.push(begin + name.len() + 1..begin + user.len());
-        }
-    }
     let is_inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let mut at = 0;
     while let Some(begin) = text[at..].find(is_inner).map(|begin| at + begin) {
@@ -154,7 +161,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
             None => (value, value.chars().next()),
         };
         let last = last.filter(|_| value.starts_with(['"', '\'']));
-        let value = value.trim_start_matches(['"', '\'']);
+        // Two quotes are an empty text; three begin a text in TOML.
+        let quotes = value.bytes().take_while(|byte| b"\"'".contains(byte)).count();
+        let value = &value[if quotes == 2 { 1 } else { quotes }..];
         let length = value.find(|c| last.map_or_else(|| ends(c), |last| c == last));
         let begin = text.len() - value.len();
         at = begin + length.unwrap_or(value.len());
@@ -184,6 +193,7 @@ mod tests {
                 "start = \"PGPASSWORD=x psql; db --password y -v\"",
                 "start = \"PGPASSWORD=* psql; db --password * -v\"",
             ),
+            ("redis://:a&b,c;'d@h/0?x=@ mysql://u:e#f/g@h", "redis://:*@h/0?x=@ mysql://u:*@h"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
             ("{\"password\": \"x\"}", "{\"password\": \"*\"}"),
@@ -199,6 +209,8 @@ mod tests {
             "redis://:{password}@{ip}:1",
             "# a password is not needed",
             "--password-file x",
+            "http://h:80/me@x",
+            "password = ''\nclient = 'c'",
         ] {
             assert_eq!(hide(text), text);
         }
