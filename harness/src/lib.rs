@@ -10,6 +10,7 @@ pub mod plan;
 pub mod report;
 pub mod run;
 pub mod serve;
+mod sync;
 pub mod terminal;
 mod text;
 pub mod usage;

@@ -5,7 +5,7 @@ use super::{Format, usage_error, usage_error_from};
 use crate::levels::{self, Database, Server, Table};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::duration;
-use crate::terminal::out;
+use crate::terminal::{interrupt, out};
 use crate::world::external::{schemes, secret, sql};
 use crate::{errln, outln};
 use anyhow::{Context, Result};
@@ -59,14 +59,15 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let TargetChoice::External(target) = catalog::target_choice(&args.target, &mut options)? else {
         return Err(not_sql(&args.target));
     };
-    let (scheme, rest) = target.file.client_url().unwrap_or_default();
+    let (scheme, _) = target.file.client_url().unwrap_or_default();
     if !schemes::scheme(&scheme).is_some_and(|it| [sql::POSTGRES, sql::MYSQL].contains(&it.name)) {
         return Err(not_sql(&target.argument));
     }
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let table = runtime.block_on(async {
         if !target.file.starts_nodes() {
-            return measure(args, &secret::hide(&(scheme + &rest)), None).await;
+            let options = target.file.with_options(&options).map_err(usage_error_from)?;
+            return measure(args, &secret::hide(&target.file.client_with(&options)), None).await;
         }
         let server = Server::start(&target, &options).await?;
         let table = measure(args, &server.url(), Some(target.file.ready_timeout)).await;
@@ -94,18 +95,22 @@ async fn measure(args: &Args, url: &str, ready_timeout: Option<Duration>) -> Res
     let mut url = secret::reveal_url(url, ready_timeout.is_none()).map_err(usage_error)?;
     // The query holds options that only Quorate's own client understands.
     url.set_query(None);
-    let database = Database::open(url.as_str(), ready_timeout.unwrap_or_default()).await;
+    let database = Database::open(&url, ready_timeout.unwrap_or_default()).await;
     let database = database.map_err(|error| usage_error(format!("{error:#}")))?;
     let report = |level: &str| {
         if !args.quiet {
             errln!("{}: {level}", database.version());
         }
     };
-    let table = levels::table(&database, report).await;
+    interrupt::listen()?;
+    let table = tokio::select! {
+        table = levels::table(&database, report) => table,
+        () = interrupt::requested() => Err(usage_error("interrupted")),
+    };
     database.close().await?;
     let mut table = table?;
     if let Some(time) = args.stress {
-        for level in &mut table.levels {
+        for level in table.levels.iter_mut().take_while(|_| !interrupt::is_requested()) {
             if !args.quiet {
                 errln!("random transactions: {}", level.name);
             }

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The time limit for a step that waits for a lock. Databases resolve deadlocks much earlier.
 const STEP_MAX: Duration = Duration::from_secs(30);
@@ -123,17 +123,21 @@ impl<'a> Execution<'a> {
         } else {
             let session = Arc::new(self.database.session(self.level).await?);
             if step.times == 1 {
-                session.run("begin").await?;
+                session.begin().await?;
             }
             self.sessions.insert(step.session, Arc::clone(&session));
             session
         };
         let (sql, times, running) = (step.sql.clone(), step.times, Arc::clone(&session));
         let answer: Answer = tokio::spawn(async move {
-            for _ in 1..times {
-                running.run(&sql).await?;
+            if times == 1 {
+                return running.run(&sql).await;
             }
-            running.run(&sql).await
+            for _ in 0..times {
+                running.begin().await?;
+                running.run(&format!("{sql}; commit")).await?;
+            }
+            Ok(String::new())
         });
         let sql =
             if times == 1 { step.sql.clone() } else { format!("{times} times: {}", step.sql) };
@@ -147,7 +151,9 @@ impl<'a> Execution<'a> {
             anomalous: None,
         });
         let place = self.results.len() - 1;
-        while !answer.is_finished() {
+        // Some databases do not report that a statement waits.
+        let deadline = Instant::now() + STEP_MAX;
+        while !answer.is_finished() && (times > 1 || Instant::now() < deadline) {
             let others = self.waiting.keys().filter(|other| self.is_waiting(**other)).count();
             if self.database.waits(&session, others).await? && !answer.is_finished() {
                 self.results[place].waited = true;
@@ -171,10 +177,11 @@ impl<'a> Execution<'a> {
         match answer {
             Ok(result) => statement.result = result,
             Err(stop) => {
-                statement.error = Some(stop.message);
                 if let Some(failed) = self.sessions.get(&session) {
-                    let _ = failed.run("rollback").await;
+                    // A lost connection must not count as an anomaly that the database prevented.
+                    failed.run("rollback").await.with_context(|| stop.to_string())?;
                 }
+                statement.error = Some(stop.message);
                 self.failed.insert(session);
             }
         }

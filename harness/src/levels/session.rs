@@ -1,14 +1,21 @@
 //! Sessions of a database that run single statements and detect whether one waits for a lock.
+//!
+//! Nothing depends on settings of a `PostgreSQL` session, because a pooler may pass each
+//! transaction to another one. Above all, statements name the schema of their tables: the user may
+//! have a table `test`, too.
 
-use crate::world::external::sql::connection::{Address, Connection};
-use crate::world::external::sql::dialect::SqlError;
+use crate::world::external::sql;
+use crate::world::external::sql::dialect::{Driver, SqlError};
 use anyhow::{Context, Result};
+use reqwest::Url;
 use std::time::Duration;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The pause between two attempts to connect.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// The time limit for dropping the schema.
+const CLOSE_MAX: Duration = Duration::from_secs(10);
 
 /// The isolation levels of SQL.
 pub(super) const LEVELS: [&str; 4] =
@@ -16,66 +23,78 @@ pub(super) const LEVELS: [&str; 4] =
 
 /// A server with a temporary schema, which exists until [`Database::close`].
 pub struct Database {
-    address: Address,
+    url: Url,
+    is_postgres: bool,
     /// The session for statements that belong to no script.
     own: Session,
-    schema: String,
     version: String,
 }
 
 /// A connection.
 pub(super) struct Session {
-    connection: Mutex<Connection>,
-    /// The ID of the server process for this session; empty if the server does not report who
-    /// waits for which.
-    pid: String,
+    connection: Mutex<Box<dyn Driver>>,
+    schema: String,
+    /// The statement that begins a transaction.
+    begin: String,
+    /// The name under which `PostgreSQL` lists this session.
+    name: String,
 }
 
 impl Session {
-    async fn connect(address: &Address) -> Result<Session, SqlError> {
-        let connection = Mutex::new(address.connect().await?);
-        let mut session = Session { connection, pid: String::new() };
-        if let Address::Postgres(_) = address {
-            session.pid = session.run("select pg_backend_pid()").await?;
-        }
-        Ok(session)
+    async fn connect(url: &Url, schema: &str) -> Result<Session, SqlError> {
+        let connection = Mutex::new(sql::connect(url).await?.0);
+        Ok(Session {
+            connection,
+            schema: schema.into(),
+            begin: "begin".into(),
+            name: random_name(),
+        })
+    }
+
+    /// Begins a transaction at the level of this session.
+    pub(super) async fn begin(&self) -> Result<(), SqlError> {
+        self.run(&self.begin).await.map(drop)
     }
 
     /// Runs a statement and returns the first column of its result, with spaces between the rows.
     pub(super) async fn run(&self, sql: &str) -> Result<String, SqlError> {
-        let rows = self.connection.lock().await.run(sql).await?;
+        let qualify = |sql: String, table| {
+            sql.replace(&format!(" {table}"), &format!(" {}.{table}", self.schema))
+        };
+        let sql = ["test", "other"].into_iter().fold(sql.to_owned(), qualify);
+        let rows = self.connection.lock().await.run(&sql).await?;
         let values = rows.into_iter().filter_map(|row| row.into_iter().next());
         Ok(values.collect::<Vec<_>>().join(" "))
     }
 }
 
+fn random_name() -> String {
+    format!("quorate_{:08x}", rand::random::<u32>())
+}
+
 impl Database {
     /// Connects to a server, retrying for up to `ready_timeout`, and creates the schema.
-    pub async fn open(url: &str, ready_timeout: Duration) -> Result<Database> {
-        let address = Address::of(url).map_err(anyhow::Error::msg)?;
+    pub async fn open(url: &Url, ready_timeout: Duration) -> Result<Database> {
+        let (schema, is_postgres) = (random_name(), url.scheme().starts_with("postgres"));
         let began = Instant::now();
         let own = loop {
-            match Session::connect(&address).await {
+            match Session::connect(url, &schema).await {
                 Err(stop) if !stop.is_permanent && began.elapsed() < ready_timeout => {
                     sleep(RETRY_INTERVAL).await;
                 }
                 connected => break connected.context("cannot connect")?,
             }
         };
-        let version = match address {
-            Address::Postgres(_) => {
-                let version = own.run("show server_version").await?;
-                format!("PostgreSQL {}", version.split(' ').next().unwrap_or_default())
-            }
-            Address::Mysql(_) => {
-                let version = own.run("select version()").await?;
-                let name = if version.contains("MariaDB") { "MariaDB" } else { "MySQL" };
-                format!("{name} {}", version.split('-').next().unwrap_or_default())
-            }
+        let version = if is_postgres {
+            let version = own.run("show server_version").await?;
+            format!("PostgreSQL {}", version.split(' ').next().unwrap_or_default())
+        } else {
+            let version = own.run("select version()").await?;
+            let name = if version.contains("MariaDB") { "MariaDB" } else { "MySQL" };
+            format!("{name} {}", version.split('-').next().unwrap_or_default())
         };
-        let schema = format!("quorate_{:08x}", rand::random::<u32>());
         own.run(&format!("create schema {schema}")).await.context("cannot create a schema")?;
-        Ok(Database { address, own, schema, version })
+        Ok(Database { url: url.clone(), is_postgres, own, version })
     }
 
     /// Returns the name and version that the server reports.
@@ -85,31 +104,25 @@ impl Database {
 
     /// Drops the schema with everything in it.
     pub async fn close(self) -> Result<()> {
-        let cascade = match self.address {
-            Address::Postgres(_) => " cascade",
-            Address::Mysql(_) => "",
-        };
-        let dropped = self.own.run(&format!("drop schema {}{cascade}", self.schema)).await;
-        dropped.map(drop).with_context(|| format!("cannot drop the schema {}", self.schema))
-    }
-
-    /// Returns the statement that makes the temporary schema the default one.
-    fn enter(&self) -> String {
-        match self.address {
-            Address::Postgres(_) => format!("set search_path = {}", self.schema),
-            Address::Mysql(_) => format!("use {}", self.schema),
-        }
+        let (schema, cascade) = (&self.own.schema, if self.is_postgres { " cascade" } else { "" });
+        // A new session, because the own one may have been interrupted within a statement.
+        let dropped = timeout(CLOSE_MAX, async {
+            let session = Session::connect(&self.url, schema).await?;
+            session.run(&format!("drop schema {schema}{cascade}")).await.map(drop)
+        });
+        let why = || format!("cannot drop the schema {schema}");
+        dropped.await.with_context(why)?.with_context(why)
     }
 
     /// Creates the tables that each script starts with.
     pub(super) async fn reset(&self) -> Result<()> {
         for sql in [
-            self.enter().as_str(),
             "drop table if exists test, other",
             "create table test (id int primary key, value int)",
             "insert into test values (1, 10), (2, 20)",
             "create table other (value int)",
             "insert into other values (0)",
+            "commit",
         ] {
             self.own.run(sql).await?;
         }
@@ -118,23 +131,27 @@ impl Database {
 
     /// Opens a session whose transactions run at this isolation level.
     pub(super) async fn session(&self, level: &str) -> Result<Session> {
-        let session = Session::connect(&self.address).await?;
-        session.run(&self.enter()).await?;
-        if let Address::Postgres(_) = self.address {
+        let mut session = Session::connect(&self.url, &self.own.schema).await?;
+        if self.is_postgres {
             // Durability does not matter here, and some scripts commit often.
-            session.run("set synchronous_commit = off").await?;
+            session.begin = format!(
+                "begin isolation level {level}; set local synchronous_commit = off; \
+                 set local application_name = {}",
+                session.name
+            );
+        } else {
+            session.run(&format!("set session transaction isolation level {level}")).await?;
         }
-        session.run(&format!("{} {level}", self.address.dialect().level)).await?;
         Ok(session)
     }
 
     /// Checks whether a session waits for a lock. `others` is the number of other waiting
     /// sessions.
     pub(super) async fn waits(&self, session: &Session, others: usize) -> Result<bool> {
-        let pid = &session.pid;
-        if let Address::Postgres(_) = self.address {
-            let blocking = self.own.run(&format!("select unnest(pg_blocking_pids({pid}))")).await?;
-            return Ok(!blocking.is_empty());
+        if self.is_postgres {
+            let blocking = "select unnest(pg_blocking_pids(pid)) from pg_stat_activity";
+            let blocking = format!("{blocking} where application_name = '{}'", session.name);
+            return Ok(!self.own.run(&blocking).await?.is_empty());
         }
         // InnoDB reports the number of waiting transactions immediately, but their names only
         // later.

@@ -11,8 +11,6 @@
 
 #![cfg_attr(not(feature = "databases"), allow(dead_code, reason = "only absent clients use it"))]
 
-#[cfg(not(feature = "databases"))]
-mod absent;
 pub mod builtin;
 pub mod client;
 mod common;
@@ -21,7 +19,6 @@ pub mod etcd;
 pub mod file;
 pub mod http;
 mod loopback;
-#[cfg(feature = "databases")]
 pub mod nats;
 #[cfg_attr(not(target_os = "linux"), path = "external/power/unsupported.rs")]
 pub mod power;
@@ -38,6 +35,3 @@ pub mod shell;
 pub mod sql;
 pub mod supervise;
 mod template;
-
-#[cfg(not(feature = "databases"))]
-use absent::{self as nats, self as rabbitmq, self as redis};

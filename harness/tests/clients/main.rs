@@ -136,18 +136,22 @@ fn result(done: &Completion) -> String {
 }
 
 /// Cuts an operation off after any number of messages. Returns the completions with their keys.
-async fn cut(server: &Server, case: &Case, direct: &mut Bench) -> Vec<(usize, Completion)> {
-    let cutter = Cutter::new(server.port, server.farewell).await;
-    let url = server.url(cutter.port);
+/// `ways` says whether the client is connected before, and whether it gets an error.
+async fn cut(
+    cutter: &Cutter,
+    url: &str,
+    ways: &[(bool, bool)],
+    case: &Case,
+    direct: &mut Bench,
+) -> Vec<(usize, Completion)> {
     let mut ended = Vec::new();
     for messages in 0..MESSAGES_MAX {
-        // The last client also has to connect.
-        for (is_connected, is_polite) in [(true, true), (true, false), (false, false)] {
+        for &(is_connected, is_polite) in ways {
             let key = 10 * KEYS.fetch_add(1, Ordering::Relaxed);
             for before in case.before {
                 assert_eq!(direct.run(*before, key).await.kind, EventType::Ok, "{before:?}");
             }
-            let mut client = Bench::new(&url, CUT_MAX, case.workload);
+            let mut client = Bench::new(url, CUT_MAX, case.workload);
             cutter.allow(usize::MAX, false);
             if is_connected {
                 client.run(case.check, key + 5).await;
@@ -168,7 +172,17 @@ async fn check_case(server: &Server, case: &Case) {
     while direct.run(case.check, KEYS.fetch_add(1, Ordering::Relaxed)).await.kind != EventType::Ok {
         assert!(begun.elapsed() < READY_MAX, "{} does not serve", server.name);
     }
-    let ended = cut(server, case, &mut direct).await;
+    let cutter = Cutter::new(server.port, server.farewell).await;
+    // The last client also has to connect.
+    let ways = [(true, true), (true, false), (false, false)];
+    let mut ended = cut(&cutter, &server.url(cutter.port), &ways, case, &mut direct).await;
+    // A real pooler loses its server, and tells the client so in its own words.
+    if server.name == "postgres"
+        && let Some(pooler) = Server::start("pgbouncer", cutter.port)
+    {
+        let url = pooler.url(pooler.port);
+        ended.extend(cut(&cutter, &url, &[(true, false)], case, &mut direct).await);
+    }
     let kinds = |wanted| ended.iter().filter(|(_, done)| done.kind == wanted).count();
     let counts = [EventType::Ok, EventType::Fail, EventType::Info].map(kinds);
     eprintln!("{} {:?}: {counts:?} ok, fail, info", server.name, case.operation);
@@ -196,7 +210,7 @@ async fn check_case(server: &Server, case: &Case) {
 }
 
 fn check(server: &str, cases: &[Case]) {
-    let Some(server) = Server::start(server) else { return };
+    let Some(server) = Server::start(server, 0) else { return };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     for case in cases {
         runtime.block_on(check_case(&server, case));

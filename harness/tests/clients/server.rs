@@ -18,7 +18,7 @@ struct Recipe {
     name: &'static str,
     /// A program that must be installed.
     program: &'static str,
-    /// The command, for a folder `$d` and a port `$p`.
+    /// The command, for a folder `$d` and a port `$p`. A pooler connects to the port `$u`.
     start: &'static str,
     /// The URL for its client.
     url: &'static str,
@@ -26,7 +26,7 @@ struct Recipe {
     farewell: &'static [u8],
 }
 
-const SERVERS: [Recipe; 7] = [
+const SERVERS: [Recipe; 8] = [
     Recipe {
         name: "postgres",
         program: "initdb",
@@ -36,13 +36,23 @@ const SERVERS: [Recipe; 7] = [
         farewell: b"E\0\0\0\x29SERROR\0C08P01\0Mserver conn crashed?\0\0",
     },
     Recipe {
+        name: "pgbouncer",
+        program: "pgbouncer",
+        start: "printf '%s\n' '[databases]' \"postgres = host=127.0.0.1 port=$u user=postgres\" \
+                '[pgbouncer]' listen_addr=127.0.0.1 listen_port=$p unix_socket_dir= auth_type=any \
+                pool_mode=transaction server_login_retry=0 \
+                > $d/pool.ini; exec pgbouncer $d/pool.ini",
+        url: "postgres://postgres@127.0.0.1:PORT/postgres",
+        farewell: b"",
+    },
+    Recipe {
         name: "mariadb",
         program: "mariadbd",
         start: "mariadb-install-db --no-defaults --datadir=$d/db --skip-test-db \
                 --auth-root-authentication-method=normal --skip-name-resolve >&2; \
                 exec mariadbd --no-defaults --datadir=$d/db --bind-address=127.0.0.1 --port=$p \
                 --skip-name-resolve --socket=$d/socket --pid-file=$d/pid --skip-grant-tables \
-                --innodb-flush-log-at-trx-commit=0",
+                --innodb-flush-log-at-trx-commit=0 --autocommit=0",
         url: "mysql://root@127.0.0.1:PORT/mysql",
         farewell: b"\x18\0\0\x01\xff\xdd\x07#HY000Lost connection",
     },
@@ -64,8 +74,8 @@ const SERVERS: [Recipe; 7] = [
     Recipe {
         name: "nats",
         program: "nats-server",
-        start: "exec nats-server -js -sd $d -a 127.0.0.1 -p $p",
-        url: "nats://127.0.0.1:PORT?replicas=1",
+        start: "exec nats-server -js -sd $d -a 127.0.0.1 -p $p --user me --pass a+b/c",
+        url: "nats://me:a+b%2Fc@127.0.0.1:PORT?replicas=1",
         farewell: b"-ERR 'Stale Connection'\r\n",
     },
     Recipe {
@@ -105,7 +115,7 @@ pub(crate) struct Server {
 
 impl Server {
     /// Starts a server and waits until it accepts connections, if it is installed.
-    pub(crate) fn start(name: &str) -> Option<Server> {
+    pub(crate) fn start(name: &str, upstream: u16) -> Option<Server> {
         let recipe = SERVERS.iter().find(|recipe| recipe.name == name).unwrap();
         let Recipe { name, program, start, url, farewell } = *recipe;
         if !are_installed(&[program]) {
@@ -124,6 +134,7 @@ impl Server {
             .env("q", env!("CARGO_BIN_EXE_quorate"))
             .env("d", folder.path())
             .env("p", port.to_string())
+            .env("u", upstream.to_string())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -3,43 +3,38 @@
 //!
 //! No client retries an operation: a hidden second attempt would falsify the history.
 
-use super::common::CallError;
+use super::common::{CONNECT_MAX, CallError, Connection, option, within};
 use super::deployment::Deployment;
 use super::run_keys::RunKeys;
-use super::{etcd, http, nats, rabbitmq, redis, schemes, secret, sql};
+use super::{etcd, http, nats, schemes, secret, sql};
+use crate::sync::locked;
 use quorate_targets::api::{Outcome, Request, Response, txn};
-use quorate_targets::client::AddressBook;
 use quorate_targets::node::{NodeId, Status};
 use reqwest::Url;
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 /// How long a client pauses after a refused operation. Otherwise it would fail again and again, and
 /// use up the operations that the clients of other nodes could complete.
 const REFUSED_FOR: Duration = Duration::from_millis(100);
 
-/// How long a client tries to connect again before its next operation, which tries once more.
-const CONNECT_MAX: Duration = Duration::from_secs(1);
+/// Stands for the server that receives all writes, if the option `writes` names one.
+const WRITER: NodeId = NodeId(0);
 
 /// The client of one thread.
 pub struct Client {
-    database: Database,
+    /// The start of the URLs.
+    scheme: &'static str,
+    urls: BTreeMap<NodeId, Url>,
+    limit: Duration,
+    /// Connections that wait for a request.
+    idle: Mutex<BTreeMap<NodeId, Box<dyn Connection>>>,
     /// Renames keys if the database may contain old data.
     run_keys: Option<RunKeys>,
-    /// How the latest operation ended, if it had no answer.
-    trouble: Option<CallError>,
-}
-
-/// The protocols of the built-in clients.
-enum Database {
-    /// For servers that speak the protocol of `quorate node`.
-    Http(http::Client),
-    Etcd(etcd::Client),
-    Redis(redis::Client),
-    Nats(nats::Client),
-    RabbitMq(rabbitmq::Client),
-    Sql(sql::Client),
+    /// The pause before the client connects again; `None` if it is ready for the next operation.
+    pause: Option<Duration>,
 }
 
 impl Client {
@@ -68,81 +63,115 @@ impl Client {
         limit: Duration,
         run_keys: Option<&RunKeys>,
     ) -> Result<Client, String> {
-        let scheme =
-            urls.values().next().map_or_else(String::new, |url| format!("{}://", url.scheme()));
-        let scheme = schemes::scheme(&scheme).map_or(http::SCHEME, |scheme| scheme.name);
-        let database = match scheme {
-            etcd::SCHEME => Database::Etcd(etcd::Client::new(urls, limit)?),
-            schemes::REDIS => Database::Redis(redis::Client::new(urls.clone(), limit)?),
-            schemes::NATS => Database::Nats(nats::Client::new(urls.clone(), limit)?),
-            schemes::RABBITMQ => Database::RabbitMq(rabbitmq::Client::new(urls.clone(), limit)?),
-            sql::POSTGRES | sql::MYSQL => {
-                // In a database that existed before, each run has its own tables.
-                let own = run_keys.map_or("quorate_", RunKeys::prefix).replace('-', "_");
-                Database::Sql(sql::Client::new(urls.clone(), limit, &own)?)
-            }
-            _ => {
-                let client = http::Client::new(&book(urls), limit);
-                Database::Http(client.map_err(|error| error.to_string())?)
-            }
-        };
-        Ok(Client { database, run_keys: run_keys.cloned(), trouble: None })
+        let first = urls.values().next().ok_or("there are no nodes")?;
+        let scheme = schemes::scheme(&format!("{}://", first.scheme()));
+        let scheme = scheme.map_or(http::SCHEME, |scheme| scheme.name);
+        let mut urls = urls.clone();
+        if let Some(host) = option(first, "writes").filter(|_| scheme != http::SCHEME) {
+            let known = urls.values().find(|url| url.host_str() == Some(&host));
+            let mut writer = known.unwrap_or(first).clone();
+            writer.set_host(Some(&host)).map_err(|_| format!("`{host}` is not a host"))?;
+            urls.insert(WRITER, writer);
+        }
+        let run_keys = run_keys.cloned();
+        Ok(Client { scheme, urls, limit, idle: Mutex::default(), run_keys, pause: None })
+    }
+
+    async fn open(&self, node: NodeId) -> Result<Box<dyn Connection>, CallError> {
+        let url = self.urls.get(&node);
+        let url = url.ok_or_else(|| CallError::Permanent(format!("unknown node {node}")))?;
+        Ok(match self.scheme {
+            http::SCHEME => Box::new(http::Client::new(node, url, self.limit)?),
+            etcd::SCHEME => Box::new(etcd::Client::new(url)?),
+            schemes::NATS => Box::new(nats::Client::open(url, self.limit).await?),
+            #[cfg(feature = "databases")]
+            schemes::REDIS => Box::new(super::redis::Client::open(url).await?),
+            #[cfg(feature = "databases")]
+            schemes::RABBITMQ => Box::new(super::rabbitmq::Client::open(url).await?),
+            _ => Box::new(sql::open(url, self.run_keys.as_ref()).await?),
+        })
+    }
+
+    /// Takes the idle connection to a node, or opens one within `limit`.
+    async fn take(&self, node: NodeId, limit: Duration) -> Result<Box<dyn Connection>, CallError> {
+        let idle = locked(&self.idle).remove(&node);
+        if let Some(idle) = idle.filter(|idle| idle.is_usable(None)) {
+            return Ok(idle);
+        }
+        let opened = within(Instant::now() + limit, Box::pin(self.open(node))).await;
+        opened.map_err(CallError::into_refused)
+    }
+
+    /// Opens the connections that operations on a node need, unless they exist.
+    async fn connect(&self, node: NodeId, limit: Duration) -> Result<(), CallError> {
+        for node in [self.writer(node), node] {
+            let connection = self.take(node, limit).await?;
+            locked(&self.idle).insert(node, connection);
+        }
+        Ok(())
+    }
+
+    /// Returns the node that receives the writes of a node's clients.
+    fn writer(&self, node: NodeId) -> NodeId {
+        let is_other = |writer| self.urls.get(&node) != Some(writer);
+        if self.urls.get(&WRITER).is_some_and(is_other) { WRITER } else { node }
     }
 
     /// Sends a request to a node and waits for the outcome.
     pub async fn ask(&mut self, node: NodeId, request: Request) -> Outcome {
         // The tables of SQL databases have names of their own, so their keys need none.
-        let renames = self.run_keys.as_ref();
-        let renames = renames.filter(|_| !matches!(self.database, Database::Sql(_)));
+        let is_sql = [sql::POSTGRES, sql::MYSQL].contains(&self.scheme);
+        let renames = self.run_keys.as_ref().filter(|_| !is_sql);
         let request = match renames {
             Some(run_keys) => run_keys.request(request),
             None => request,
         };
-        let outcome = match &mut self.database {
-            Database::Http(client) => client.ask(node, request).await,
-            Database::Etcd(client) => client.ask(node, request).await,
-            Database::Redis(client) => client.ask(node, request).await,
-            Database::Nats(client) => client.ask(node, request).await,
-            Database::RabbitMq(client) => client.ask(node, request).await,
-            Database::Sql(client) => client.ask(node, request).await,
+        let node = if sql::writes(&request) { self.writer(node) } else { node };
+        let answer = self.exchange(node, request).await;
+        self.pause = match answer {
+            Err(CallError::Refused(_) | CallError::Permanent(_)) => Some(REFUSED_FOR),
+            _ if locked(&self.idle).contains_key(&node) => None,
+            _ => Some(Duration::ZERO),
         };
-        self.trouble = outcome.as_ref().err().cloned();
-        match (outcome, renames) {
+        match (answer, renames) {
             (Ok(response), Some(run_keys)) => Outcome::Answered(run_keys.response(response)),
             (Ok(response), None) => Outcome::Answered(response),
             (Err(error), _) => error.into(),
         }
     }
 
+    async fn exchange(&self, node: NodeId, request: Request) -> Result<Response, CallError> {
+        let deadline = Instant::now() + self.limit;
+        if let Request::Watch(_) = request {
+            // A client has only one watch, so one at another node must not be continued later.
+            locked(&self.idle).retain(|other, _| *other == node);
+        }
+        let mut connection = self.take(node, self.limit).await?;
+        let answer = connection.ask(request, deadline).await;
+        if connection.is_usable(answer.as_ref().err()) {
+            locked(&self.idle).insert(node, connection);
+        }
+        answer
+    }
+
     /// Returns whether the client can begin the next operation at once.
     pub fn is_ready(&self) -> bool {
-        self.trouble.is_none()
+        self.pause.is_none()
     }
 
     /// Gets ready for the next operation after one that failed.
     pub async fn prepare(&mut self, node: NodeId) {
-        if let Some(CallError::Refused(_)) = self.trouble.take() {
-            sleep(REFUSED_FOR).await;
-        }
-        let connected = async {
-            match &mut self.database {
-                // These connect quickly, with each request.
-                Database::Http(_) | Database::Etcd(_) => {}
-                Database::Redis(client) => client.connect(node).await,
-                Database::Nats(client) => client.connect(node).await,
-                Database::RabbitMq(client) => client.connect(node).await,
-                Database::Sql(client) => client.connect(node).await,
-            }
-        };
-        // If the node does not answer, the next operation will record that.
-        let _ = timeout(CONNECT_MAX, connected).await;
+        sleep(self.pause.take().unwrap_or_default()).await;
+        // If the node does not answer, the next operation will try again and record that.
+        let _ = self.connect(node, CONNECT_MAX).await;
     }
 
     /// Returns the reason why a node can never serve, if one is known, such as a wrong password
     /// or a missing database.
     pub async fn permanent_error(&self, node: NodeId) -> Option<String> {
-        match &self.database {
-            Database::Sql(client) => client.permanent_error(node).await,
+        match self.connect(node, self.limit).await {
+            Err(CallError::Permanent(why)) => Some(why),
+            // A server that does not answer may still be starting, or speak another protocol.
             _ => None,
         }
     }
@@ -159,35 +188,18 @@ impl Client {
 
     /// Returns the status of a node; `None` if it does not report any.
     pub async fn status(&self, node: NodeId) -> Option<Status> {
-        match &self.database {
-            Database::Http(client) => client.status(node).await,
-            Database::Etcd(client) => client.status(node).await,
-            Database::Redis(client) => client.status(node).await,
-            Database::Nats(_) | Database::RabbitMq(_) => None,
-            Database::Sql(client) => client.status(node).await,
+        if !schemes::reports_leader(self.scheme) {
+            return None;
         }
+        let mut connection = self.take(node, self.limit).await.ok()?;
+        let status = connection.status().await?;
+        locked(&self.idle).insert(node, connection);
+        Some(status)
     }
 
     /// Deletes the keys of this run from a database that existed before.
     pub async fn delete_keys(&mut self, node: NodeId) -> Result<(), String> {
         let Some(run_keys) = &self.run_keys else { return Ok(()) };
-        let deleted = match &mut self.database {
-            Database::Http(_) => Ok(()),
-            Database::Etcd(client) => client.delete(node, run_keys.prefix()).await,
-            Database::Redis(client) => client.delete(node, &run_keys.used()).await,
-            Database::Nats(client) => client.delete(node, &run_keys.used()).await,
-            Database::RabbitMq(client) => client.delete(node, &run_keys.used()).await,
-            Database::Sql(client) => client.drop_tables(node).await,
-        };
-        deleted.map_err(String::from)
+        Ok(self.take(self.writer(node), self.limit).await?.delete(run_keys).await?)
     }
-}
-
-/// Returns the addresses at which the nodes serve.
-fn book(urls: &BTreeMap<NodeId, Url>) -> AddressBook {
-    let book = AddressBook::default();
-    for (node, url) in urls {
-        book.set_url(*node, url.as_str());
-    }
-    book
 }

@@ -1,10 +1,45 @@
-//! Code that the built-in clients share: errors, values in databases that only store text, and
-//! URL options.
+//! Code that the built-in clients share: their interface, errors, values in databases that only
+//! store text, and URL options.
 
-use quorate_targets::api::Outcome;
+use super::run_keys::RunKeys;
+use futures_util::future::BoxFuture;
+use quorate_targets::api::{Outcome, Request, Response};
+use quorate_targets::node::Status;
 use reqwest::Url;
 use serde_json::Value;
+use std::ops::RangeInclusive;
+use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
+
+/// Connections succeed quickly or not at all.
+pub(super) const CONNECT_MAX: Duration = Duration::from_secs(1);
+
+/// The future answer of a server.
+pub(super) type Pending<'a, T> = BoxFuture<'a, Result<T, CallError>>;
+
+/// A connection to one server, in its protocol.
+pub(super) trait Connection: Send {
+    /// Sends a request and waits for the answer until `deadline`.
+    fn ask(&mut self, request: Request, deadline: Instant) -> Pending<'_, Response>;
+
+    /// Returns whether it can carry another request after one that ended with this error, or
+    /// without any.
+    fn is_usable(&self, error: Option<&CallError>) -> bool;
+
+    /// Returns the status of the server, if it reports any.
+    fn status(&mut self) -> BoxFuture<'_, Option<Status>> {
+        Box::pin(async { None })
+    }
+
+    /// Deletes the keys of a run.
+    fn delete<'a>(&'a mut self, keys: &'a RunKeys) -> Pending<'a, ()>;
+}
+
+/// Returns the status of a server that reports only whether it leads.
+pub(super) fn role(is_leader: bool) -> Status {
+    let role = if is_leader { "leader" } else { "follower" };
+    Status { role: role.into(), ready: true, ..Status::default() }
+}
 
 /// The reason why an operation has no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,19 +48,25 @@ pub(super) enum CallError {
     Refused(String),
     /// The operation may have taken effect, or may still do so.
     Unknown(String),
+    /// Nothing was sent, and no later attempt can succeed: an option or the password is wrong.
+    Permanent(String),
 }
 
 impl CallError {
     /// Converts the error of a step that changes nothing: whatever happened, it had no effect.
     pub(super) fn into_refused(self) -> CallError {
-        CallError::Refused(self.into())
+        if let CallError::Unknown(why) = self { CallError::Refused(why) } else { self }
+    }
+
+    pub(super) fn unsupported() -> CallError {
+        CallError::Refused("the client of this database does not support this operation".into())
     }
 }
 
 impl From<CallError> for String {
     fn from(error: CallError) -> String {
         match error {
-            CallError::Refused(why) | CallError::Unknown(why) => why,
+            CallError::Refused(why) | CallError::Unknown(why) | CallError::Permanent(why) => why,
         }
     }
 }
@@ -33,7 +74,7 @@ impl From<CallError> for String {
 impl From<CallError> for Outcome {
     fn from(error: CallError) -> Outcome {
         match error {
-            CallError::Refused(why) => Outcome::Refused(why),
+            CallError::Refused(why) | CallError::Permanent(why) => Outcome::Refused(why),
             CallError::Unknown(why) => Outcome::Unknown(why),
         }
     }
@@ -62,13 +103,32 @@ pub(super) fn parse(text: &str) -> Result<Value, String> {
     })
 }
 
-/// Parses an option in the query of a URL.
-pub(super) fn option<T: std::str::FromStr>(
-    url: &Url,
-    name: &str,
-    expected: &str,
-) -> Result<Option<T>, String> {
-    let value = url.query_pairs().find(|(key, _)| key == name);
-    let Some((_, value)) = value else { return Ok(None) };
-    value.parse().map(Some).map_err(|_| format!("`{name}` must be {expected}, not `{value}`"))
+/// Returns an option in the query of a URL.
+pub(super) fn option(url: &Url, name: &str) -> Option<String> {
+    url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
+}
+
+/// Returns an option that must be one of these words. The first is the default.
+pub(super) fn word<'a>(url: &Url, name: &str, words: &[&'a str]) -> Result<&'a str, CallError> {
+    let Some(value) = option(url, name) else { return Ok(words[0]) };
+    let wrong = || format!("`{name}` must be {}, not `{value}`", words.join(" or "));
+    words.iter().copied().find(|word| *word == value).ok_or_else(|| CallError::Permanent(wrong()))
+}
+
+/// Returns an option that is false by default.
+pub(super) fn flag(url: &Url, name: &str) -> Result<bool, CallError> {
+    Ok(word(url, name, &["false", "true"])? == "true")
+}
+
+/// Returns an option that must be in this range. The lowest number is the default.
+pub(super) fn number(url: &Url, name: &str, range: RangeInclusive<u8>) -> Result<u8, CallError> {
+    let (min, max) = (*range.start(), *range.end());
+    let Some(value) = option(url, name) else { return Ok(min) };
+    let wrong = || format!("`{name}` must be a number from {min} to {max}, not `{value}`");
+    value.parse().ok().filter(|n| range.contains(n)).ok_or_else(|| CallError::Permanent(wrong()))
+}
+
+/// Returns a URL without its query, whose options only Quorate understands.
+pub(super) fn without_options(url: &Url) -> &str {
+    url.as_str().split('?').next().unwrap_or_default()
 }

@@ -1,5 +1,6 @@
 //! The nodes of a target file in one run: their addresses, folders and commands.
 
+use super::common::CONNECT_MAX;
 use super::file::{Commands, TargetFile};
 use super::loopback::Block;
 use super::power::{self, Disk};
@@ -7,6 +8,7 @@ use super::scratch::Scratch;
 use super::shell::{NOT_FOUND, Shell, nobody};
 use super::supervise::Supervised;
 use super::template::{Place, Scope};
+use crate::sync::locked;
 use crate::world::WorldEvent;
 use crate::world::cluster::{
     Child, ClusterError, Launch, SignalScope, UnexpectedExit, logs, node_folder,
@@ -27,7 +29,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::process::{self, Command};
@@ -564,13 +566,8 @@ impl Launch for Deployment {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Checks whether a program accepts connections at this address.
 async fn accepts(address: SocketAddr) -> bool {
-    const CONNECT_MAX: Duration = Duration::from_secs(1);
     matches!(timeout(CONNECT_MAX, TcpStream::connect(address)).await, Ok(Ok(_)))
 }
 

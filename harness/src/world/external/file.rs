@@ -187,18 +187,22 @@ impl TargetFile {
         known.into_iter().map(|(entry, model)| (entry.name.to_owned(), model.to_owned())).collect()
     }
 
-    /// Returns the scheme of the built-in client, and the query of its URL with these options
-    /// filled in.
+    /// Returns the client of the first node with these options filled in.
+    pub fn client_with(&self, options: &BTreeMap<String, String>) -> String {
+        let fill = |client: String, (name, value): (&String, &String)| {
+            client.replace(&format!("{{{name}}}"), value)
+        };
+        options.iter().fold(self.commands(1).client.unwrap_or_default(), fill)
+    }
+
+    /// Returns the scheme of the built-in client, and the query of its URL with these options.
     fn client_query(
         &self,
         options: &BTreeMap<String, String>,
     ) -> Option<(&'static schemes::Scheme, String)> {
-        let (scheme, url) = self.client_url()?;
-        let query = url.split_once('?').map_or("", |(_, query)| query).to_owned();
-        let fill = |query: String, (name, value): (&String, &String)| {
-            query.replace(&format!("{{{name}}}"), value)
-        };
-        Some((schemes::scheme(&scheme)?, options.iter().fold(query, fill)))
+        let url = self.client_with(options);
+        let query = url.split_once('?').map_or("", |(_, query)| query);
+        Some((schemes::scheme(&self.client_url()?.0)?, query.to_owned()))
     }
 
     /// Returns the file's options with the given values instead of their defaults. Rejects

@@ -3,45 +3,59 @@
 //! A server need not recognize two requests as the same operation, so requests contain no session,
 //! and none is repeated.
 
-use super::common::CallError;
+use super::common::{CallError, Connection, Pending};
+use super::run_keys::RunKeys;
+use futures_util::future::BoxFuture;
 use quorate_targets::api::{Outcome, Request, Response, log};
 use quorate_targets::caller::{Policy, error_of};
-use quorate_targets::client::{AddressBook, Client as Transport, ClientError};
+use quorate_targets::client::{AddressBook, Client as Transport};
 use quorate_targets::node::{NodeId, Status};
+use reqwest::Url;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// The start of its URLs.
 pub const SCHEME: &str = "http://";
 
-/// The client of one thread.
-pub struct Client(Transport);
+/// The client of one node.
+pub(super) struct Client(Transport, NodeId);
 
 impl Client {
     /// Creates a client whose operations take at most `limit`.
-    pub fn new(book: &AddressBook, limit: Duration) -> Result<Client, ClientError> {
-        Ok(Client(Transport::new(book.clone(), Policy::once(limit))?))
+    pub(super) fn new(node: NodeId, url: &Url, limit: Duration) -> Result<Client, CallError> {
+        let book = AddressBook::default();
+        book.set_url(node, url.as_str());
+        let transport = Transport::new(book, Policy::once(limit));
+        Ok(Client(transport.map_err(|error| CallError::Permanent(error.to_string()))?, node))
+    }
+}
+
+impl Connection for Client {
+    fn ask(&mut self, request: Request, _: Instant) -> Pending<'_, Response> {
+        Box::pin(async {
+            match self.0.call(self.1, without_session(request)).await {
+                Outcome::Answered(response) => match error_of(&response) {
+                    None => Ok(response),
+                    Some((true, why)) => Err(CallError::Refused(why.to_owned())),
+                    Some((false, why)) => Err(CallError::Unknown(why.to_owned())),
+                },
+                Outcome::Refused(why) => Err(CallError::Refused(why)),
+                Outcome::Unknown(why) => Err(CallError::Unknown(why)),
+            }
+        })
     }
 
-    /// Returns the status of a node, if it reports any.
-    pub async fn status(&self, node: NodeId) -> Option<Status> {
-        self.0.status(node).await
+    fn is_usable(&self, _: Option<&CallError>) -> bool {
+        true
     }
 
-    /// Sends a request to a node.
-    pub(super) async fn ask(
-        &mut self,
-        node: NodeId,
-        request: Request,
-    ) -> Result<Response, CallError> {
-        match self.0.call(node, without_session(request)).await {
-            Outcome::Answered(response) => match error_of(&response) {
-                None => Ok(response),
-                Some((true, why)) => Err(CallError::Refused(why.to_owned())),
-                Some((false, why)) => Err(CallError::Unknown(why.to_owned())),
-            },
-            Outcome::Refused(why) => Err(CallError::Refused(why)),
-            Outcome::Unknown(why) => Err(CallError::Unknown(why)),
-        }
+    fn status(&mut self) -> BoxFuture<'_, Option<Status>> {
+        Box::pin(self.0.status(self.1))
+    }
+
+    /// Does nothing, because the protocol cannot delete keys.
+    fn delete<'a>(&'a mut self, _: &'a RunKeys) -> Pending<'a, ()> {
+        Box::pin(async { Ok(()) })
     }
 }
 

@@ -12,23 +12,20 @@
 //! asks it for the primary, stays connected to that server until the connection fails, and then
 //! asks again.
 
-use super::common::{self, COMMA, CallError, option};
+use super::common::{self, COMMA, CONNECT_MAX, CallError, Connection, Pending, within};
 use super::refusals;
+use super::run_keys::RunKeys;
+use futures_util::future::BoxFuture;
 use quorate_targets::api::{self, Response, kv, lock, store, txn};
-use quorate_targets::node::{NodeId, Status};
+use quorate_targets::node::Status;
 use redis::aio::MultiplexedConnection;
 use redis::{
     AsyncConnectionConfig, Cmd, ErrorKind, FromRedisValue, Pipeline, RedisError, RedisResult,
 };
 use reqwest::Url;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::Instant;
 
-/// Connections succeed quickly or not at all.
-const CONNECT_MAX: Duration = Duration::from_secs(1);
 /// How long replicas may take to receive a write, in milliseconds.
 const WAIT_MS: u32 = 500;
 /// Compares and sets. Returns 1, or the current value if it differs.
@@ -40,19 +37,12 @@ const CAS: &str = "local seen = redis.call('GET', KEYS[1]) \
 const RELEASE: &str =
     "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end return 1";
 
-/// The client of one thread.
-pub struct Client {
-    servers: BTreeMap<NodeId, Server>,
-    limit: Duration,
-    /// Healthy connections.
-    open: Mutex<BTreeMap<NodeId, MultiplexedConnection>>,
-}
-
-/// The address of a node, with the options of its URL.
-struct Server {
+/// The client of one node.
+pub(super) struct Client {
+    connection: MultiplexedConnection,
     url: Url,
-    sentinel: Option<String>,
-    wait: u32,
+    /// The number of replicas that must have each write.
+    wait: u8,
 }
 
 impl From<RedisError> for CallError {
@@ -65,145 +55,111 @@ impl From<RedisError> for CallError {
     }
 }
 
-impl Server {
-    fn of(mut url: Url) -> Result<Server, String> {
-        let sentinel = option(&url, "sentinel", "the name of a primary")?;
-        let wait = option(&url, "wait", "a number of replicas")?.unwrap_or(0);
-        url.set_query(None);
-        Ok(Server { url, sentinel, wait })
-    }
-
-    /// Connects to the database, with the help of the sentinel if there is one.
-    async fn connect(&self) -> Result<MultiplexedConnection, RedisError> {
-        let Some(name) = &self.sentinel else { return connect(&self.url).await };
-        let mut primary = connect(&self.primary(name).await?).await?;
-        let role: Vec<redis::Value> = redis::cmd("ROLE").query_async(&mut primary).await?;
-        let role = role.first().map(redis::from_redis_value_ref::<String>).transpose()?;
-        if role.as_deref() == Some("master") {
-            return Ok(primary);
-        }
-        Err((ErrorKind::Client, "the sentinel named a server that is not the primary").into())
-    }
-
-    /// Asks the sentinel for the address of the primary.
-    async fn primary(&self, name: &str) -> Result<Url, RedisError> {
-        let mut sentinel = connect(&self.url).await?;
-        let mut ask = redis::cmd("SENTINEL");
-        ask.arg("GET-MASTER-ADDR-BY-NAME").arg(name);
-        let address: Option<(String, u16)> = ask.query_async(&mut sentinel).await?;
-        let unknown = || (ErrorKind::Client, "the sentinel does not know a primary with this name");
-        let (host, port) = address.ok_or_else(unknown)?;
-        let mut url = self.url.clone();
-        let set = url.set_host(Some(&host)).is_ok() && url.set_port(Some(port)).is_ok();
-        if set { Ok(url) } else { Err(unknown().into()) }
-    }
-}
-
-async fn connect(url: &Url) -> Result<MultiplexedConnection, RedisError> {
+async fn connect(url: &Url) -> RedisResult<MultiplexedConnection> {
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(Some(CONNECT_MAX))
         .set_response_timeout(None);
-    redis::Client::open(url.as_str())?.get_multiplexed_async_connection_with_config(&config).await
+    let client = redis::Client::open(common::without_options(url))?;
+    client.get_multiplexed_async_connection_with_config(&config).await
+}
+
+/// Asks a sentinel for the address of the primary; `None` if the URL is not that of a sentinel.
+async fn primary(url: &Url) -> RedisResult<Option<Url>> {
+    let Some(name) = common::option(url, "sentinel") else { return Ok(None) };
+    let mut ask = redis::cmd("SENTINEL");
+    ask.arg("GET-MASTER-ADDR-BY-NAME").arg(name);
+    let address: Option<(String, u16)> = ask.query_async(&mut connect(url).await?).await?;
+    let unknown = || (ErrorKind::Client, "the sentinel does not know a primary with this name");
+    let (host, port) = address.ok_or_else(unknown)?;
+    let mut url = url.clone();
+    let set = url.set_host(Some(&host)).is_ok() && url.set_port(Some(port)).is_ok();
+    if set { Ok(Some(url)) } else { Err(unknown().into()) }
+}
+
+impl Connection for Client {
+    fn ask(&mut self, request: api::Request, deadline: Instant) -> Pending<'_, Response> {
+        Box::pin(within(deadline, async {
+            match request {
+                api::Request::Kv(request) => self.kv(request.op).await.map(Response::Kv),
+                api::Request::Store(request) => self.store(request.op).await.map(Response::Store),
+                api::Request::Txn(txn::Request { op: txn::Op::Txn { ops, .. }, .. }) => {
+                    self.txn(ops).await.map(Response::Txn)
+                }
+                api::Request::Lock(request) => self.lock(request).await.map(Response::Lock),
+                _ => Err(CallError::unsupported()),
+            }
+        }))
+    }
+
+    fn is_usable(&self, error: Option<&CallError>) -> bool {
+        error.is_none()
+    }
+
+    /// Sentinels know which server leads.
+    fn status(&mut self) -> BoxFuture<'_, Option<Status>> {
+        Box::pin(async {
+            Some(common::role(match primary(&self.url).await.ok()? {
+                Some(primary) => primary.host_str() == self.url.host_str(),
+                None => self.is_primary().await.ok()?,
+            }))
+        })
+    }
+
+    fn delete<'a>(&'a mut self, keys: &'a RunKeys) -> Pending<'a, ()> {
+        // The command needs at least one key, and none is named like the prefix.
+        let mut unlink = redis::cmd("UNLINK");
+        unlink.arg(keys.prefix()).arg(keys.used());
+        Box::pin(async move { self.run(&mut unlink, false).await })
+    }
 }
 
 impl Client {
-    /// Creates a client for these nodes whose operations take at most `limit`.
-    pub fn new(urls: BTreeMap<NodeId, Url>, limit: Duration) -> Result<Client, String> {
-        let server = |(node, url)| Ok((node, Server::of(url)?));
-        let servers = urls.into_iter().map(server).collect::<Result<_, String>>()?;
-        Ok(Client { servers, limit, open: Mutex::default() })
-    }
-
-    fn open(&self) -> std::sync::MutexGuard<'_, BTreeMap<NodeId, MultiplexedConnection>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn server(&self, node: NodeId) -> Result<&Server, CallError> {
-        self.servers.get(&node).ok_or_else(|| CallError::Refused(format!("unknown node {node}")))
-    }
-
-    /// Takes the connection to a node. The caller returns it after a successful operation.
-    async fn connection(&self, node: NodeId) -> Result<MultiplexedConnection, CallError> {
-        let known = self.open().remove(&node);
-        if let Some(known) = known {
-            return Ok(known);
+    /// Connects to the database, with the help of the sentinel if there is one.
+    pub(super) async fn open(url: &Url) -> Result<Client, CallError> {
+        let wait = common::number(url, "wait", 0..=u8::MAX)?;
+        let primary = primary(url).await?;
+        let connection = connect(primary.as_ref().unwrap_or(url)).await?;
+        let mut client = Client { connection, url: url.clone(), wait };
+        if primary.is_some() && !client.is_primary().await? {
+            let why = "the sentinel named a server that is not the primary";
+            return Err(CallError::Refused(why.into()));
         }
-        // On any error here, the operation was not sent.
-        match timeout(self.limit, self.server(node)?.connect()).await {
-            Ok(connected) => connected.map_err(|error| CallError::Refused(error.to_string())),
-            Err(_) => Err(CallError::Refused(format!("no connection within {:?}", self.limit))),
-        }
+        Ok(client)
     }
 
-    /// Connects to a node, unless there is a connection.
-    pub(super) async fn connect(&self, node: NodeId) {
-        if let Ok(connection) = self.connection(node).await {
-            self.open().insert(node, connection);
-        }
+    async fn is_primary(&mut self) -> Result<bool, CallError> {
+        let role: Vec<redis::Value> = self.run(&mut redis::cmd("ROLE"), false).await?;
+        let role = role.first().and_then(|role| redis::from_redis_value_ref::<String>(role).ok());
+        Ok(role.as_deref() == Some("master"))
     }
 
-    /// Sends commands and waits for their answers. A connection with an error is not used again.
+    /// Sends commands and waits for their answers.
     async fn send(
-        &self,
-        node: NodeId,
+        &mut self,
         commands: &Pipeline,
         writes: bool,
     ) -> Result<Vec<RedisResult<redis::Value>>, CallError> {
-        let wait = if writes { self.server(node)?.wait } else { 0 };
-        let mut connection = self.connection(node).await?;
-        let exchange = async {
-            let answers: Vec<RedisResult<_>> = commands.query_async(&mut connection).await?;
-            let is_complete = answers.iter().all(Result::is_ok);
-            if wait > 0 && is_complete {
-                replicated(&mut connection, wait).await?;
-            }
-            Ok((answers, is_complete))
-        };
-        let late = || Err(CallError::Unknown(format!("no answer within {:?}", self.limit)));
-        let (answers, is_complete) =
-            timeout(self.limit, exchange).await.unwrap_or_else(|_| late())?;
-        if is_complete {
-            self.open().insert(node, connection);
+        let answers: Vec<RedisResult<_>> = commands.query_async(&mut self.connection).await?;
+        if writes && self.wait > 0 && answers.iter().all(Result::is_ok) {
+            replicated(&mut self.connection, self.wait.into()).await?;
         }
         Ok(answers)
     }
 
     /// Runs a single command.
     async fn run<T: FromRedisValue>(
-        &self,
-        node: NodeId,
+        &mut self,
         command: &mut Cmd,
         writes: bool,
     ) -> Result<T, CallError> {
         let mut commands = redis::pipe();
         commands.ignore_errors().add_command(command.take());
-        let answer = self.send(node, &commands, writes).await?.pop();
+        let answer = self.send(&commands, writes).await?.pop();
         let answer = answer.ok_or_else(|| CallError::Unknown("there is no answer".into()))??;
         Ok(redis::from_redis_value(answer).map_err(RedisError::from)?)
     }
 
-    /// Sends a request to a node.
-    pub(super) async fn ask(
-        &self,
-        node: NodeId,
-        request: api::Request,
-    ) -> Result<Response, CallError> {
-        match request {
-            api::Request::Kv(request) => self.kv(node, request.op).await.map(Response::Kv),
-            api::Request::Store(request) => self.store(node, request.op).await.map(Response::Store),
-            api::Request::Txn(txn::Request { op: txn::Op::Txn { ops, .. }, .. }) => {
-                self.txn(node, ops).await.map(Response::Txn)
-            }
-            api::Request::Lock(request) => self.lock(node, request).await.map(Response::Lock),
-            _ => Err(unsupported()),
-        }
-    }
-
-    async fn lock(
-        &self,
-        node: NodeId,
-        request: lock::Request,
-    ) -> Result<lock::Response, CallError> {
+    async fn lock(&mut self, request: lock::Request) -> Result<lock::Response, CallError> {
         let mut command;
         match request {
             lock::Request::Acquire { key, holder, lease_ms } => {
@@ -215,26 +171,26 @@ impl Client {
                 command.arg(RELEASE).arg(1).arg(key).arg(holder);
             }
         }
-        let answer: redis::Value = self.run(node, &mut command, true).await?;
+        let answer: redis::Value = self.run(&mut command, true).await?;
         let held = answer == redis::Value::Nil;
         Ok(if held { lock::Response::Held } else { lock::Response::Done })
     }
 
-    async fn kv(&self, node: NodeId, op: kv::Op) -> Result<kv::Response, CallError> {
+    async fn kv(&mut self, op: kv::Op) -> Result<kv::Response, CallError> {
         match op {
             kv::Op::Read { key } => {
-                let value = self.run(node, redis::cmd("GET").arg(key), false).await?;
+                let value = self.run(redis::cmd("GET").arg(key), false).await?;
                 Ok(kv::Response::Value { value: parse(value)? })
             }
             kv::Op::Write { key, value } => {
                 let mut set = redis::cmd("SET");
-                let () = self.run(node, set.arg(key).arg(value.to_string()), true).await?;
+                let () = self.run(set.arg(key).arg(value.to_string()), true).await?;
                 Ok(kv::Response::Done)
             }
             kv::Op::Cas { key, old, new } => {
                 let mut script = redis::cmd("EVAL");
                 script.arg(CAS).arg(1).arg(key).arg(old.to_string()).arg(new.to_string());
-                match self.run(node, &mut script, true).await? {
+                match self.run(&mut script, true).await? {
                     redis::Value::Int(1) => Ok(kv::Response::Done),
                     seen => {
                         let seen = redis::from_redis_value(seen).map_err(RedisError::from)?;
@@ -245,30 +201,30 @@ impl Client {
         }
     }
 
-    async fn store(&self, node: NodeId, op: store::Op) -> Result<store::Response, CallError> {
+    async fn store(&mut self, op: store::Op) -> Result<store::Response, CallError> {
         let (name, key, argument) = match op {
             store::Op::Elements { key, .. } => {
                 let elements: Vec<String> =
-                    self.run(node, redis::cmd("SMEMBERS").arg(key), false).await?;
+                    self.run(redis::cmd("SMEMBERS").arg(key), false).await?;
                 let elements = elements.into_iter().map(|element| parse(Some(element)));
                 return Ok(store::Response::Elements {
                     elements: elements.collect::<Result<_, _>>()?,
                 });
             }
             store::Op::Count { key } => {
-                let count: Option<i64> = self.run(node, redis::cmd("GET").arg(key), false).await?;
+                let count: Option<i64> = self.run(redis::cmd("GET").arg(key), false).await?;
                 return Ok(store::Response::Count { count: count.unwrap_or(0) });
             }
             store::Op::Add { key, element, .. } => ("SADD", key, element.to_string()),
             store::Op::Remove { key, element, .. } => ("SREM", key, element.to_string()),
             store::Op::Increment { key, by } => ("INCRBY", key, by.to_string()),
-            _ => return Err(unsupported()),
+            _ => return Err(CallError::unsupported()),
         };
-        let _: redis::Value = self.run(node, redis::cmd(name).arg(key).arg(argument), true).await?;
+        let _: redis::Value = self.run(redis::cmd(name).arg(key).arg(argument), true).await?;
         Ok(store::Response::Done { token: None })
     }
 
-    async fn txn(&self, node: NodeId, ops: Vec<txn::MicroOp>) -> Result<txn::Response, CallError> {
+    async fn txn(&mut self, ops: Vec<txn::MicroOp>) -> Result<txn::Response, CallError> {
         // Not `atomic()`, which also reports an abort if a proxy does not know MULTI and the
         // server has run the commands one by one.
         let mut commands = redis::pipe();
@@ -278,12 +234,12 @@ impl Client {
                 txn::Kind::R => commands.cmd("GET").arg(key),
                 txn::Kind::W => commands.cmd("SET").arg(key).arg(value.to_string()),
                 txn::Kind::Append => commands.cmd("APPEND").arg(key).arg(format!("{value}{COMMA}")),
-                _ => return Err(unsupported()),
+                _ => return Err(CallError::unsupported()),
             };
         }
         let writes = ops.iter().any(|op| op.0 != txn::Kind::R);
         commands.cmd("EXEC");
-        let mut answers = self.send(node, &commands, writes).await?;
+        let mut answers = self.send(&commands, writes).await?;
         let is_transaction = answers.first().is_some_and(Result::is_ok);
         let failed = |answer: &redis::Value| matches!(answer, redis::Value::ServerError(_));
         let answers = match answers.pop() {
@@ -302,31 +258,6 @@ impl Client {
         });
         Ok(txn::Response::Committed { ops: done.collect::<Result<_, CallError>>()? })
     }
-
-    /// Returns the status of a node, if it answers. Sentinels know which server leads.
-    pub(super) async fn status(&self, node: NodeId) -> Option<Status> {
-        let server = self.servers.get(&node)?;
-        let is_leader = if let Some(name) = &server.sentinel {
-            server.primary(name).await.ok()?.host_str() == server.url.host_str()
-        } else {
-            let role: Vec<redis::Value> =
-                self.run(node, &mut redis::cmd("ROLE"), false).await.ok()?;
-            redis::from_redis_value_ref::<String>(role.first()?).ok()? == "master"
-        };
-        let role = if is_leader { "leader" } else { "follower" };
-        Some(Status { role: role.into(), ready: true, ..Status::default() })
-    }
-
-    pub(super) async fn delete(
-        &self,
-        node: NodeId,
-        keys: &BTreeSet<String>,
-    ) -> Result<(), CallError> {
-        if keys.is_empty() {
-            return Ok(());
-        }
-        self.run(node, redis::cmd("UNLINK").arg(keys), false).await
-    }
 }
 
 /// Waits until this many replicas have all writes of this connection.
@@ -341,10 +272,6 @@ async fn replicated(connection: &mut MultiplexedConnection, wait: u32) -> Result
         // The write itself took effect.
         Err(error) => Err(CallError::Unknown(error.to_string())),
     }
-}
-
-fn unsupported() -> CallError {
-    CallError::Refused("the Redis client does not support this operation".into())
 }
 
 /// Parses a value; returns `null` for a key that does not exist.

@@ -129,7 +129,7 @@ pub fn reports_leader(name: &str) -> bool {
 impl Scheme {
     /// Returns whether this binary contains the client.
     pub fn is_included(&self) -> bool {
-        cfg!(feature = "databases") || [http::SCHEME, etcd::SCHEME].contains(&self.name)
+        cfg!(feature = "databases") || [http::SCHEME, etcd::SCHEME, NATS].contains(&self.name)
     }
 
     /// Returns the workloads that it supports, each with the model that it is checked against,

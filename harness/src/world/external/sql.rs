@@ -14,9 +14,6 @@
 //! A transaction that fails before `COMMIT` is sent has certainly had no effect: the server rolls
 //! it back when the connection ends.
 
-#[cfg(not(feature = "databases"))]
-mod absent;
-pub mod connection;
 pub mod dialect;
 #[cfg(feature = "databases")]
 mod mysql;
@@ -24,26 +21,23 @@ mod mysql;
 mod postgres;
 mod session;
 
-#[cfg(not(feature = "databases"))]
-use absent::{self as mysql, self as postgres};
-
-use super::common::{CallError, option, within};
+use super::common::{self, CallError, Connection, Pending, flag, within};
+use super::run_keys::RunKeys;
 use crate::checking;
-use connection::Address;
-use dialect::SqlError;
+use dialect::{Dialect, Driver, SqlError};
+use futures_util::future::BoxFuture;
 use quorate_checkers::models::{Family, Model};
 use quorate_targets::api::{self, Response, kv, store, txn};
 use quorate_targets::names::UnknownName;
-use quorate_targets::node::{NodeId, Status};
+use quorate_targets::node::Status;
 use quorate_workloads::registry::Entry;
 use quorate_workloads::workload::Check;
 use reqwest::Url;
 use serde_json::Value;
 use session::{Open, Sql};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 /// The start of URLs for `PostgreSQL`.
 pub const POSTGRES: &str = "postgres://";
@@ -106,20 +100,12 @@ impl Level {
     }
 }
 
-impl std::str::FromStr for Level {
-    type Err = ();
-
-    fn from_str(name: &str) -> Result<Level, ()> {
-        Level::ALL.into_iter().find(|level| level.name() == name).ok_or(())
-    }
-}
-
 /// Returns the isolation level in the query of a URL.
 pub(super) fn level(query: &str) -> Result<Level, UnknownName> {
     let named = query.split('&').find_map(|pair| pair.strip_prefix("isolation="));
     let Some(name) = named else { return Ok(Level::Serializable) };
-    let unknown = |()| UnknownName::new("isolation level", name, Level::ALL.map(Level::name));
-    name.parse().map_err(unknown)
+    let unknown = || UnknownName::new("isolation level", name, Level::ALL.map(Level::name));
+    Level::ALL.into_iter().find(|level| level.name() == name).ok_or_else(unknown)
 }
 
 /// Returns the model that a workload is checked against at the isolation level in the query of a
@@ -130,7 +116,8 @@ pub fn promise(entry: &Entry, query: &str) -> Option<&'static str> {
         return Some(level.promise());
     }
     // A single server shows every commit to all later snapshots, but a replica may lag behind.
-    let is_current = level >= Level::RepeatableRead && !query.contains("writes=");
+    let has_replicas = query.contains("writes=");
+    let is_current = level >= Level::RepeatableRead && !has_replicas;
     let promised = [Family::Transactions.find(level.promise())?, Model::StrongSnapshotIsolation];
     let promised = &promised[..=usize::from(is_current)];
     match entry.checks.first()? {
@@ -140,149 +127,77 @@ pub fn promise(entry: &Entry, query: &str) -> Option<&'static str> {
                 if is_current { checking::default_guarantee(entry) } else { level.promise() };
             models.iter().copied().any(is_promised).then_some(promise)
         }
+        Check::Linearizable(_) if has_replicas => None,
         _ => (level >= Level::ReadCommitted).then(|| checking::default_guarantee(entry)),
     }
 }
 
-/// The client of one thread.
-pub struct Client {
-    servers: BTreeMap<NodeId, Address>,
-    /// The node that receives all writes, if not every node accepts them.
-    writer: Option<NodeId>,
-    sql: Arc<Sql>,
-    limit: Duration,
-    /// Healthy connections.
-    open: Mutex<BTreeMap<NodeId, Open>>,
+/// Connects to a server. Also returns its dialect.
+pub async fn connect(url: &Url) -> Result<(Box<dyn Driver>, &'static Dialect), SqlError> {
+    match (url.scheme(), common::without_options(url)) {
+        #[cfg(feature = "databases")]
+        ("mysql" | "mariadb", url) => Ok((mysql::connect(url).await?, &dialect::MYSQL)),
+        #[cfg(feature = "databases")]
+        ("postgres" | "postgresql", url) => Ok((postgres::connect(url).await?, &dialect::POSTGRES)),
+        (scheme, _) => Err(SqlError::permanent(format!("there is no client for {scheme}://"))),
+    }
 }
 
-impl Client {
-    /// Creates a client for these nodes. Its operations take at most `limit`, and the names of
-    /// its tables start with `table`.
-    pub fn new(
-        urls: BTreeMap<NodeId, Url>,
-        limit: Duration,
-        table: &str,
-    ) -> Result<Client, String> {
-        let mut servers = BTreeMap::new();
-        let Some(first) = urls.values().next().cloned() else {
-            return Err("there are no nodes".into());
-        };
-        // All nodes of a target file have the same options.
-        let flag = |name| Ok::<_, String>(option(&first, name, "true or false")?.unwrap_or(false));
-        let levels = Level::ALL.map(Level::name).join(", ");
-        let level = option(&first, "isolation", &format!("one of {levels}"))?;
-        let tables = option(&first, "tables", "a number from 1 to 9")?.unwrap_or(1);
-        if !(1..=9).contains(&tables) {
-            return Err(format!("`tables` must be a number from 1 to 9, not `{tables}`"));
-        }
-        let sql = Sql {
-            table: table.to_owned(),
-            tables,
-            level: level.unwrap_or(Level::Serializable),
-            lock: flag("lock")?,
-            batch: flag("batch")?,
-            index: flag("index")?,
-            update: flag("update")?,
-        };
-        let writes = option::<String>(&first, "writes", "a host")?;
-        let is_writer =
-            |url: &Url| writes.as_deref().is_some_and(|host| url.host_str() == Some(host));
-        let writer = urls.iter().find(|(_, url)| is_writer(url)).map(|(node, _)| *node);
-        for (node, mut url) in urls {
-            url.set_query(None);
-            let address = Address::of(url.as_str())
-                .map_err(|error| format!("the URL of {node} is invalid: {error}"))?;
-            servers.insert(node, address);
-        }
-        Ok(Client { servers, writer, sql: Arc::new(sql), limit, open: Mutex::default() })
+/// Opens a session with the options of its URL. In a database that existed before, each run has
+/// its own tables.
+pub(super) async fn open(
+    url: &Url,
+    keys: Option<&RunKeys>,
+) -> Result<impl Connection + use<>, CallError> {
+    let level = level(url.query().unwrap_or_default());
+    let sql = Sql {
+        table: keys.map_or("quorate_", RunKeys::prefix).replace('-', "_"),
+        tables: common::number(url, "tables", 1..=9)?.into(),
+        level: level.map_err(|unknown| CallError::Permanent(unknown.to_string()))?,
+        lock: flag(url, "lock")?,
+        batch: flag(url, "batch")?,
+        index: flag(url, "index")?,
+        update: flag(url, "update")?,
+    };
+    match Open::new(url, sql).await {
+        Err(stop) if stop.is_permanent => Err(CallError::Permanent(stop.to_string())),
+        opened => Ok(opened?),
     }
+}
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<NodeId, Open>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns a connection to a node: the previous one if it is still open.
-    async fn connection(&self, node: NodeId) -> Result<Open, SqlError> {
-        let left = self.open().remove(&node);
-        if let Some(open) = left.filter(|open| !open.is_closed()) {
-            return Ok(open);
-        }
-        let address = self.servers.get(&node);
-        let address = address.ok_or_else(|| SqlError::refused(format!("unknown node {node}")))?;
-        Open::new(address, Arc::clone(&self.sql)).await
-    }
-
-    /// Returns the reason why connections can never succeed, if one is known, such as a wrong
-    /// password or a missing database.
-    pub(super) async fn permanent_error(&self, node: NodeId) -> Option<String> {
-        // A server that does not answer may still be starting, or speak another protocol.
-        match timeout(self.limit, self.connection(node)).await.ok()? {
-            Ok(open) => {
-                self.open().insert(node, open);
-                None
+impl Connection for Open {
+    fn ask(&mut self, request: api::Request, deadline: Instant) -> Pending<'_, Response> {
+        Box::pin(async move {
+            match request {
+                api::Request::Kv(request) => kv(deadline, self, request.op).await.map(Response::Kv),
+                api::Request::Store(request) => {
+                    within(deadline, store(self, request.op)).await.map(Response::Store)
+                }
+                api::Request::Txn(txn::Request { op: txn::Op::Txn { ops, pause_ms }, .. }) => {
+                    let pause = Duration::from_millis(pause_ms);
+                    transaction(deadline, self, ops, pause).await.map(Response::Txn)
+                }
+                _ => Err(CallError::unsupported()),
             }
-            Err(stop) => stop.is_permanent.then(|| stop.to_string()),
-        }
+        })
     }
 
-    /// Sends a request to a node.
-    pub(super) async fn ask(
-        &self,
-        node: NodeId,
-        request: api::Request,
-    ) -> Result<Response, CallError> {
-        let deadline = Instant::now() + self.limit;
-        let node = self.writer.filter(|_| writes(&request)).unwrap_or(node);
-        let connected = timeout_at(deadline, self.connection(node)).await;
-        let refused = |why: String| CallError::Refused(why);
-        let mut open = connected
-            .map_err(|_| refused(format!("no answer from the server within {:?}", self.limit)))?
-            .map_err(|stop| refused(stop.to_string()))?;
-        let answer = match request {
-            api::Request::Kv(request) => {
-                kv(deadline, &mut open, request.op).await.map(Response::Kv)
-            }
-            api::Request::Store(request) => {
-                within(deadline, store(&mut open, request.op)).await.map(Response::Store)
-            }
-            api::Request::Txn(txn::Request { op: txn::Op::Txn { ops, pause_ms }, .. }) => {
-                let pause = Duration::from_millis(pause_ms);
-                transaction(deadline, &self.sql, &mut open, ops, pause).await.map(Response::Txn)
-            }
-            _ => Err(refused("the SQL client does not support this operation".into())),
-        };
-        // Drop the connection if the server may still be busy with the request.
-        if !matches!(answer, Err(CallError::Unknown(_))) && !open.is_busy() {
-            self.open().insert(node, open);
-        }
-        answer
+    /// Without an answer, the server may still be busy with the request.
+    fn is_usable(&self, error: Option<&CallError>) -> bool {
+        !matches!(error, Some(CallError::Unknown(_))) && self.is_idle()
     }
 
-    /// Connects to a node, unless there is a connection.
-    pub(super) async fn connect(&self, node: NodeId) {
-        if let Ok(open) = self.connection(node).await {
-            self.open().insert(node, open);
-        }
+    fn status(&mut self) -> BoxFuture<'_, Option<Status>> {
+        Box::pin(async { Some(common::role(!self.follows().await.ok()?)) })
     }
 
-    /// Returns the status of a node, if it answers.
-    pub(super) async fn status(&self, node: NodeId) -> Option<Status> {
-        let mut open = self.connection(node).await.ok()?;
-        let follows = open.follows().await.ok()?;
-        self.open().insert(node, open);
-        let role = if follows { "follower" } else { "leader" };
-        Some(Status { role: role.into(), ready: true, ..Status::default() })
-    }
-
-    /// Drops the tables of the run.
-    pub(super) async fn drop_tables(&self, node: NodeId) -> Result<(), CallError> {
-        let mut open = self.connection(node).await.map_err(CallError::from)?;
-        Ok(open.drop_tables().await?)
+    fn delete<'a>(&'a mut self, _: &'a RunKeys) -> Pending<'a, ()> {
+        Box::pin(async { Ok(self.drop_tables().await?) })
     }
 }
 
 /// Checks whether a request may change data.
-fn writes(request: &api::Request) -> bool {
+pub(super) fn writes(request: &api::Request) -> bool {
     match request {
         api::Request::Kv(request) => !matches!(request.op, kv::Op::Read { .. }),
         api::Request::Store(request) => !matches!(request.op, store::Op::Elements { .. }),
@@ -318,7 +233,8 @@ async fn kv(deadline: Instant, open: &mut Open, op: kv::Op) -> Result<kv::Respon
             if seen.is_none() {
                 open.abandon();
             }
-            Ok(kv::Response::Mismatch { seen })
+            // The read came later, when the key may have had the expected value.
+            Ok(kv::Response::Mismatch { seen: seen.filter(|seen| *seen != old) })
         }
     }
 }
@@ -353,7 +269,6 @@ fn results<'a>(
 /// Runs all operations of a transaction, with a pause before the last, and commits.
 async fn transaction(
     deadline: Instant,
-    sql: &Sql,
     open: &mut Open,
     ops: Vec<txn::MicroOp>,
     pause: Duration,
@@ -362,7 +277,8 @@ async fn transaction(
     let work = async {
         open.begin().await?;
         let mut done = Vec::with_capacity(ops.len());
-        for part in ops.chunk_by(|one, next| sql.joins(one, next)) {
+        let parts: Vec<_> = ops.chunk_by(|one, next| open.sql.joins(one, next)).collect();
+        for part in parts {
             if !pause.is_zero() && done.len() + part.len() == ops.len() {
                 sleep(pause).await;
             }
@@ -398,6 +314,13 @@ async fn transaction(
 mod tests {
     use super::*;
     use quorate_targets::api::txn::{Kind, MicroOp};
+
+    #[test]
+    fn replicas_do_not_promise_linearizable_registers() {
+        let register = quorate_workloads::registry::find("register").unwrap();
+        assert_eq!(promise(register, ""), Some("linearizable"));
+        assert_eq!(promise(register, "writes=primary"), None);
+    }
 
     #[test]
     fn a_key_that_is_read_twice_has_two_results() {

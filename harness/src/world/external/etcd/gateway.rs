@@ -1,34 +1,24 @@
 //! Calls to etcd's JSON gateway, and the classification of their errors.
 
-use crate::world::external::common::CallError;
+use crate::world::external::common::{CONNECT_MAX, CallError, role, within};
 use crate::world::external::refusals;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use quorate_targets::node::{NodeId, Status};
+use quorate_targets::node::Status;
 use reqwest::{StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 /// The default port of etcd.
 const PORT: u16 = 2379;
-/// Connections succeed quickly or not at all.
-const CONNECT_MAX: Duration = Duration::from_secs(1);
 
-/// The connections to the nodes.
+/// The gateway of one node.
 pub(super) struct Gateway {
     http: reqwest::Client,
-    servers: BTreeMap<NodeId, String>,
-    limit: Duration,
-}
-
-/// One operation with a common deadline for all its requests.
-pub(super) struct Call<'a> {
-    gateway: &'a Gateway,
-    node: NodeId,
-    deadline: Instant,
+    server: String,
+    /// The common deadline for all requests of the current operation, if there is one.
+    pub(super) deadline: Option<Instant>,
 }
 
 /// A key that was found, with its value.
@@ -69,10 +59,10 @@ struct Answer {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Header {
+pub(super) struct Header {
     member_id: String,
     raft_term: String,
-    revision: String,
+    pub(super) revision: String,
 }
 
 /// A key and its value, still encoded.
@@ -87,13 +77,7 @@ pub(super) struct Pair {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Part {
-    response_range: Option<Range>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Range {
-    kvs: Vec<Pair>,
+    response_range: Option<Answer>,
 }
 
 /// Encodes a key for the gateway.
@@ -109,6 +93,17 @@ pub(super) fn text(value: &Value) -> String {
 /// Returns a `put` for a transaction.
 pub(super) fn put(key: &str, value: &Value) -> Value {
     json!({"request_put": {"key": name(key), "value": text(value)}})
+}
+
+/// Returns the condition of a transaction that a key has this value.
+pub(super) fn has_value(key: &str, value: &Value) -> Value {
+    json!({"key": name(key), "target": "VALUE", "result": "EQUAL", "value": text(value)})
+}
+
+/// Returns the condition that a key was last changed at this revision; 0 if it does not exist.
+pub(super) fn has_revision(key: &str, revision: i64) -> Value {
+    let revision = revision.to_string();
+    json!({"key": name(key), "target": "MOD", "result": "EQUAL", "mod_revision": revision})
 }
 
 /// Returns a `range` for a transaction.
@@ -141,7 +136,7 @@ fn all(pairs: &[Pair]) -> Result<Vec<KeyValue>, CallError> {
 }
 
 impl Gateway {
-    pub(super) fn new(urls: &BTreeMap<NodeId, Url>, limit: Duration) -> Result<Gateway, String> {
+    pub(super) fn new(url: &Url) -> Result<Gateway, CallError> {
         let http = reqwest::Client::builder()
             .no_proxy()
             .http1_only()
@@ -150,34 +145,18 @@ impl Gateway {
             .redirect(reqwest::redirect::Policy::none())
             .retry(reqwest::retry::never())
             .build()
-            .map_err(|error| format!("the HTTP client cannot be set up: {error}"))?;
-        let server = |(node, url): (&NodeId, &Url)| {
-            let host = url.host_str().unwrap_or_default();
-            (*node, format!("http://{host}:{}/v3", url.port().unwrap_or(PORT)))
-        };
-        Ok(Gateway { http, servers: urls.iter().map(server).collect(), limit })
+            .map_err(|error| CallError::Permanent(error.to_string()))?;
+        let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
+        Ok(Gateway { http, server: format!("http://{host}:{port}/v3"), deadline: None })
     }
 
-    /// Creates a request to a node, without a body.
-    pub(super) fn request(
-        &self,
-        node: NodeId,
-        method: &str,
-    ) -> Result<reqwest::RequestBuilder, CallError> {
-        let server = self.servers.get(&node);
-        let server = server.ok_or_else(|| CallError::Refused(format!("unknown node {node}")))?;
-        Ok(self.http.post(format!("{server}/{method}")))
+    /// Creates a request without a body.
+    pub(super) fn request(&self, method: &str) -> reqwest::RequestBuilder {
+        self.http.post(format!("{}/{method}", self.server))
     }
 
-    /// Begins an operation, whose time limit starts now.
-    pub(super) fn call(&self, node: NodeId) -> Call<'_> {
-        Call { gateway: self, node, deadline: Instant::now() + self.limit }
-    }
-}
-
-impl Call<'_> {
     async fn post(&self, method: &str, body: &impl serde::Serialize) -> Result<Answer, CallError> {
-        let request = self.gateway.request(self.node, method)?.json(body);
+        let request = self.request(method).json(body);
         let exchange = async {
             let sent = request.send().await;
             let response = sent.map_err(|error| {
@@ -199,9 +178,10 @@ impl Call<'_> {
                 }
             }
         };
-        timeout_at(self.deadline, exchange).await.unwrap_or_else(|_| {
-            Err(CallError::Unknown(format!("no answer within {:?}", self.gateway.limit)))
-        })
+        match self.deadline {
+            Some(deadline) => within(deadline, exchange).await,
+            None => exchange.await,
+        }
     }
 
     pub(super) async fn range(
@@ -243,12 +223,10 @@ impl Call<'_> {
     pub(super) async fn status(&self) -> Result<Status, CallError> {
         let answer = self.post("maintenance/status", &json!({})).await?;
         let header = answer.header.unwrap_or_default();
-        let is_leader = answer.leader == header.member_id;
         Ok(Status {
-            role: if is_leader { "leader" } else { "follower" }.into(),
             term: header.raft_term.parse().unwrap_or(0),
             ready: !answer.leader.is_empty(),
-            ..Status::default()
+            ..role(answer.leader == header.member_id)
         })
     }
 }

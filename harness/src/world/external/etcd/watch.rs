@@ -1,10 +1,9 @@
 //! Watches of etcd: a request whose response never ends, with one JSON object per line. A task
 //! reads the response, so that a silent node does not block the client.
 
-use super::gateway::{Gateway, KeyValue, Pair, name};
+use super::gateway::{Gateway, Header, KeyValue, Pair, name};
 use crate::world::external::common::CallError;
 use quorate_targets::api::watch::{Change, Message};
-use quorate_targets::node::NodeId;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -46,12 +45,6 @@ struct Report {
     events: Vec<Event>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Header {
-    revision: String,
-}
-
 #[derive(Deserialize)]
 struct Event {
     kv: Pair,
@@ -59,13 +52,7 @@ struct Event {
 
 impl Watch {
     /// Watches the keys below `root` from revision `from` on.
-    pub(super) fn open(
-        gateway: &Gateway,
-        node: NodeId,
-        root: &str,
-        from: u64,
-        progress: bool,
-    ) -> Watch {
+    pub(super) fn open(gateway: &Gateway, root: &str, from: u64, progress: bool) -> Watch {
         let (first, end) = (format!("{root}/"), format!("{root}0"));
         let create = json!({"create_request": {
             "key": name(&first), "range_end": name(&end), "start_revision": from.to_string()
@@ -75,15 +62,12 @@ impl Watch {
             body.push_str(&r#"{"progress_request":{}}"#.repeat(PROGRESS_REQUESTS));
         }
         let (to, messages) = unbounded_channel();
-        let request = gateway.request(node, "watch").map(|request| request.body(body));
+        let request = gateway.request("watch").body(body);
         let task = tokio::spawn(async move {
-            let ended = match request {
-                Ok(request) => read(request, &first, &to).await,
-                Err(trouble) => Err(trouble),
-            };
-            let over = || CallError::Unknown("the watch has ended".into());
-            // The watch may have been closed already.
-            let _ = to.send(Err(ended.err().unwrap_or_else(over)));
+            if let Err(trouble) = read(request, &first, &to).await {
+                // The watch may have been closed already.
+                let _ = to.send(Err(trouble));
+            }
         });
         Watch { messages, task }
     }

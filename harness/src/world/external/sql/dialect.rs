@@ -1,4 +1,24 @@
-//! The results and errors that all SQL servers share, and the differences of their dialects.
+//! The interface and errors that all SQL servers share, and the differences of their dialects.
+
+use futures_util::future::BoxFuture;
+
+/// The future result of a statement.
+pub type Running<'a, T> = BoxFuture<'a, Result<T, SqlError>>;
+
+/// An open connection to a SQL server.
+pub trait Driver: Send {
+    /// Runs a statement without parameters.
+    fn run<'a>(&'a mut self, sql: &'a str) -> Running<'a, Rows>;
+
+    /// Runs a query and returns its rows. Each `?` is replaced by one of `texts`.
+    fn find<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, Rows>;
+
+    /// Runs a statement in the same way, and returns how many rows it changed.
+    fn change<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, u64>;
+
+    /// Returns whether the connection is known to be closed.
+    fn is_closed(&self) -> bool;
+}
 
 /// Rows as text; a missing value is `null`.
 pub type Rows = Vec<Vec<String>>;
@@ -31,6 +51,11 @@ impl SqlError {
         SqlError { message: message.into(), state: None, is_refusal: true, is_permanent: false }
     }
 
+    /// Creates the error of a URL that can never work.
+    pub(super) fn permanent(why: impl std::fmt::Display) -> SqlError {
+        SqlError { is_permanent: true, ..SqlError::refused(why.to_string()) }
+    }
+
     /// Creates the error of a connection that gives no answer, which leaves the outcome unknown.
     pub(super) fn no_answer(message: String) -> SqlError {
         SqlError { message, state: None, is_refusal: false, is_permanent: false }
@@ -41,7 +66,7 @@ impl SqlError {
 #[derive(Debug)]
 pub struct Dialect {
     /// Sets the isolation level of all later transactions; followed by its name.
-    pub level: &'static str,
+    pub(super) level: &'static str,
     /// The first statement of each session.
     pub(super) start: &'static str,
     /// Begins a transaction at `{level}`.
@@ -83,8 +108,9 @@ pub(super) const POSTGRES: Dialect = Dialect {
 /// The dialect of `MySQL` and `MariaDB`.
 pub(super) const MYSQL: Dialect = Dialect {
     level: "SET SESSION TRANSACTION ISOLATION LEVEL",
-    // Otherwise a session would wait, and hold its locks, long after its client has given up.
-    start: "SET SESSION innodb_lock_wait_timeout = 2",
+    // Otherwise a session would wait, and hold its locks, long after its client has given up. If
+    // the server has disabled `autocommit`, single writes would be acknowledged but not committed.
+    start: "SET SESSION innodb_lock_wait_timeout = 2, autocommit = 1",
     begin: "BEGIN",
     serial: "bigint AUTO_INCREMENT",
     key: "varchar(200) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",

@@ -1,21 +1,21 @@
 //! Connections to `MySQL` and `MariaDB`.
 
-use super::dialect::{Rows, SqlError};
+use super::dialect::{Driver, Rows, Running, SqlError};
 use crate::world::external::refusals;
-pub(super) use mysql_async::Opts as Config;
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Error, OptsBuilder, Row, UrlError, Value};
+use mysql_async::{Conn, Error, Opts, OptsBuilder, Row, Value};
 
-/// Parses a URL. If it has no password, uses that of `MYSQL_PWD`.
-pub(super) fn config(url: &str) -> Result<Config, UrlError> {
-    let options = Config::from_url(&url.replacen("mariadb://", "mysql://", 1))?;
+/// Connects. If the URL has no password, uses that of `MYSQL_PWD`.
+pub(super) async fn connect(url: &str) -> Result<Box<dyn Driver>, SqlError> {
+    let options = Opts::from_url(&url.replacen("mariadb://", "mysql://", 1));
+    let options = options.map_err(SqlError::permanent)?;
     let password = options.pass().map(str::to_owned);
     let options = OptsBuilder::from_opts(options)
         .pass(password.or_else(|| std::env::var("MYSQL_PWD").ok()))
         // Clients use TCP, like clients on other machines, even if the server offers a socket.
         .prefer_socket(false)
         .client_found_rows(true);
-    Ok(options.into())
+    Ok(Box::new(Conn::new(options).await?))
 }
 
 impl From<Error> for SqlError {
@@ -34,32 +34,30 @@ impl From<Error> for SqlError {
     }
 }
 
-/// An open connection.
-#[derive(Debug)]
-pub struct Connection(Conn);
-
-impl Connection {
-    pub(super) async fn open(config: &Config) -> Result<Connection, SqlError> {
-        Ok(Connection(Conn::new(config.clone()).await?))
+impl Driver for Conn {
+    fn is_closed(&self) -> bool {
+        self.is_disconnected()
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.0.is_disconnected()
+    fn run<'a>(&'a mut self, sql: &'a str) -> Running<'a, Rows> {
+        Box::pin(async move {
+            let rows: Vec<Row> = self.query(sql).await?;
+            Ok(rows.into_iter().map(columns).collect())
+        })
     }
 
-    pub(super) async fn run(&mut self, sql: &str) -> Result<Rows, SqlError> {
-        let rows: Vec<Row> = self.0.query(sql).await?;
-        Ok(rows.into_iter().map(texts).collect())
+    fn find<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, Rows> {
+        Box::pin(async move {
+            let rows: Vec<Row> = self.exec(sql, parameters(texts)).await?;
+            Ok(rows.into_iter().map(columns).collect())
+        })
     }
 
-    pub(super) async fn find(&mut self, sql: &str, given: &[&str]) -> Result<Rows, SqlError> {
-        let rows: Vec<Row> = self.0.exec(sql, parameters(given)).await?;
-        Ok(rows.into_iter().map(texts).collect())
-    }
-
-    pub(super) async fn change(&mut self, sql: &str, given: &[&str]) -> Result<u64, SqlError> {
-        self.0.exec_drop(sql, parameters(given)).await?;
-        Ok(self.0.affected_rows())
+    fn change<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, u64> {
+        Box::pin(async move {
+            self.exec_drop(sql, parameters(texts)).await?;
+            Ok(self.affected_rows())
+        })
     }
 }
 
@@ -67,7 +65,7 @@ fn parameters(texts: &[&str]) -> Vec<Value> {
     texts.iter().map(|text| Value::from(*text)).collect()
 }
 
-fn texts(row: Row) -> Vec<String> {
+fn columns(row: Row) -> Vec<String> {
     let text = |value| match value {
         Value::NULL => "null".to_owned(),
         Value::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),

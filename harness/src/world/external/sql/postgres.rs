@@ -1,20 +1,21 @@
 //! Connections to `PostgreSQL`.
 
-use super::dialect::{Rows, SqlError};
+use super::dialect::{Driver, Rows, Running, SqlError};
 use crate::world::external::refusals;
-pub(super) use tokio_postgres::Config;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
-/// Parses a URL. If it has no password, uses that of `PGPASSWORD`.
-pub(super) fn config(url: &str) -> Result<Config, tokio_postgres::Error> {
-    let mut config: Config = url.parse()?;
+/// Connects. If the URL has no password, uses that of `PGPASSWORD`.
+pub(super) async fn connect(url: &str) -> Result<Box<dyn Driver>, SqlError> {
+    let mut config: Config = url.parse().map_err(SqlError::permanent)?;
     if let (None, Some(password)) = (config.get_password(), std::env::var_os("PGPASSWORD")) {
         config.password(password.to_string_lossy().into_owned());
     }
-    config.application_name("quorate");
-    Ok(config)
+    let (client, connection) = config.application_name("quorate").connect(NoTls).await?;
+    // The task ends with the client, whose statements return its errors.
+    tokio::spawn(connection);
+    Ok(Box::new(client))
 }
 
 impl From<tokio_postgres::Error> for SqlError {
@@ -38,46 +39,35 @@ impl From<tokio_postgres::Error> for SqlError {
     }
 }
 
-/// An open connection. It uses no prepared statements, because a pooler may pass each transaction
-/// to another server connection, which does not know them.
-pub struct Connection(Client);
-
-impl std::fmt::Debug for Connection {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Connection").finish_non_exhaustive()
-    }
-}
-
-impl Connection {
-    pub(super) async fn open(config: &Config) -> Result<Connection, SqlError> {
-        let (client, connection) = config.connect(NoTls).await?;
-        // The task ends with the client, whose statements return its errors.
-        tokio::spawn(connection);
-        Ok(Connection(client))
+/// Uses no prepared statements, because a pooler may pass each transaction to another server
+/// connection, which does not know them.
+impl Driver for Client {
+    fn is_closed(&self) -> bool {
+        Client::is_closed(self)
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.0.is_closed()
+    fn run<'a>(&'a mut self, sql: &'a str) -> Running<'a, Rows> {
+        Box::pin(async move {
+            let answers = self.simple_query(sql).await?;
+            let rows = answers.iter().filter_map(|answer| match answer {
+                SimpleQueryMessage::Row(row) => Some(row),
+                _ => None,
+            });
+            let text = |value: Option<&str>| value.unwrap_or("null").to_owned();
+            Ok(rows.map(|row| (0..row.len()).map(|at| text(row.get(at))).collect()).collect())
+        })
     }
 
-    pub(super) async fn run(&mut self, sql: &str) -> Result<Rows, SqlError> {
-        let answers = self.0.simple_query(sql).await?;
-        let rows = answers.iter().filter_map(|answer| match answer {
-            SimpleQueryMessage::Row(row) => Some(row),
-            _ => None,
-        });
-        let text = |value: Option<&str>| value.unwrap_or("null").to_owned();
-        Ok(rows.map(|row| (0..row.len()).map(|at| text(row.get(at))).collect()).collect())
+    fn find<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, Rows> {
+        Box::pin(async move {
+            let rows = self.query_typed(&numbered(sql), &parameters(texts)).await?;
+            let values = rows.iter().map(|row| (0..row.len()).map(|at| row.try_get(at)).collect());
+            Ok(values.collect::<Result<_, _>>()?)
+        })
     }
 
-    pub(super) async fn find(&mut self, sql: &str, texts: &[&str]) -> Result<Rows, SqlError> {
-        let rows = self.0.query_typed(&numbered(sql), &parameters(texts)).await?;
-        let values = rows.iter().map(|row| (0..row.len()).map(|at| row.try_get(at)).collect());
-        Ok(values.collect::<Result<_, _>>()?)
-    }
-
-    pub(super) async fn change(&mut self, sql: &str, texts: &[&str]) -> Result<u64, SqlError> {
-        Ok(self.0.execute_typed(&numbered(sql), &parameters(texts)).await?)
+    fn change<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, u64> {
+        Box::pin(async move { Ok(self.execute_typed(&numbered(sql), &parameters(texts)).await?) })
     }
 }
 

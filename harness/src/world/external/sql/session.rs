@@ -1,13 +1,12 @@
 //! A session of a client, and the SQL statements that it sends.
 
 use super::Level;
-use super::connection::{Address, Connection};
-use super::dialect::{Dialect, SqlError};
+use super::dialect::{Dialect, Driver, SqlError};
 use crate::world::external::common::{self, COMMA};
 use quorate_targets::api::txn::{Kind, MicroOp};
+use reqwest::Url;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The settings that determine the SQL of a run.
 #[derive(Clone, Debug)]
@@ -58,21 +57,20 @@ impl Sql {
 
 /// A connection whose transactions have the isolation level of the run.
 pub(super) struct Open {
-    connection: Connection,
+    connection: Box<dyn Driver>,
     dialect: &'static Dialect,
-    sql: Arc<Sql>,
+    pub(super) sql: Sql,
     /// Whether the server may have an open transaction or a statement without an answer.
     busy: bool,
 }
 
 impl Open {
     /// Connects, and creates the tables if they do not exist.
-    pub(super) async fn new(address: &Address, sql: Arc<Sql>) -> Result<Open, SqlError> {
+    pub(super) async fn new(url: &Url, sql: Sql) -> Result<Open, SqlError> {
         // Another client is creating them right now, or this is a replica, which will receive
         // them: unique violation, duplicate table, read-only transaction, serialization failure.
         const ALREADY: [&str; 4] = ["23505", "42P07", "25006", "40001"];
-        let dialect = address.dialect();
-        let mut connection = address.connect().await?;
+        let (mut connection, dialect) = super::connect(url).await?;
         connection.run(dialect.start).await?;
         for table in sql.all() {
             let create = format!("CREATE TABLE IF NOT EXISTS {table} ({})", sql.columns(dialect));
@@ -87,12 +85,9 @@ impl Open {
         Ok(Open { connection, dialect, sql, busy: false })
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.connection.is_closed()
-    }
-
-    pub(super) fn is_busy(&self) -> bool {
-        self.busy
+    /// Returns whether the server waits for the next transaction.
+    pub(super) fn is_idle(&self) -> bool {
+        !self.busy && !self.connection.is_closed()
     }
 
     /// Returns whether the server is a replica.
@@ -145,7 +140,8 @@ impl Open {
     ) -> Result<BTreeMap<String, Value>, SqlError> {
         let table = self.sql.table_of(keys.first().copied().unwrap_or_default());
         let each = vec!["?"; keys.len()].join(", ");
-        let read = format!("SELECT k, v FROM {table} WHERE k IN ({each})");
+        let lock = if self.sql.lock { " FOR UPDATE" } else { "" };
+        let read = format!("SELECT k, v FROM {table} WHERE k IN ({each}){lock}");
         let found = self.connection.find(&read, keys).await?.into_iter();
         let pairs = found.filter_map(|row| <[String; 2]>::try_from(row).ok());
         pairs.map(|[key, value]| Ok((key, parse(&value)?))).collect()
