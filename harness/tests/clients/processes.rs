@@ -1,10 +1,7 @@
 //! Client processes that crash or have bugs.
 
-#[path = "../common/binary.rs"]
-mod binary;
-
-use binary::quorate;
 use std::fs;
+use std::process::Command;
 use tempfile::TempDir;
 
 /// Runs a client for a second. Returns the folder, the exit code and stderr.
@@ -18,8 +15,11 @@ fn run_with(script: &str, lines: &str, options: &str) -> (TempDir, Option<i32>, 
     fs::write(folder.path().join("client.sh"), script).unwrap();
     fs::write(folder.path().join("a.toml"), format!("client = 'exec sh client.sh'\n{lines}"))
         .unwrap();
-    let arguments = format!("run a.toml -r 100 {options}");
-    let ran = quorate(folder.path(), &arguments.split(' ').collect::<Vec<_>>());
+    // Clients may change the run folder, even if they run as another user.
+    let script = format!("umask 0; exec \"$0\" run a.toml -r 100 {options}");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &script, env!("CARGO_BIN_EXE_quorate")]).current_dir(&folder);
+    let ran = shell.output().unwrap();
     (folder, ran.status.code(), String::from_utf8_lossy(&ran.stderr).into_owned())
 }
 
@@ -86,15 +86,15 @@ fn a_database_that_needs_a_person_to_recover_is_not_invalid() {
     assert!(verdict.contains("to recover: call the operator"), "{verdict}");
 }
 
-/// The client puts a folder where Quorate must open the log of the node for its restart.
+/// The client removes the folder in which Quorate must open the log of the node for its restart.
 #[test]
 fn a_node_that_quorate_cannot_restart_is_not_blamed() {
-    let client = r#"log=results/latest/nodes/n1/stdout.log; rm -f $log; mkdir -p $log
+    let client = r#"rm -rf results/latest/nodes/n1
         while read -r next; do echo '{"type":"ok","value":null}'; done"#;
     let lines = "start = 'exec sleep 999'\nworkload_options = { write = 0, cas = 0 }";
     let (_folder, code, stderr) =
         run_with(client, lines, "-t 300ms --nemesis kill --nemesis-interval 100ms --seed 1");
-    assert!(code == Some(2) && stderr.contains("Is a directory"), "{code:?} {stderr}");
+    assert!(code == Some(2) && stderr.contains("cannot start node n1"), "{code:?} {stderr}");
 }
 
 #[test]
