@@ -12,17 +12,20 @@ pub(crate) mod flow;
 pub(super) mod link_state;
 mod traffic;
 
-pub use behaviour::{Behaviour, Mode, Shaping};
+pub use behaviour::Shaping;
 pub use traffic::{Counters, Fate, Message};
 
 use crate::plan::nemesis::Grudge;
+use behaviour::Behaviour;
 use flow::Flow;
+use link_state::LinkState;
 use quorate_targets::node::NodeId;
+use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::watch;
-pub(super) use traffic::Traffic;
+use traffic::Traffic;
 
 /// A directed link: sender and receiver.
 pub type LinkId = (NodeId, NodeId);
@@ -51,10 +54,20 @@ impl Links {
         Links(ids.into_iter().map(|id| (id, link(id))).collect())
     }
 
-    /// Returns what a carrier of this link needs: the link's settings, and a place to record its
-    /// traffic.
-    pub(super) fn of(&self, id: LinkId) -> Option<(watch::Receiver<Behaviour>, Arc<Traffic>)> {
-        self.0.get(&id).map(|link| (link.behaviour.subscribe(), Arc::clone(&link.traffic)))
+    /// Returns the state of each link for its carrier, whose name selects the random streams.
+    /// `bytes_max` limits the messages in transit on a link.
+    pub(super) fn states(
+        &self,
+        seed: Seed,
+        carrier: &str,
+        bytes_max: usize,
+    ) -> BTreeMap<LinkId, LinkState> {
+        let state = |(&(from, to), link): (&LinkId, &Link)| {
+            let rng = seed.stream(&format!("{carrier}/{from}-{to}"));
+            let (updates, traffic) = (link.behaviour.subscribe(), Arc::clone(&link.traffic));
+            ((from, to), LinkState::new(updates, traffic, rng, bytes_max))
+        };
+        self.0.iter().map(state).collect()
     }
 
     /// Cuts exactly the links of the grudge and opens all others. They change one after another,
@@ -62,38 +75,21 @@ impl Links {
     pub fn partition(&self, grudge: &Grudge) {
         for ((from, to), link) in &self.0 {
             let cut = grudge.get(to).is_some_and(|unheard| unheard.contains(from));
-            link.set_mode(if cut { Mode::Cut } else { Mode::Pass });
+            link.behaviour.send_modify(|behaviour| behaviour.is_cut = cut);
         }
     }
 
-    /// Opens all links; messages that were held are delivered.
+    /// Opens all links.
     pub fn heal(&self) {
         self.partition(&Grudge::new());
     }
 
-    /// Sets whether a link delivers messages.
-    pub fn set_mode(&self, link: LinkId, mode: Mode) {
-        if let Some(link) = self.0.get(&link) {
-            link.set_mode(mode);
-        }
-    }
-
-    /// Sets how a link treats the messages that it delivers.
-    pub fn set_shaping(&self, link: LinkId, shaping: Shaping) {
-        if let Some(link) = self.0.get(&link) {
-            link.behaviour.send_if_modified(|behaviour| {
-                let changes = behaviour.shaping != shaping;
-                behaviour.shaping = shaping;
-                changes
-            });
-        }
-    }
-
     /// Applies `shaping` to all messages from and to these nodes, and none to all other messages.
     pub fn shape(&self, nodes: &[NodeId], shaping: Shaping) {
-        for link @ (from, to) in self.ids() {
-            let concerned = nodes.contains(&from) || nodes.contains(&to);
-            self.set_shaping(link, if concerned { shaping } else { Shaping::default() });
+        for ((from, to), link) in &self.0 {
+            let concerned = nodes.contains(from) || nodes.contains(to);
+            let shaping = if concerned { shaping } else { Shaping::default() };
+            link.behaviour.send_modify(|behaviour| behaviour.shaping = shaping);
         }
     }
 
@@ -129,15 +125,5 @@ impl Links {
     #[cfg(target_os = "linux")]
     pub(super) fn forget(&self) {
         self.0.values().for_each(|link| link.traffic.forget());
-    }
-}
-
-impl Link {
-    fn set_mode(&self, mode: Mode) {
-        self.behaviour.send_if_modified(|behaviour| {
-            let changes = behaviour.mode != mode;
-            behaviour.mode = mode;
-            changes
-        });
     }
 }

@@ -13,11 +13,9 @@
 //! Cost: one task per link, one read and one write for all frames that have arrived together, and
 //! one small allocation per frame for its record.
 
-mod frames;
 mod link;
 
 use crate::world::network::Links;
-use link::LinkProxy;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
@@ -31,6 +29,8 @@ use tokio::task::JoinSet;
 
 /// The maximum number of recorded messages. The oldest are removed first.
 const MESSAGES_MAX: usize = 300_000;
+/// The maximum size of the frames in transit on a link, in bytes.
+const BYTES_MAX: usize = 16 << 20;
 
 /// No port was free for a link.
 #[derive(Debug, thiserror::Error)]
@@ -66,16 +66,11 @@ impl Proxies {
         let links = Arc::new(Links::new(members, epoch, MESSAGES_MAX));
         let mut addresses = BTreeMap::new();
         let mut tasks = JoinSet::new();
-        for id @ (from, to) in links.ids() {
-            let (Some(peer), Some((behaviour, traffic))) = (peers.get(&to), links.of(id)) else {
-                continue;
-            };
+        for (id @ (from, to), state) in links.states(seed, "proxy", BYTES_MAX) {
             let failed = |source| NetworkError { from, to, source };
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed)?;
             addresses.insert(id, listener.local_addr().map_err(failed)?);
-            let rng = seed.stream(&format!("proxy/{from}-{to}"));
-            let peer = peer.subscribe();
-            tasks.spawn(LinkProxy { listener, peer, behaviour, traffic, rng }.run());
+            tasks.spawn(link::run(listener, peers[&to].subscribe(), state));
         }
         Ok(Proxies { links, addresses, peers, _tasks: tasks })
     }

@@ -21,7 +21,6 @@ mod preflight;
 
 use crate::world::network::Links;
 use anyhow::{Context, Result};
-use forwarder::Forwarder;
 use host::{Host, device};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -34,6 +33,8 @@ use std::time::Instant;
 
 /// The address of the clients. Nodes have lower numbers.
 const CLIENTS: Ipv4Addr = Ipv4Addr::new(127, 1, 0, 254);
+/// The capacity of a link in bytes: a thousand full packets, as with `netem`.
+const BYTES_MAX: usize = 1_500_000;
 
 /// The switch and the namespaces of the nodes.
 #[derive(Debug)]
@@ -54,19 +55,19 @@ impl Switch {
     pub fn start(members: &[NodeId], seed: Seed, epoch: Instant) -> Result<Switch> {
         let links = Arc::new(Links::new(members, epoch, 0));
         let clients = device(CLIENTS).context("cannot connect the clients")?;
-        let mut ports = vec![(None, clients)];
+        let mut ports = BTreeMap::from([(NodeId(CLIENTS.octets()[3].into()), clients)]);
         let mut hosts = BTreeMap::new();
         for node in members {
             let (host, device) = Host::new(*node, address(*node))
                 .with_context(|| format!("cannot make a network namespace for {node}"))?;
             hosts.insert(*node, host);
-            ports.push((Some(*node), device));
+            ports.insert(*node, device);
         }
         let (stopped, stop) = io::pipe()?;
-        let pump = Forwarder::new(ports, &links, seed, epoch);
+        let states = links.states(seed, "switch", BYTES_MAX);
         let pump = std::thread::Builder::new()
             .name("switch".into())
-            .spawn(move || pump.run(&stopped))
+            .spawn(move || forwarder::run(&ports, states, &stopped))
             .context("cannot start the thread of the network")?;
         let switch = Switch { links, stop: Some(stop), pump: Some(pump), hosts };
         preflight::check(&switch)?;

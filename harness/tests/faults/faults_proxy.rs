@@ -1,7 +1,7 @@
 //! The proxies with real sockets: what they forward, what they drop, and what survives restarts.
 
 use quorate::plan::nemesis::Grudge;
-use quorate::world::network::{Fate, LinkId, Mode, Shaping};
+use quorate::world::network::{Fate, LinkId, Shaping};
 use quorate::world::proxy::Proxies;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -114,7 +114,7 @@ async fn a_grudge_cuts_one_direction_alone() {
 }
 
 #[tokio::test]
-async fn a_held_link_delivers_when_it_passes_again() {
+async fn delayed_frames_arrive_in_order_when_the_delay_ends() {
     let network = network().await;
     let listener = listen(&network, N2).await;
     let mut sender = connect(&network, FORWARD).await;
@@ -122,11 +122,12 @@ async fn a_held_link_delivers_when_it_passes_again() {
     let mut receiver = accept(&listener).await;
     assert_eq!(receive(&mut receiver).await, "before");
 
-    network.links().set_mode(FORWARD, Mode::Hold);
+    let delay = Delay::Fixed(Duration::from_hours(2).into());
+    network.links().shape(&[N1], Shaping { delay, ..Shaping::default() });
     for number in 0..100 {
         send(&mut sender, &number.to_string()).await;
     }
-    network.links().set_mode(FORWARD, Mode::Pass);
+    network.links().shape(&[], Shaping::default());
     send(&mut sender, "after").await;
     for number in 0..100 {
         assert_eq!(receive(&mut receiver).await, number.to_string());
@@ -140,7 +141,7 @@ async fn a_slow_link_is_slow_and_loses_nothing_when_it_is_quick_again() {
     let listener = listen(&network, N2).await;
     let delay = Duration::from_millis(50);
     let fixed = |delay: Duration| Delay::Fixed(delay.into());
-    network.links().set_shaping(FORWARD, Shaping { delay: fixed(delay), ..Shaping::default() });
+    network.links().shape(&[N1], Shaping { delay: fixed(delay), ..Shaping::default() });
     let mut sender = connect(&network, FORWARD).await;
     let began = Instant::now();
     send(&mut sender, "slow").await;
@@ -149,9 +150,9 @@ async fn a_slow_link_is_slow_and_loses_nothing_when_it_is_quick_again() {
     assert!(began.elapsed() >= delay);
 
     let hours = Duration::from_hours(2);
-    network.links().set_shaping(FORWARD, Shaping { delay: fixed(hours), ..Shaping::default() });
+    network.links().shape(&[N1], Shaping { delay: fixed(hours), ..Shaping::default() });
     send(&mut sender, "late").await;
-    network.links().set_shaping(FORWARD, Shaping::default());
+    network.links().shape(&[N1], Shaping::default());
     send(&mut sender, "prompt").await;
     assert_eq!(receive(&mut receiver).await, "late");
     assert_eq!(receive(&mut receiver).await, "prompt");
@@ -161,7 +162,7 @@ async fn a_slow_link_is_slow_and_loses_nothing_when_it_is_quick_again() {
 async fn a_damaged_frame_arrives_whole_and_is_recognized() {
     let network = network().await;
     let listener = listen(&network, N2).await;
-    network.links().set_shaping(FORWARD, Shaping { corrupt: 1.0, ..Shaping::default() });
+    network.links().shape(&[N1], Shaping { corrupt: 1.0, ..Shaping::default() });
     let mut sender = connect(&network, FORWARD).await;
     send(&mut sender, "000").await;
     let mut receiver = accept(&listener).await;
@@ -171,7 +172,7 @@ async fn a_damaged_frame_arrives_whole_and_is_recognized() {
     let bits: u32 = body.iter().map(|byte| (byte ^ b'0').count_ones()).sum();
     assert_eq!(bits, 1, "{body:?}");
 
-    network.links().set_shaping(FORWARD, Shaping::default());
+    network.links().shape(&[N1], Shaping::default());
     send(&mut sender, "intact").await;
     assert_eq!(receive(&mut receiver).await, "intact");
     let fates: Vec<_> = network.links().messages().into_iter().map(|m| m.fate).collect();
@@ -229,4 +230,12 @@ async fn a_large_frame_passes_as_it_is() {
     assert_eq!(receive(&mut receiver).await.len(), 3 << 20);
     assert_eq!(receive(&mut receiver).await, "small");
     writing.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_sender_of_an_excessive_length_is_disconnected() {
+    let network = network().await;
+    let mut sender = connect(&network, FORWARD).await;
+    sender.write_all(b"GET / HTTP/1.1").await.unwrap();
+    assert!(timeout(PATIENCE, sender.read_u8()).await.unwrap().is_err());
 }

@@ -13,9 +13,9 @@ use crate::errln;
 use crate::plan::maelstrom::{Log, Network};
 use crate::run::messages::{Fate, Message};
 use crate::world::WorldEvent;
-use crate::world::network::link_state::LinkState;
+use crate::world::network::link_state::{LinkState, Passage};
 use crate::world::network::{self, LinkId, Links};
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use quorate_checkers::history::Nanos;
 use quorate_checkers::protocol;
 use quorate_checkers::value::Value;
@@ -23,10 +23,9 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_workloads::maelstrom::RpcError;
 use rand_chacha::ChaCha8Rng;
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::Sender;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::{sleep_until, timeout};
@@ -35,8 +34,6 @@ use tokio::time::{sleep_until, timeout};
 const INBOX_MAX: usize = 1 << 16;
 /// The maximum size of the messages that a fault delays on one link, in bytes.
 const IN_TRANSIT_BYTES_MAX: usize = 64 << 20;
-/// The maximum time from the end of a fault to the release of the messages that it delayed.
-const LINK_CHECK_INTERVAL: Nanos = Nanos(10_000_000);
 /// The maximum number of protocol errors that are recorded.
 const REPORTED_MAX: usize = 20;
 /// The maximum length to which a wrong message is shown, in characters.
@@ -77,7 +74,8 @@ struct State {
     requests: BTreeMap<u64, PendingRequest>,
     /// The random streams that decide the latency and loss of messages, by sender and receiver.
     rngs: BTreeMap<(Endpoint, Endpoint), ChaCha8Rng>,
-    in_transit: BinaryHeap<Reverse<InTransit>>,
+    /// The messages whose latency is not over: by due time, number, and whether they are copies.
+    in_transit: BTreeMap<(Nanos, u64, bool), Envelope>,
     /// The state of the links between nodes. `busy` are those on which a fault delays messages.
     links: BTreeMap<LinkId, LinkState>,
     busy: BTreeSet<LinkId>,
@@ -117,38 +115,9 @@ struct PendingRequest {
     answered: bool,
 }
 
-/// A message with latency that has not arrived yet.
-struct InTransit {
-    due: Nanos,
-    number: u64,
-    envelope: Envelope,
-}
-
-impl PartialEq for InTransit {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-impl Eq for InTransit {}
-impl PartialOrd for InTransit {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for InTransit {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.due, self.number).cmp(&(other.due, other.number))
-    }
-}
-
 impl SimulatedNetwork {
     pub(super) fn new(options: Options, links: &Links) -> SimulatedNetwork {
         let Options { members, network, log, seed, epoch, events } = options;
-        let link_state = |id: LinkId| {
-            let (behaviour, traffic) = links.of(id)?;
-            let rng = seed.stream(&format!("maelstrom/faults/{}-{}", id.0, id.1));
-            Some((id, LinkState::new(behaviour, traffic, rng, IN_TRANSIT_BYTES_MAX)))
-        };
         let state = State {
             network,
             log,
@@ -160,8 +129,8 @@ impl SimulatedNetwork {
             inboxes: BTreeMap::new(),
             requests: BTreeMap::new(),
             rngs: BTreeMap::new(),
-            in_transit: BinaryHeap::new(),
-            links: links.ids().filter_map(link_state).collect(),
+            in_transit: BTreeMap::new(),
+            links: links.states(seed, "maelstrom/faults", IN_TRANSIT_BYTES_MAX),
             busy: BTreeSet::new(),
             next_wake: Nanos(u64::MAX),
         };
@@ -173,7 +142,7 @@ impl SimulatedNetwork {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::sync::locked(&self.state)
     }
 
     fn post(&self, envelope: Envelope) {
@@ -326,7 +295,7 @@ impl State {
         let again = transmission.again.filter(|_| !matches!(envelope.to, Endpoint::Service(_)));
         if let Some(delay) = again {
             let due = Nanos(now.0 + delay.0);
-            self.in_transit.push(Reverse(InTransit { due, number, envelope: envelope.clone() }));
+            self.in_transit.insert((due, number, true), envelope.clone());
         }
         if transmission.lost {
             self.journal.set_fate(number, Fate::Lost, now);
@@ -334,22 +303,20 @@ impl State {
             self.arrive(number, envelope, now);
         } else {
             let due = Nanos(now.0 + transmission.delay.0);
-            self.in_transit.push(Reverse(InTransit { due, number, envelope }));
+            self.in_transit.insert((due, number, false), envelope);
         }
     }
 
     fn next_due(&self, now: Nanos) -> Nanos {
-        let first = self.in_transit.peek().map(|Reverse(first)| first.due);
-        let notice = (!self.busy.is_empty()).then(|| Nanos(now.0 + LINK_CHECK_INTERVAL.0));
-        let delayed = self.busy.iter().filter_map(|link| self.links.get(link)?.next_due());
-        first.into_iter().chain(notice).chain(delayed).min().unwrap_or(Nanos(u64::MAX))
+        let first = self.in_transit.keys().next().map(|(due, ..)| *due);
+        let waits = self.busy.iter().filter_map(|link| self.links.get(link)?.wait());
+        let delayed = waits.map(|wait| Nanos(now.0 + wait.as_nanos() as u64));
+        delayed.chain(first).min().unwrap_or(Nanos(u64::MAX))
     }
 
     fn deliver_due(&mut self, now: Nanos) {
-        while let Some(first) = self.in_transit.peek()
-            && first.0.due <= now
-            && let Some(Reverse(InTransit { number, envelope, .. })) = self.in_transit.pop()
-        {
+        while let Some(first) = self.in_transit.first_entry().filter(|first| first.key().0 <= now) {
+            let ((_, number, _), envelope) = first.remove_entry();
             self.arrive(number, envelope, now);
         }
         for link in self.busy.clone() {
@@ -372,7 +339,9 @@ impl State {
             (Endpoint::Node(from), Endpoint::Node(to)) if from != to => {
                 self.pass((from, to), number, &envelope, now);
             }
-            (_, Endpoint::Node(node)) => self.deliver(node, number, &envelope, now),
+            (from, Endpoint::Node(node)) => {
+                self.deliver(from, node, number, envelope.line(number).into(), now)
+            }
         }
     }
 
@@ -380,21 +349,18 @@ impl State {
     fn pass(&mut self, link: LinkId, number: u64, envelope: &Envelope, now: Nanos) {
         let Some(link_state) = self.links.get_mut(&link) else { return };
         link_state.update_behaviour();
-        if link_state.is_cut() {
-            link_state.note(&[], network::Fate::Cut);
-            self.journal.set_fate(number, Fate::Cut, now);
-        } else if link_state.is_clear() {
-            link_state.note(&[], network::Fate::Forwarded);
-            self.deliver(link.1, number, envelope, now);
-        } else {
-            let line = envelope.line(number);
-            let mut frame = BytesMut::with_capacity(NUMBER + line.len());
-            frame.put_u32(number as u32);
-            frame.put_slice(line.as_bytes());
-            link_state.take(&frame.freeze());
-            // Overwritten if it is delivered later.
-            self.journal.set_fate(number, Fate::Lost, now);
-            self.busy.insert(link);
+        let line = envelope.line(number);
+        match link_state.admit(&[&(number as u32).to_be_bytes()[..], line.as_bytes()].concat()) {
+            Passage::Cut => self.journal.set_fate(number, Fate::Cut, now),
+            Passage::Clear => {
+                link_state.note(&[], network::Fate::Forwarded);
+                self.deliver(envelope.from, link.1, number, line.into(), now);
+            }
+            Passage::Disturbed => {
+                // Overwritten if it is delivered later.
+                self.journal.set_fate(number, Fate::Lost, now);
+                self.busy.insert(link);
+            }
         }
     }
 
@@ -415,44 +381,27 @@ impl State {
         for mut frame in passed {
             let line = frame.split_off(NUMBER);
             let number = frame.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
-            let is_reply = || {
-                let message = std::str::from_utf8(&line).ok().and_then(Value::from_json);
-                message
-                    .and_then(|message| message.get("body")?.get("in_reply_to").cloned())
-                    .is_some()
-            };
-            self.deliver_to_node(link.1, number, Endpoint::Node(link.0), &line, is_reply, now);
+            self.deliver(Endpoint::Node(link.0), link.1, number, line, now);
         }
     }
 
-    fn deliver(&mut self, node: NodeId, number: u64, envelope: &Envelope, now: Nanos) {
-        let is_reply = || envelope.body.get("in_reply_to").is_some();
-        let line = envelope.line(number).into();
-        self.deliver_to_node(node, number, envelope.from, &line, is_reply, now);
-    }
-
-    /// Delivers a message to a node, or keeps it until the node has been initialized. `is_reply` is
-    /// only called if that matters.
-    fn deliver_to_node(
-        &mut self,
-        node: NodeId,
-        number: u64,
-        from: Endpoint,
-        line: &Bytes,
-        is_reply: impl FnOnce() -> bool,
-        now: Nanos,
-    ) {
+    /// Delivers a message to a node, or keeps it until the node has been initialized.
+    fn deliver(&mut self, from: Endpoint, node: NodeId, number: u64, line: Bytes, now: Nanos) {
+        let is_reply = || {
+            let message = std::str::from_utf8(&line).ok().and_then(Value::from_json);
+            message.and_then(|message| message.get("body")?.get("in_reply_to").cloned()).is_some()
+        };
         if let Some(inbox) = self.inboxes.get_mut(&node)
             && let Some(held_back) = &mut inbox.held_back
             && from != Endpoint::Client(inbox.init_client)
             && !is_reply()
         {
             if held_back.len() < INBOX_MAX {
-                held_back.push((number, line.clone()));
+                held_back.push((number, line));
             }
             return;
         }
-        self.write(node, number, line.clone(), now);
+        self.write(node, number, line, now);
     }
 
     /// Puts a line into a node's inbox. If there is none, a client learns that the node is down.

@@ -3,18 +3,6 @@
 use crate::plan::nemesis::Packet;
 use quorate_targets::sim::Delay;
 
-/// Whether a link delivers frames.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mode {
-    /// Frames are delivered, subject to the [`Shaping`].
-    #[default]
-    Pass,
-    /// Frames are dropped, including those in transit.
-    Cut,
-    /// Frames are kept, and delivered in order when the link is open again.
-    Hold,
-}
-
 /// The effects on delivered frames, which are drawn for each frame. The default has no effect.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Shaping {
@@ -71,16 +59,9 @@ impl Shaping {
 
 /// The settings of a link, which change together.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Behaviour {
-    /// Whether frames are delivered.
-    pub mode: Mode,
+pub(super) struct Behaviour {
+    /// Whether frames are dropped, including those in transit.
+    pub(super) is_cut: bool,
     /// How delivered frames are treated.
-    pub shaping: Shaping,
-}
-
-impl Behaviour {
-    /// Returns whether the link delivers frames unchanged.
-    pub(in crate::world) fn is_plain(&self) -> bool {
-        self.mode == Mode::Pass && self.shaping == Shaping::default()
-    }
+    pub(super) shaping: Shaping,
 }

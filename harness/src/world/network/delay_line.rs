@@ -1,4 +1,4 @@
-//! The frames in transit on a link that delays, limits or holds them. Pure code: time is an
+//! The frames in transit on a link that delays or limits them. Pure code: time is an
 //! argument, and randomness comes from a stream.
 
 use crate::world::network::{Fate, Shaping};
@@ -7,8 +7,7 @@ use quorate_checkers::history::Nanos;
 use quorate_targets::sim::Delay;
 use rand::{Rng, RngExt};
 use rand_chacha::ChaCha8Rng;
-use std::cmp::Reverse;
-use std::collections::{BinaryHeap, binary_heap::PeekMut};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The number of bytes at the beginning of a frame that contain its length. They are never
@@ -21,9 +20,6 @@ const REORDER_DELAY_MAX: Duration = Duration::from_millis(20);
 /// A frame in transit.
 #[derive(Debug)]
 pub(in crate::world) struct Waiting {
-    due: Nanos,
-    /// The order of arrival, in which frames with the same due time leave.
-    order: u64,
     /// When it arrived.
     pub(in crate::world) arrived: Nanos,
     /// The whole frame, including its length.
@@ -32,27 +28,11 @@ pub(in crate::world) struct Waiting {
     pub(in crate::world) corrupted: bool,
 }
 
-impl PartialEq for Waiting {
-    fn eq(&self, other: &Self) -> bool {
-        self.order == other.order
-    }
-}
-impl Eq for Waiting {}
-impl PartialOrd for Waiting {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Waiting {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.due, self.order).cmp(&(other.due, other.order))
-    }
-}
-
 /// The frames in transit on one link.
 #[derive(Debug)]
-pub(in crate::world) struct DelayLine {
-    waiting: BinaryHeap<Reverse<Waiting>>,
+pub(super) struct DelayLine {
+    /// The frames by due time, and then by order of arrival.
+    waiting: BTreeMap<(Nanos, u64), Waiting>,
     bytes: usize,
     /// The capacity in bytes. Further frames are dropped, as in a router.
     bytes_max: usize,
@@ -78,9 +58,9 @@ struct FrameEffects {
 }
 
 impl DelayLine {
-    pub(in crate::world) fn new(rng: ChaCha8Rng, bytes_max: usize) -> Self {
+    pub(super) fn new(rng: ChaCha8Rng, bytes_max: usize) -> Self {
         DelayLine {
-            waiting: BinaryHeap::new(),
+            waiting: BTreeMap::new(),
             bytes: 0,
             bytes_max,
             next_order: 0,
@@ -92,13 +72,13 @@ impl DelayLine {
         }
     }
 
-    pub(in crate::world) fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
     /// Accepts a frame, with the effects of `shaping`. The error is the fate of a frame that is
     /// not accepted.
-    pub(in crate::world) fn admit(
+    pub(super) fn admit(
         &mut self,
         frame: &Bytes,
         now: Nanos,
@@ -120,13 +100,19 @@ impl DelayLine {
         let (frame, corrupted) = (damaged.as_ref().unwrap_or(frame), damaged.is_some());
         for _ in 0..=usize::from(self.effects.twice) {
             let due = self.due(frame.len(), now, shaping);
-            self.push(due, now, frame.clone(), corrupted)?;
+            if self.bytes + frame.len() > self.bytes_max {
+                return Err(Fate::Overflow);
+            }
+            self.bytes += frame.len();
+            self.next_order += 1;
+            let waiting = Waiting { arrived: now, frame: frame.clone(), corrupted };
+            self.waiting.insert((due, self.next_order), waiting);
         }
         Ok(())
     }
 
     /// Returns whether the last frame was affected in any way, including by delays.
-    pub(in crate::world) fn disturbed_last(&self, shaping: &Shaping) -> bool {
+    pub(super) fn disturbed_last(&self, shaping: &Shaping) -> bool {
         let FrameEffects { lost, twice, overtaken, corrupted } = self.effects;
         let late = shaping.delay != Delay::NONE || shaping.bytes_per_s.is_some();
         late || lost || twice || overtaken || corrupted
@@ -141,53 +127,30 @@ impl DelayLine {
         Some(damaged.freeze())
     }
 
-    /// Keeps a frame until [`DelayLine::release`] is called.
-    pub(in crate::world) fn hold(&mut self, frame: Bytes, now: Nanos) -> Result<(), Fate> {
-        self.push(Nanos(u64::MAX), now, frame, false)
-    }
-
     /// Makes all frames due now, in order of arrival.
-    pub(in crate::world) fn release(&mut self, now: Nanos) {
-        let released = self.waiting.drain().map(|Reverse(w)| Reverse(Waiting { due: now, ..w }));
-        self.waiting = released.collect();
+    pub(super) fn release(&mut self, now: Nanos) {
+        let waiting = std::mem::take(&mut self.waiting).into_iter();
+        self.waiting = waiting.map(|((_, order), waiting)| ((now, order), waiting)).collect();
         self.last_due = now;
         self.sent_at = now;
     }
 
     /// Removes all frames.
-    pub(in crate::world) fn drain(&mut self) -> impl Iterator<Item = Waiting> + '_ {
+    pub(super) fn drain(&mut self) -> impl Iterator<Item = Waiting> + '_ {
         self.bytes = 0;
-        self.waiting.drain().map(|Reverse(waiting)| waiting)
+        std::mem::take(&mut self.waiting).into_values()
     }
 
-    /// Returns when the next frame is due; `None` if there is none, or if all are held.
-    pub(in crate::world) fn next_due(&self) -> Option<Nanos> {
-        self.waiting.peek().map(|Reverse(w)| w.due).filter(|due| *due != Nanos(u64::MAX))
+    /// Returns when the next frame is due; `None` if there is none.
+    pub(super) fn next_due(&self) -> Option<Nanos> {
+        self.waiting.keys().next().map(|(due, _)| *due)
     }
 
     /// Removes the next frame that is due at `now`.
-    pub(in crate::world) fn pop_due(&mut self, now: Nanos) -> Option<Waiting> {
-        let first = self.waiting.peek_mut().filter(|first| first.0.due <= now)?;
-        let Reverse(waiting) = PeekMut::pop(first);
+    pub(super) fn pop_due(&mut self, now: Nanos) -> Option<Waiting> {
+        let waiting = self.waiting.first_entry().filter(|first| first.key().0 <= now)?.remove();
         self.bytes -= waiting.frame.len();
         Some(waiting)
-    }
-
-    fn push(
-        &mut self,
-        due: Nanos,
-        arrived: Nanos,
-        frame: Bytes,
-        corrupted: bool,
-    ) -> Result<(), Fate> {
-        if self.bytes + frame.len() > self.bytes_max {
-            return Err(Fate::Overflow);
-        }
-        self.bytes += frame.len();
-        let order = self.next_order;
-        self.next_order += 1;
-        self.waiting.push(Reverse(Waiting { due, order, arrived, frame, corrupted }));
-        Ok(())
     }
 
     /// Returns the due time of a frame that arrives now. If the bandwidth is limited, the frame

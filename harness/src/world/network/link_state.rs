@@ -1,13 +1,27 @@
 //! Applies the [`Behaviour`] of a link to its messages: they pass unchanged, or are delayed,
-//! lost, duplicated, corrupted or held.
+//! lost, duplicated or corrupted.
 
 use crate::world::network::delay_line::{DelayLine, Waiting};
-use crate::world::network::{Behaviour, Fate, Mode, Traffic};
+use crate::world::network::{Behaviour, Fate, Traffic};
 use bytes::Bytes;
-use quorate_checkers::history::Nanos;
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
+
+/// The maximum time until a cut or a repair of a link affects the messages in transit.
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
+/// What a link does with a new message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::world) enum Passage {
+    /// Nothing: the carrier forwards it at once, and calls [`LinkState::note`].
+    Clear,
+    /// It drops the message, because it is cut.
+    Cut,
+    /// It loses the message, or keeps it for [`LinkState::pop_due`].
+    Disturbed,
+}
 
 /// The state of a link, for its carrier.
 #[derive(Debug)]
@@ -22,7 +36,7 @@ pub(in crate::world) struct LinkState {
 
 impl LinkState {
     /// Creates the state of a link without messages. `bytes_max` limits the messages in transit.
-    pub(in crate::world) fn new(
+    pub(super) fn new(
         updates: watch::Receiver<Behaviour>,
         traffic: Arc<Traffic>,
         rng: ChaCha8Rng,
@@ -33,31 +47,20 @@ impl LinkState {
     }
 
     /// Applies the latest settings, also to the messages in transit: a cut drops them, and the end
-    /// of all effects, or of holding, makes them due at once.
+    /// of all effects makes them due at once.
     pub(in crate::world) fn update_behaviour(&mut self) {
         let next = *self.updates.borrow_and_update();
         let before = std::mem::replace(&mut self.behaviour, next);
         if before == next {
             return;
         }
-        if next.mode == Mode::Cut {
+        if next.is_cut {
             for gone in self.line.drain() {
-                self.traffic.note([gone.frame.as_ref()].into_iter(), gone.arrived, Fate::Cut);
+                self.traffic.note(&gone.frame, gone.arrived, Fate::Cut);
             }
-        } else if next.is_plain() || before.mode == Mode::Hold {
+        } else if next == Behaviour::default() {
             self.line.release(self.traffic.now());
         }
-    }
-
-    /// Returns whether messages are dropped.
-    pub(in crate::world) fn is_cut(&self) -> bool {
-        self.behaviour.mode == Mode::Cut
-    }
-
-    /// Returns whether messages may be forwarded at once: no effects apply, and none are in
-    /// transit.
-    pub(in crate::world) fn is_clear(&self) -> bool {
-        self.behaviour.is_plain() && self.line.is_empty()
     }
 
     /// Returns whether no messages are in transit.
@@ -65,33 +68,35 @@ impl LinkState {
         self.line.is_empty()
     }
 
+    /// Accepts a message and decides what happens to it.
+    pub(in crate::world) fn admit(&mut self, frame: &[u8]) -> Passage {
+        if self.behaviour == Behaviour::default() && self.line.is_empty() {
+            return Passage::Clear;
+        }
+        let Behaviour { is_cut, shaping } = self.behaviour;
+        if is_cut {
+            self.note(frame, Fate::Cut);
+        } else if let Err(fate) =
+            self.line.admit(&Bytes::copy_from_slice(frame), self.traffic.now(), &shaping)
+        {
+            self.note(frame, fate);
+        }
+        if is_cut || self.line.disturbed_last(&shaping) {
+            self.traffic.note_disturbed();
+        }
+        if is_cut { Passage::Cut } else { Passage::Disturbed }
+    }
+
     /// Records a message whose fate was decided on arrival.
     pub(in crate::world) fn note(&self, frame: &[u8], fate: Fate) {
-        if fate == Fate::Cut {
-            self.traffic.note_disturbed(1);
-        }
-        self.traffic.note([frame].into_iter(), self.traffic.now(), fate);
+        self.traffic.note(frame, self.traffic.now(), fate);
     }
 
-    /// Accepts a message, which is then in transit or lost.
-    pub(in crate::world) fn take(&mut self, frame: &Bytes) {
-        let Behaviour { mode, shaping } = self.behaviour;
-        let now = self.traffic.now();
-        let admitted = match mode {
-            Mode::Hold => self.line.hold(frame.clone(), now),
-            Mode::Pass | Mode::Cut => self.line.admit(frame, now, &shaping),
-        };
-        if mode == Mode::Hold || self.line.disturbed_last(&shaping) {
-            self.traffic.note_disturbed(1);
-        }
-        if let Err(fate) = admitted {
-            self.traffic.note([frame.as_ref()].into_iter(), now, fate);
-        }
-    }
-
-    /// Returns when the next message is due; `None` if there is none, or if all are held.
-    pub(in crate::world) fn next_due(&self) -> Option<Nanos> {
-        self.line.next_due()
+    /// Returns how long its carrier may wait before it must look at the messages in transit again;
+    /// `None` if there are none.
+    pub(in crate::world) fn wait(&self) -> Option<Duration> {
+        let wait = self.line.next_due()?.0.saturating_sub(self.traffic.now().0);
+        Some(Duration::from_nanos(wait).min(CHECK_INTERVAL))
     }
 
     /// Removes the next message that is due now.
@@ -105,6 +110,6 @@ impl LinkState {
             Fate::Forwarded if waiting.corrupted => Fate::Corrupted,
             fate => fate,
         };
-        self.traffic.note([waiting.frame.as_ref()].into_iter(), waiting.arrived, fate);
+        self.traffic.note(&waiting.frame, waiting.arrived, fate);
     }
 }

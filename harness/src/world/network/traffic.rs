@@ -1,12 +1,13 @@
 //! Records the traffic of a link: counters, and the newest messages.
 
+use crate::sync::locked;
 use crate::world::network::LinkId;
 use crate::world::network::flow::Flow;
 use quorate_checkers::history::Nanos;
 use quorate_targets::node::NodeId;
 use serde::Serialize;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Instant;
 
 /// The maximum number of messages that one link remembers.
@@ -70,7 +71,7 @@ pub struct Counters {
 
 /// The traffic of a link. The link's task writes it, other tasks read it.
 #[derive(Debug)]
-pub(in crate::world) struct Traffic {
+pub(super) struct Traffic {
     link: LinkId,
     epoch: Instant,
     /// The maximum number of remembered messages.
@@ -92,66 +93,53 @@ impl Traffic {
     }
 
     /// Returns the current time, as in messages.
-    pub(in crate::world) fn now(&self) -> Nanos {
+    pub(super) fn now(&self) -> Nanos {
         Nanos(self.epoch.elapsed().as_nanos() as u64)
     }
 
-    /// Records frames that arrived at `time` and met their fate now.
-    pub(in crate::world) fn note<'a>(
-        &self,
-        frames: impl Iterator<Item = &'a [u8]>,
-        time: Nanos,
-        fate: Fate,
-    ) {
+    /// Records a frame that arrived at `time` and met its fate now.
+    pub(super) fn note(&self, frame: &[u8], time: Nanos, fate: Fate) {
         let kept = Nanos(self.now().0.saturating_sub(time.0));
         let (from, to) = self.link;
-        let mut state = self.lock();
-        for frame in frames {
-            let length = frame.len();
-            if fate == Fate::Forwarded {
-                state.counters.frames += 1;
-                state.counters.bytes += length as u64;
-            } else {
-                state.counters.dropped += 1;
-            }
-            state.flow.add(time, matches!(fate, Fate::Cut | Fate::Lost));
-            if self.limit == 0 {
-                continue;
-            }
-            if state.messages.len() >= self.limit {
-                state.messages.pop_front();
-            }
-            let body = frame.get(4..).unwrap_or_default();
-            let head = body[..body.len().min(HEAD_MAX)].into();
-            let bytes = body.len() as u32;
-            state.messages.push_back(Message { time, from, to, bytes, fate, kept, head });
+        let mut state = locked(&self.state);
+        if fate == Fate::Forwarded {
+            state.counters.frames += 1;
+            state.counters.bytes += frame.len() as u64;
+        } else {
+            state.counters.dropped += 1;
         }
+        state.flow.add(time, matches!(fate, Fate::Cut | Fate::Lost));
+        if self.limit == 0 {
+            return;
+        }
+        if state.messages.len() >= self.limit {
+            state.messages.pop_front();
+        }
+        let body = frame.get(4..).unwrap_or_default();
+        let head = body[..body.len().min(HEAD_MAX)].into();
+        let bytes = body.len() as u32;
+        state.messages.push_back(Message { time, from, to, bytes, fate, kept, head });
     }
 
-    /// Counts frames that a fault affects. Each must be counted only once, whatever else happens to
-    /// it.
-    pub(in crate::world) fn note_disturbed(&self, frames: usize) {
-        self.lock().counters.disturbed += frames as u64;
+    /// Counts a frame that a fault affects: only once, whatever else happens to it.
+    pub(super) fn note_disturbed(&self) {
+        locked(&self.state).counters.disturbed += 1;
     }
 
     pub(super) fn counters(&self) -> Counters {
-        self.lock().counters
+        locked(&self.state).counters
     }
 
     pub(super) fn messages(&self) -> Vec<Message> {
-        self.lock().messages.iter().cloned().collect()
+        locked(&self.state).messages.iter().cloned().collect()
     }
 
     pub(super) fn flow(&self) -> Flow {
-        self.lock().flow.clone()
+        locked(&self.state).flow.clone()
     }
 
     #[cfg(target_os = "linux")]
     pub(super) fn forget(&self) {
-        *self.lock() = TrafficState::default();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, TrafficState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        *locked(&self.state) = TrafficState::default();
     }
 }

@@ -26,20 +26,15 @@ impl Host {
     /// Creates a namespace with this address. Also returns our end of its device.
     pub(super) fn new(node: NodeId, ip: Ipv4Addr) -> io::Result<(Host, SyncDevice)> {
         let (jobs, queue) = mpsc::channel::<Job>();
-        let (made, ready) = mpsc::sync_channel(1);
-        std::thread::Builder::new().name(format!("host-{node}")).spawn(move || {
-            let device = unshare(CloneFlags::CLONE_NEWNET)
-                .map_err(io::Error::from)
-                .and_then(|()| loopback::set_up())
-                .and_then(|()| device(ip));
-            // Cannot fail: the caller waits for this.
-            let _ = made.send(device);
-            for job in queue {
-                job();
-            }
+        let thread = std::thread::Builder::new().name(format!("host-{node}"));
+        thread.spawn(move || queue.into_iter().for_each(|job| job()))?;
+        let host = Host { jobs };
+        let device = host.run(move || {
+            unshare(CloneFlags::CLONE_NEWNET)?;
+            loopback::set_up()?;
+            device(ip)
         })?;
-        let device = ready.recv().map_err(io::Error::other)??;
-        Ok((Host { jobs }, device))
+        Ok((host, device))
     }
 
     /// Runs a function in the namespace and returns its result.

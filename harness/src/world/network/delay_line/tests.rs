@@ -131,23 +131,24 @@ fn a_throttled_link_sends_at_its_rate() {
 }
 
 #[test]
-fn held_frames_are_released_in_order_and_memory_is_bounded() {
+fn delayed_frames_are_released_in_order_and_memory_is_bounded() {
+    let slow = Shaping { delay: Delay::Fixed(sim::Nanos::from_secs(1)), ..Shaping::default() };
     let mut line = line();
     for number in 0..10 {
-        line.hold(frame(number), Nanos(u64::from(number))).unwrap();
+        line.admit(&frame(number), Nanos(u64::from(number)), &slow).unwrap();
     }
-    assert_eq!(line.next_due(), None);
-    assert!(line.pop_due(Nanos(1 << 60)).is_none());
+    assert_eq!(line.next_due(), Some(Nanos(1000 * MS)));
+    assert!(line.pop_due(Nanos(77)).is_none());
     line.release(Nanos(77));
     assert_eq!(line.next_due(), Some(Nanos(77)));
     let out: Vec<_> = std::iter::from_fn(|| line.pop_due(Nanos(77))).map(|w| w.arrived.0).collect();
     assert_eq!(out, (0..10).collect::<Vec<_>>());
 
     let huge = Bytes::from(vec![0; BYTES_MAX / 2 + 1]);
-    assert_eq!(line.hold(huge.clone(), Nanos(0)), Ok(()));
-    assert_eq!(line.hold(huge.clone(), Nanos(0)), Err(Fate::Overflow));
+    assert_eq!(line.admit(&huge, Nanos(0), &slow), Ok(()));
+    assert_eq!(line.admit(&huge, Nanos(0), &slow), Err(Fate::Overflow));
     assert_eq!(line.drain().count(), 1);
-    assert_eq!(line.hold(huge, Nanos(0)), Ok(()), "what was drained no longer counts");
+    assert_eq!(line.admit(&huge, Nanos(0), &slow), Ok(()), "what was drained no longer counts");
 }
 
 #[test]
