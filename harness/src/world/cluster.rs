@@ -17,7 +17,7 @@ pub(crate) mod logs;
 mod preflight;
 pub(crate) mod tree;
 
-pub use child::{Child, SignalScope};
+pub use child::{Child, Pipes, SignalScope};
 pub use preflight::{PreflightError, preflight};
 
 use crate::world::proxy::Proxies;
@@ -29,7 +29,6 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,9 +45,6 @@ pub trait Launch: Send + Sync {
     /// Returns the nodes.
     fn members(&self) -> &[NodeId];
 
-    /// Returns the run folder. The files of node n1 are in its subfolder `nodes/n1`.
-    fn folder(&self) -> &Path;
-
     /// Returns whether a new cluster starts node by node, each when the previous one is ready.
     fn one_by_one(&self) -> bool {
         false
@@ -56,12 +52,7 @@ pub trait Launch: Send + Sync {
 
     /// Starts a process of `node` and waits until it is ready. `incarnation` counts the processes
     /// of this node from 1.
-    fn start<'a>(
-        &'a self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &'a UnboundedSender<UnexpectedExit>,
-    ) -> BoxFuture<'a, Result<Child, ClusterError>>;
+    fn start(&self, node: NodeId, incarnation: u32) -> BoxFuture<'_, Result<Child, ClusterError>>;
 
     /// Removes the addresses of a node that is down, so that nobody connects to it until it is
     /// ready again.
@@ -69,7 +60,7 @@ pub trait Launch: Send + Sync {
 
     /// Discards the data that a node had written but not synced when it was killed. By default,
     /// nothing is discarded.
-    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, anyhow::Result<()>> {
         let _ = node;
         Box::pin(async { Ok(()) })
     }
@@ -100,51 +91,16 @@ pub struct Setup {
 /// An error of a node. The message contains the end of its log where that helps.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
-    /// The process could not be created.
-    #[error("cannot start node {node} ({})", program.display())]
-    Spawn {
-        /// The node.
-        node: NodeId,
-        /// The program.
-        program: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
-    /// Its log folder is not writable.
-    #[error("cannot write the logs of node {node} in {}", folder.display())]
-    Folder {
-        /// The node.
-        node: NodeId,
-        /// The folder.
-        folder: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
-    /// It exited before it was ready.
+    /// Quorate or the machine has failed, and not the database.
+    #[error(transparent)]
+    Harness(#[from] anyhow::Error),
+    /// It did not become ready.
     #[error("node {node} did not start: {ended}")]
     Ended {
         /// The node.
         node: NodeId,
-        /// Its exit status and last log lines.
+        /// What happened instead, such as its exit status, and its last log lines.
         ended: String,
-    },
-    /// It runs but did not become ready in time.
-    #[error("node {node} did not start: it was not ready after {limit:?}\n{log}")]
-    NotReady {
-        /// The node.
-        node: NodeId,
-        /// The time limit.
-        limit: Duration,
-        /// Its last log lines.
-        log: String,
-    },
-    /// Its first line of JSON was not the expected ready line.
-    #[error("node {node} printed an unexpected ready line: `{line}`")]
-    BadReady {
-        /// The node.
-        node: NodeId,
-        /// The line.
-        line: String,
     },
     /// A command of a target file failed.
     #[error("`{key}` failed on {node}: {why}")]
@@ -156,31 +112,12 @@ pub enum ClusterError {
         /// Its exit status, its last output, and what to do.
         why: String,
     },
-    /// Its disk could not lose power, or did not recover.
-    #[error("cannot cut the power of node {node}: {why}")]
-    Disk {
-        /// The node.
-        node: NodeId,
-        /// The cause.
-        why: String,
-    },
-    /// A signal could not be sent, or had no effect.
-    #[error("cannot send {signal} to node {node}: {why}")]
-    Signal {
-        /// The node.
-        node: NodeId,
-        /// The signal.
-        signal: Signal,
-        /// The cause.
-        why: String,
-    },
 }
 
 impl ClusterError {
-    /// Returns whether Quorate or the machine has failed, and not the database.
-    pub fn is_of_harness(&self) -> bool {
-        use ClusterError::{Disk, Folder, Signal, Spawn};
-        matches!(self, Spawn { .. } | Folder { .. } | Disk { .. } | Signal { .. })
+    /// Creates the error of a node that runs but did not become ready in time.
+    pub(crate) fn not_ready(node: NodeId, limit: Duration, log: &str) -> ClusterError {
+        ClusterError::Ended { node, ended: format!("it was not ready after {limit:?}\n{log}") }
     }
 }
 
@@ -217,17 +154,6 @@ impl ActionResult {
     }
 }
 
-/// The state of a node's process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Condition {
-    /// It is running.
-    Up,
-    /// It is paused.
-    Paused,
-    /// It has ended.
-    Down,
-}
-
 /// The parts of a world that must know where nodes listen and whether they are alive.
 #[derive(Clone, Debug)]
 pub struct ClusterContext {
@@ -260,16 +186,6 @@ struct Member {
     incarnation: u32,
 }
 
-impl Member {
-    fn condition(&self) -> Condition {
-        match (self.child.has_ended(), self.paused) {
-            (true, _) => Condition::Down,
-            (false, true) => Condition::Paused,
-            (false, false) => Condition::Up,
-        }
-    }
-}
-
 impl Cluster {
     /// Starts the nodes of a bundled database.
     pub async fn start(setup: Setup, context: ClusterContext) -> Result<Cluster, ClusterError> {
@@ -284,37 +200,26 @@ impl Cluster {
         launch: Arc<dyn Launch>,
         exits: UnboundedSender<UnexpectedExit>,
     ) -> Result<Cluster, ClusterError> {
-        let start = |node: NodeId| {
-            let (launch, exits) = (&launch, &exits);
-            async move {
-                let child = launch.start(node, 1, exits).await?;
-                Ok((node, Member { child, paused: false, incarnation: 1 }))
-            }
-        };
-        let mut nodes = BTreeMap::new();
-        if launch.one_by_one() {
-            for node in launch.members() {
-                nodes.extend([start(*node).await?]);
-            }
-        } else {
-            nodes.extend(try_join_all(launch.members().iter().copied().map(start)).await?);
+        let mut cluster = Cluster { launch, exits, nodes: BTreeMap::new() };
+        let members = cluster.members().to_vec();
+        for group in members.chunks(if cluster.launch.one_by_one() { 1 } else { usize::MAX }) {
+            let started =
+                try_join_all(group.iter().map(|node| cluster.start_node(*node, 1))).await?;
+            cluster.nodes.extend(group.iter().copied().zip(started));
         }
-        Ok(Cluster { launch, exits, nodes })
+        Ok(cluster)
+    }
+
+    async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Member, ClusterError> {
+        let started = self.launch.start(node, incarnation).await;
+        let mut child = started.inspect_err(|_| self.launch.forget(node))?;
+        child.report_exit(self.exits.clone());
+        Ok(Member { child, paused: false, incarnation })
     }
 
     /// Returns all nodes.
     pub fn members(&self) -> &[NodeId] {
         self.launch.members()
-    }
-
-    /// Returns the current state of a node.
-    pub fn condition(&self, node: NodeId) -> Condition {
-        self.nodes.get(&node).map_or(Condition::Down, Member::condition)
-    }
-
-    /// Returns the log folder of a node.
-    pub fn folder(&self, node: NodeId) -> PathBuf {
-        node_folder(self.launch.folder(), node)
     }
 
     /// Kills those of `nodes` that are running or paused. All get SIGKILL before this waits for
@@ -333,7 +238,7 @@ impl Cluster {
         let until = Instant::now() + KILL_MAX;
         for node in result.nodes.clone() {
             if let Some(member) = self.nodes.get(&node) {
-                result.fail(member.child.wait_end(Signal::SIGKILL, until).await);
+                result.fail(member.child.wait_end(until).await);
             }
         }
         result
@@ -343,8 +248,9 @@ impl Cluster {
     pub async fn cut_power(&mut self, nodes: &[NodeId]) -> ActionResult {
         let mut result = self.kill(nodes).await;
         let lost = result.nodes.iter().map(|node| self.launch.lose_unsynced(*node));
-        for outcome in join_all(lost).await {
-            result.fail(outcome);
+        for (node, lost) in result.nodes.clone().iter().zip(join_all(lost).await) {
+            let why = format!("cannot cut the power of node {node}");
+            result.fail(lost.map_err(|error| error.context(why).into()));
         }
         result
     }
@@ -358,40 +264,37 @@ impl Cluster {
             // Counted even if the start fails: no two processes of a node may have the same
             // number.
             member.incarnation += 1;
-            let (launch, exits, incarnation) = (&self.launch, &self.exits, member.incarnation);
-            starts.push(async move { (*node, launch.start(*node, incarnation, exits).await) });
+            starts.push((*node, member.incarnation));
         }
-        let started = join_all(starts).await;
+        let started = starts.iter().map(|(node, incarnation)| self.start_node(*node, *incarnation));
+        let started = join_all(started).await;
         let mut result = ActionResult::default();
-        for (node, child) in started {
-            let started = child.map(|child| {
-                if let Some(member) = self.nodes.get_mut(&node) {
-                    *member = Member { child, paused: false, incarnation: member.incarnation };
-                }
-            });
-            result.note(node, started);
+        for ((node, _), member) in starts.into_iter().zip(started) {
+            result.note(node, member.map(|member| drop(self.nodes.insert(node, member))));
         }
         result
     }
 
     /// Pauses those of `nodes` that are running (SIGSTOP).
     pub fn pause(&mut self, nodes: &[NodeId]) -> ActionResult {
-        self.signal(nodes, Condition::Up, Signal::SIGSTOP)
+        self.set_paused(nodes, true)
     }
 
     /// Resumes all paused nodes (SIGCONT).
     pub fn resume(&mut self) -> ActionResult {
         let members = self.members().to_vec();
-        self.signal(&members, Condition::Paused, Signal::SIGCONT)
+        self.set_paused(&members, false)
     }
 
-    fn signal(&mut self, nodes: &[NodeId], from: Condition, signal: Signal) -> ActionResult {
+    fn set_paused(&mut self, nodes: &[NodeId], paused: bool) -> ActionResult {
+        let signal = if paused { Signal::SIGSTOP } else { Signal::SIGCONT };
+        let changes = |member: &&mut Member| !member.child.has_ended() && member.paused != paused;
         let mut result = ActionResult::default();
         for node in nodes {
-            let Some(member) = self.nodes.get_mut(node).filter(|m| m.condition() == from) else {
+            let Some(member) = self.nodes.get_mut(node).filter(changes) else {
                 continue;
             };
-            member.paused = signal == Signal::SIGSTOP;
+            member.paused = paused;
             result.note(*node, member.child.signal(signal));
         }
         result
@@ -399,24 +302,24 @@ impl Cluster {
 
     /// Handles the exit of a node that was not killed: removes its addresses.
     pub fn handle_exit(&self, node: NodeId) {
-        if self.condition(node) == Condition::Down {
+        if self.nodes.get(&node).is_none_or(|member| member.child.has_ended()) {
             self.launch.forget(node);
         }
     }
 
     /// Stops all nodes with SIGTERM, and kills those that do not exit in time.
-    pub async fn stop(self) -> Result<(), ClusterError> {
-        for member in self.nodes.values().filter(|member| !member.child.has_ended()) {
+    pub async fn stop(mut self) -> Result<(), ClusterError> {
+        for member in self.nodes.values_mut().filter(|member| !member.child.has_ended()) {
             member.child.ignore_exit();
             member.child.signal(Signal::SIGTERM)?;
             member.child.signal(Signal::SIGCONT)?;
         }
         let terminate_until = Instant::now() + STOP_MAX;
         for member in self.nodes.values() {
-            if member.child.wait_end(Signal::SIGTERM, terminate_until).await.is_err() {
+            if member.child.wait_end(terminate_until).await.is_err() {
                 member.child.signal(Signal::SIGKILL)?;
                 let kill_until = Instant::now() + KILL_MAX;
-                member.child.wait_end(Signal::SIGKILL, kill_until).await?;
+                member.child.wait_end(kill_until).await?;
             }
         }
         Ok(())

@@ -180,7 +180,7 @@ fn no_network() -> FaultOutcome {
 fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> FaultOutcome {
     match result.error {
         Some(error) => {
-            if error.is_of_harness() {
+            if let ClusterError::Harness(_) = error {
                 crate::errln!("{}", with_sources(&error));
                 let _ = events.send(WorldEvent::Interrupted);
             }

@@ -94,11 +94,19 @@ fn a_node_that_quorate_cannot_restart_is_not_blamed() {
     let lines = "start = 'exec sleep 999'\nworkload_options = { write = 0, cas = 0 }";
     let (_folder, code, stderr) =
         run_with(client, lines, "-t 300ms --nemesis kill --nemesis-interval 100ms --seed 1");
-    assert!(code == Some(2) && stderr.contains("cannot start node n1"), "{code:?} {stderr}");
+    assert!(code == Some(2) && stderr.contains("cannot write the log"), "{code:?} {stderr}");
 }
 
 #[test]
 fn ready_is_also_run_for_nodes_that_quorate_does_not_start() {
     let (_folder, code, stderr) = run_with("", "ready = 'no-such-program'", "-t 1s");
     assert!(code == Some(254) && stderr.contains("`ready` failed on n1"), "{stderr}");
+}
+
+/// Any command may contain a password. This one prints its arguments and those of its supervisor.
+#[test]
+fn commands_are_not_visible_as_arguments() {
+    let lines = "setup = ': -ps3cret; cat /proc/$$/cmdline /proc/$PPID/cmdline; false'";
+    let (_folder, _, stderr) = run_with("", lines, "-t 1s");
+    assert!(stderr.contains("supervise") && !stderr.contains("s3cret"), "{stderr}");
 }

@@ -2,7 +2,7 @@
 //! line when they are ready. The kernel chooses their ports, so that simultaneous runs do not
 //! disturb each other.
 
-use super::{Child, ClusterError, Launch, Setup, SignalScope, UnexpectedExit, logs, node_folder};
+use super::{Child, ClusterError, Launch, Setup, SignalScope, logs, node_folder};
 use crate::world::proxy::Proxies;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,15 +11,11 @@ use quorate_targets::client::AddressBook;
 use quorate_targets::host::{AUTHORIZATION, lose_unsynced};
 use quorate_targets::node::NodeId;
 use serde::Deserialize;
-use std::fs::File;
-use std::io::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
-use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{ChildStdout, Command};
-use tokio::sync::mpsc::UnboundedSender;
+use tokio::process::Command;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -48,17 +44,8 @@ impl Launch for Bundled {
         &self.setup.members
     }
 
-    fn folder(&self) -> &Path {
-        &self.setup.folder
-    }
-
-    fn start<'a>(
-        &'a self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &'a UnboundedSender<UnexpectedExit>,
-    ) -> BoxFuture<'a, Result<Child, ClusterError>> {
-        Box::pin(self.start_node(node, incarnation, exits))
+    fn start(&self, node: NodeId, incarnation: u32) -> BoxFuture<'_, Result<Child, ClusterError>> {
+        Box::pin(self.start_node(node, incarnation))
     }
 
     fn forget(&self, node: NodeId) {
@@ -66,74 +53,61 @@ impl Launch for Bundled {
         self.book.set(node, None);
     }
 
-    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, anyhow::Result<()>> {
         let lost = lose_unsynced(&node_folder(&self.setup.folder, node).join("data"));
-        let lost = lost.map_err(|error| ClusterError::Disk { node, why: error.to_string() });
-        Box::pin(async { lost })
+        Box::pin(async { Ok(lost?) })
     }
 }
 
 impl Bundled {
-    async fn start_node(
-        &self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &UnboundedSender<UnexpectedExit>,
-    ) -> Result<Child, ClusterError> {
+    async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Child, ClusterError> {
         let setup = &self.setup;
         let folder = node_folder(&setup.folder, node);
-        let (child, ready_line) = self.spawn(node, incarnation, exits, &folder)?;
+        let (child, ready_line) = self.spawn(node, incarnation, &folder)?;
         let line = tokio::select! {
             Ok(line) = ready_line => line,
             ended = child.end() => return Err(ClusterError::Ended { node, ended }),
             () = sleep(setup.ready_max) => {
                 let log = logs::log_excerpt(&folder);
-                return Err(ClusterError::NotReady { node, limit: setup.ready_max, log });
+                return Err(ClusterError::not_ready(node, setup.ready_max, &log));
             }
         };
         match serde_json::from_str::<ReadyLine>(&line) {
             Ok(ready) if ready.ready && ready.id == node.to_string() => {
                 self.network.set_peer(node, Some(ready.peer));
                 self.book.set_url(node, &format!("http://:{}@{}", self.token, ready.client));
+                Ok(child)
             }
-            _ => return Err(ClusterError::BadReady { node, line }),
+            _ => Err(ClusterError::Ended { node, ended: format!("its ready line is `{line}`") }),
         }
-        child.report_exit();
-        Ok(child)
     }
 
-    /// Starts the process and a task that reads its output.
+    /// Starts the process. Also returns the first line of its output that is a JSON object.
     fn spawn(
         &self,
         node: NodeId,
         incarnation: u32,
-        exits: &UnboundedSender<UnexpectedExit>,
         folder: &Path,
-    ) -> Result<(Child, oneshot::Receiver<String>), ClusterError> {
+    ) -> anyhow::Result<(Child, oneshot::Receiver<String>)> {
         let setup = &self.setup;
-        let unwritable =
-            |source| ClusterError::Folder { node, folder: folder.to_path_buf(), source };
-        std::fs::create_dir_all(folder).map_err(unwritable)?;
-        let stdout = logs::append(&folder.join(logs::STDOUT)).map_err(unwritable)?;
-        let stderr = logs::append(&folder.join(logs::STDERR)).map_err(unwritable)?;
-        let failed = |source| ClusterError::Spawn { node, program: setup.program.clone(), source };
-        let mut process = Command::new(&setup.program)
+        std::fs::create_dir_all(folder)?;
+        let mut command = Command::new(&setup.program);
+        command
             .args(&setup.arguments)
             .args(self.arguments(node, incarnation, folder))
             .env(AUTHORIZATION, format!("Basic {}", STANDARD.encode(format!(":{}", self.token))))
-            .process_group(0)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(stderr)
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(failed)?;
-        let (ready_to, ready_line) = oneshot::channel();
-        if let Some(output) = process.stdout.take() {
-            tokio::spawn(tee(output, stdout, ready_to));
-        }
-        let child = Child::adopt(process, node, SignalScope::Group, folder.into(), exits.clone());
-        Ok((child.map_err(failed)?, ready_line))
+            .kill_on_drop(true);
+        let spawn = |mut command: Command| command.stdout(Stdio::piped()).spawn();
+        let (child, pipes) = Child::start(command, node, SignalScope::Group, &setup.folder, spawn)?;
+        let (ready, ready_line) = oneshot::channel();
+        let mut ready = Some(ready);
+        logs::tee(pipes.1, logs::of_node(&setup.folder, node, logs::STDOUT)?, move |line| {
+            if let Some(ready) = ready.take_if(|_| line.starts_with('{')) {
+                let _ = ready.send(line.to_owned());
+            }
+            false
+        });
+        Ok((child, ready_line))
     }
 
     /// Returns the arguments after `quorate node TARGET`.
@@ -161,20 +135,5 @@ impl Bundled {
         arguments.extend(["--note-syncs".into(), "--data".into()]);
         arguments.push(folder.join("data").into_os_string());
         arguments
-    }
-}
-
-/// Copies a node's output to its log. The first line that is a JSON object also goes to `ready`.
-async fn tee(output: ChildStdout, mut log: File, ready: oneshot::Sender<String>) {
-    let mut ready = Some(ready);
-    let mut lines = BufReader::new(output).lines();
-    while let Ok(Some(line)) = lines.next_line().await {
-        // Ignore errors: if the disk is full, a blocked pipe must not stop the node as well.
-        let _ = writeln!(log, "{line}");
-        if line.starts_with('{')
-            && let Some(ready) = ready.take()
-        {
-            let _ = ready.send(line);
-        }
     }
 }

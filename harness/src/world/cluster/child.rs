@@ -1,17 +1,19 @@
 //! A process of a node, from start to exit.
 
 use super::tree;
-use super::{ClusterError, UnexpectedExit, logs};
+use super::{ClusterError, UnexpectedExit, logs, node_folder};
+use anyhow::Context;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use quorate_targets::node::NodeId;
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use tokio::process;
+use std::io;
+use std::path::Path;
+use std::process::Stdio;
+use tokio::process::{self, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 /// The processes that a signal to a node reaches.
@@ -24,6 +26,9 @@ pub enum SignalScope {
     Tree,
 }
 
+/// Our ends of the pipes of a process, where it has any.
+pub type Pipes = (Option<ChildStdin>, Option<ChildStdout>, Option<ChildStderr>);
+
 /// A running process. Dropping it kills all processes that its signals reach.
 #[derive(Debug)]
 pub struct Child {
@@ -32,43 +37,47 @@ pub struct Child {
     scope: SignalScope,
     /// Exit status and last log lines, once it has ended.
     ended: watch::Receiver<Option<String>>,
-    /// Whether its exit is expected, and thus not reported.
-    expected: Arc<AtomicBool>,
+    /// The task that reports its exit, unless that is expected.
+    reporter: JoinSet<()>,
 }
 
 impl Child {
-    /// Wraps a process of `node`, whose logs are in `folder`. A task waits for its exit and reports
-    /// it to `exits`, but only if [`Child::report_exit`] was called before.
-    pub fn adopt(
-        mut process: process::Child,
+    /// Starts a process of `node` in its own group. Its output goes to its logs in the folder of
+    /// the `run`, unless `spawn` changes that before it starts the command.
+    pub fn start(
+        mut command: Command,
         node: NodeId,
         scope: SignalScope,
-        folder: PathBuf,
-        exits: UnboundedSender<UnexpectedExit>,
-    ) -> std::io::Result<Child> {
-        let pid = process.id().ok_or_else(|| std::io::Error::other("it exited immediately"))?;
-        let expected = Arc::new(AtomicBool::new(true));
-        let is_expected = Arc::clone(&expected);
+        run: &Path,
+        spawn: impl FnOnce(Command) -> io::Result<process::Child>,
+    ) -> anyhow::Result<(Child, Pipes)> {
+        let failed =
+            format!("cannot start node {node} ({})", command.as_std().get_program().display());
+        command.process_group(0).stdin(Stdio::null());
+        command.stdout(logs::of_node(run, node, logs::STDOUT)?);
+        command.stderr(logs::of_node(run, node, logs::STDERR)?);
+        let mut process = spawn(command).context(failed.clone())?;
+        let pid = Pid::from_raw(process.id().context(failed)?.cast_signed());
+        let pipes = (process.stdin.take(), process.stdout.take(), process.stderr.take());
         let (ended_to, ended) = watch::channel(None);
+        let folder = node_folder(run, node);
         tokio::spawn(async move {
             let status = match process.wait().await {
                 Ok(status) => status.to_string(),
                 Err(error) => format!("cannot wait for the process: {error}"),
             };
-            let reason = format!("{status}\n{}", logs::log_excerpt(&folder));
-            if !is_expected.load(Ordering::SeqCst) {
-                // If the cluster is gone, nobody receives this, and nobody needs to.
-                let _ = exits.send(UnexpectedExit { node, reason: reason.clone() });
-            }
-            ended_to.send_replace(Some(reason));
+            ended_to.send_replace(Some(format!("{status}\n{}", logs::log_excerpt(&folder))));
         });
-        let pid = Pid::from_raw(pid.cast_signed());
-        Ok(Child { node, pid, scope, ended, expected })
+        Ok((Child { node, pid, scope, ended, reporter: JoinSet::new() }, pipes))
     }
 
-    /// Reports its exit from now on.
-    pub fn report_exit(&self) {
-        self.expected.store(false, Ordering::SeqCst);
+    /// Reports its exit, even if that has already happened.
+    pub(super) fn report_exit(&mut self, exits: UnboundedSender<UnexpectedExit>) {
+        let (node, end) = (self.node, self.end());
+        self.reporter.spawn(async move {
+            // If the cluster is gone, nobody receives this, and nobody needs to.
+            let _ = exits.send(UnexpectedExit { node, reason: end.await });
+        });
     }
 
     /// Waits until it exits. Returns its exit status and last log lines.
@@ -86,8 +95,8 @@ impl Child {
     }
 
     /// Stops reporting its exit.
-    pub(super) fn ignore_exit(&self) {
-        self.expected.store(true, Ordering::SeqCst);
+    pub(super) fn ignore_exit(&mut self) {
+        self.reporter.abort_all();
     }
 
     /// Sends a signal to all processes that it reaches; does nothing if it has ended.
@@ -97,27 +106,16 @@ impl Child {
         }
         let sent = match self.scope {
             SignalScope::Group => killpg(self.pid, signal),
-            SignalScope::Tree => tree::signal(self.pid, signal).map(|_| ()),
+            SignalScope::Tree => tree::signal(self.pid, signal),
         };
-        match sent {
-            Ok(()) | Err(Errno::ESRCH) => Ok(()),
-            Err(errno) => {
-                Err(ClusterError::Signal { node: self.node, signal, why: errno.desc().into() })
-            }
-        }
+        let sent = if sent == Err(Errno::ESRCH) { Ok(()) } else { sent };
+        Ok(sent.with_context(|| format!("cannot send {signal} to node {}", self.node))?)
     }
 
-    /// Waits until the process has ended and been reaped. `signal` is the signal that should have
-    /// ended it; the error names it.
-    pub(super) async fn wait_end(
-        &self,
-        signal: Signal,
-        until: Instant,
-    ) -> Result<(), ClusterError> {
-        timeout_at(until, self.end()).await.map(drop).map_err(|_| {
-            let why = "it is still running".into();
-            ClusterError::Signal { node: self.node, signal, why }
-        })
+    /// Waits until the process has ended and been reaped.
+    pub(super) async fn wait_end(&self, until: Instant) -> Result<(), ClusterError> {
+        let ended = timeout_at(until, self.end()).await.map(drop);
+        Ok(ended.with_context(|| format!("node {} is still running", self.node))?)
     }
 }
 

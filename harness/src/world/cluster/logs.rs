@@ -1,11 +1,14 @@
 //! The logs of nodes, clients and commands: limits their size, and reads their last lines for
 //! messages about nodes that crashed.
 
+use anyhow::Context;
+use quorate_targets::node::NodeId;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
 
 /// The file name for a node's stdout.
 pub(crate) const STDOUT: &str = "stdout.log";
@@ -21,11 +24,42 @@ const BYTES_MAX: u64 = 8 << 10;
 const SIZE_MAX: u64 = 64 << 20;
 /// The interval at which sizes are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// The maximum length of a line. A longer one comes from a node that never ends its lines.
+const LINE_MAX: u64 = 64 << 20;
 
 /// Opens a log to append to it. Everything that writes to logs must do so, or the file would keep
 /// its size when it is cut.
 pub(crate) fn append(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
+}
+
+/// Opens a log of a node in a run folder.
+pub(crate) fn of_node(run: &Path, node: NodeId, name: &str) -> anyhow::Result<File> {
+    let path = super::node_folder(run, node).join(name);
+    append(&path).with_context(|| format!("cannot write the log {}", path.display()))
+}
+
+/// Starts a task that passes the lines of a pipe to `consume`, if there is a pipe. Those for which
+/// it returns `false` go to the log.
+pub(crate) fn tee(
+    pipe: Option<impl AsyncRead + Unpin + Send + 'static>,
+    mut log: File,
+    mut consume: impl FnMut(&str) -> bool + Send + 'static,
+) {
+    use tokio::io::AsyncReadExt;
+    let Some(mut lines) = pipe.map(BufReader::new) else { return };
+    tokio::spawn(async move {
+        let mut line = Vec::new();
+        while let Ok(1..) = (&mut lines).take(LINE_MAX).read_until(b'\n', &mut line).await {
+            // The end of the last line is missing if the node was killed while it wrote.
+            let is_cut_off = !line.ends_with(b"\n") && (line.len() as u64) < LINE_MAX;
+            if is_cut_off || !consume(String::from_utf8_lossy(&line).trim_end()) {
+                // Ignore errors: the log is for people, and a full disk must not stop the node.
+                let _ = log.write_all(&line);
+            }
+            line.clear();
+        }
+    });
 }
 
 /// Limits the size of all logs in a run folder until it is dropped.

@@ -7,7 +7,7 @@ use nix::sys::statvfs::statvfs;
 use quorate_targets::node::NodeId;
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The minimum free disk space: enough for the journals, logs and history of a short run.
 const SPACE_MIN: u64 = 32 << 20;
@@ -18,44 +18,16 @@ const FILES_BASE: u64 = 100;
 
 /// A reason why a run cannot start.
 #[derive(Debug, thiserror::Error)]
-pub enum PreflightError {
-    /// The folder cannot be created or written.
-    #[error(
-        "cannot write to the run's folder {}; check its permissions, or choose another with \
-         `--results DIR`",
-        path.display()
-    )]
-    Unwritable {
-        /// The path.
-        path: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
-    /// The disk is full.
-    #[error(
-        "the disk of {} is full: {} MiB are free and a run needs {} or more; free some space, or \
-         choose another folder with `--results DIR`",
-        path.display(), free >> 20, SPACE_MIN >> 20
-    )]
-    Full {
-        /// The folder.
-        path: PathBuf,
-        /// Free space, in bytes.
-        free: u64,
-    },
-    /// The limit of file descriptors is too low.
-    #[error(
-        "a run with {nodes} nodes needs {needed} open files, but the limit is {allowed}; raise it \
-         with `ulimit -n {needed}`, or use fewer nodes"
-    )]
-    OpenFiles {
-        /// The cluster's size.
-        nodes: usize,
-        /// The estimated number of file descriptors.
-        needed: u64,
-        /// The hard limit.
-        allowed: u64,
-    },
+#[error("{0}")]
+pub struct PreflightError(String);
+
+fn full(folder: &Path) -> PreflightError {
+    let (free, needed) = (free_bytes(folder).unwrap_or(0) >> 20, SPACE_MIN >> 20);
+    PreflightError(format!(
+        "the disk of {} is full: {free} MiB are free and a run needs {needed} or more; free some \
+         space, or choose another folder with `--results DIR`",
+        folder.display()
+    ))
 }
 
 /// Creates the run folder and the folders of its nodes, and checks that a cluster of `members`
@@ -63,10 +35,12 @@ pub enum PreflightError {
 /// low.
 pub fn preflight(folder: &Path, members: &[NodeId], clients: usize) -> Result<(), PreflightError> {
     let to_error = |path: &Path, source: io::Error| match source.kind() {
-        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
-            PreflightError::Full { path: folder.into(), free: free_bytes(folder).unwrap_or(0) }
-        }
-        _ => PreflightError::Unwritable { path: path.into(), source },
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => full(folder),
+        _ => PreflightError(format!(
+            "cannot write to the run's folder {}; check its permissions, or choose another with \
+             `--results DIR`: {source}",
+            path.display()
+        )),
     };
     for node in members {
         let data = node_folder(folder, *node).join("data");
@@ -77,12 +51,9 @@ pub fn preflight(folder: &Path, members: &[NodeId], clients: usize) -> Result<()
     // The file may exist although writing it failed.
     let _ = std::fs::remove_file(&probe);
     written.map_err(|error| to_error(folder, error))?;
-    match free_bytes(folder) {
-        Ok(free) if free < SPACE_MIN => {
-            return Err(PreflightError::Full { path: folder.into(), free });
-        }
-        // If the file system does not report its free space, assume that there is enough.
-        Ok(_) | Err(_) => {}
+    // If the file system does not report its free space, assume that there is enough.
+    if free_bytes(folder).is_ok_and(|free| free < SPACE_MIN) {
+        return Err(full(folder));
     }
     open_files(members.len(), clients)
 }
@@ -114,7 +85,10 @@ fn open_files(nodes: usize, clients: usize) -> Result<(), PreflightError> {
         return Ok(());
     }
     if hard < needed || setrlimit(Resource::RLIMIT_NOFILE, needed, hard).is_err() {
-        return Err(PreflightError::OpenFiles { nodes, needed, allowed: hard });
+        return Err(PreflightError(format!(
+            "a run with {nodes} nodes needs {needed} open files, but the limit is {hard}; raise it \
+             with `ulimit -n {needed}`, or use fewer nodes"
+        )));
     }
     Ok(())
 }
@@ -142,7 +116,7 @@ mod tests {
         let file = results.path().join("results");
         std::fs::write(&file, "in the way").unwrap();
         let error = preflight(&file.join("run"), &nodes(1), 1).unwrap_err();
-        assert!(matches!(error, PreflightError::Unwritable { .. }), "{error}");
+        assert!(error.0.starts_with("cannot write"), "{error}");
         assert!(error.to_string().contains("results/run/nodes/n1/data"), "{error}");
     }
 

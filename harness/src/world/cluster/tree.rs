@@ -10,11 +10,11 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Sends a signal to all descendants of `root`, but not to `root` itself. Returns how many
-/// processes received it, or the first error of a process that is still running.
+/// Sends a signal to all descendants of `root`, but not to `root` itself. Returns the
+/// first error of a process that is still running.
 ///
 /// Before SIGKILL, all processes are stopped, so that none can start another that would escape.
-pub(crate) fn signal(root: Pid, signal: Signal) -> Result<usize, Errno> {
+pub(crate) fn signal(root: Pid, signal: Signal) -> Result<(), Errno> {
     match signal {
         Signal::SIGSTOP => stop(root),
         Signal::SIGKILL => {
@@ -27,29 +27,21 @@ pub(crate) fn signal(root: Pid, signal: Signal) -> Result<usize, Errno> {
 
 /// Stops all descendants. Repeats until there are no new ones, because processes may start others
 /// until they are stopped.
-fn stop(root: Pid) -> Result<usize, Errno> {
+fn stop(root: Pid) -> Result<(), Errno> {
     let mut stopped = BTreeSet::new();
     loop {
         let new: Vec<Pid> =
             descendants(root).into_iter().filter(|pid| !stopped.contains(pid)).collect();
         if new.is_empty() {
-            return Ok(stopped.len());
+            return Ok(());
         }
         send(&new, Signal::SIGSTOP)?;
         stopped.extend(new);
     }
 }
 
-fn send(pids: &[Pid], signal: Signal) -> Result<usize, Errno> {
-    let mut sent = 0;
-    for pid in pids {
-        match kill(*pid, signal) {
-            Ok(()) => sent += 1,
-            Err(Errno::ESRCH) => {}
-            Err(errno) => return Err(errno),
-        }
-    }
-    Ok(sent)
+fn send(pids: &[Pid], signal: Signal) -> Result<(), Errno> {
+    pids.iter().map(|pid| kill(*pid, signal)).filter(|sent| *sent != Err(Errno::ESRCH)).collect()
 }
 
 /// Returns the living descendants of `root`.

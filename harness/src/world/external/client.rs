@@ -226,11 +226,7 @@ impl ClientProcess {
 }
 
 fn shorten(line: &str) -> String {
-    let mut short: String = line.chars().take(SHOWN_MAX).collect();
-    if short.len() < line.len() {
-        short.push('…');
-    }
-    short
+    crate::text::cut(line, SHOWN_MAX)
 }
 
 fn parse(line: &str) -> Result<Reply, CommandError> {

@@ -10,9 +10,7 @@ use super::supervise::Supervised;
 use super::template::{Place, Scope};
 use crate::sync::locked;
 use crate::world::WorldEvent;
-use crate::world::cluster::{
-    Child, ClusterError, Launch, SignalScope, UnexpectedExit, logs, node_folder,
-};
+use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
 use crate::world::network::Links;
 use crate::world::switch::{Switch, namespace};
 use anyhow::{Context, Result};
@@ -23,7 +21,6 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::fs::File;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -34,7 +31,6 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::process::{self, Command};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The time limit of one attempt of `ready`, `bootstrap` or `leader`. Then the command is killed.
@@ -212,6 +208,14 @@ impl Deployment {
         self.0.disks.values().try_for_each(Disk::sync)
     }
 
+    /// Returns a supervisor with these flags for a command of a node.
+    fn command(&self, node: NodeId, template: &str, flags: &[&str]) -> io::Result<Command> {
+        let mut command =
+            Command::from(self.0.shell.supervised(&self.render(node, template), flags)?);
+        command.current_dir(&self.0.file.folder).stdin(Stdio::null()).process_group(0);
+        Ok(command)
+    }
+
     /// Starts a process in the network of a node.
     fn spawn_on(&self, node: NodeId, mut command: Command) -> io::Result<process::Child> {
         let NodeNetwork::Switch(switch) = &self.0.network else { return command.spawn() };
@@ -286,8 +290,8 @@ impl Deployment {
     /// Starts the client command of a node. Its stderr goes to `clients.log`.
     pub fn start_client(&self, node: NodeId) -> io::Result<Supervised> {
         let log = logs::append(&self.client_log())?;
-        let mut command = Command::from(self.0.shell.supervised(&self.client(node), &[])?);
-        command.current_dir(&self.0.file.folder).process_group(0);
+        let mut command =
+            self.command(node, &self.commands(node).client.unwrap_or_default(), &[])?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log);
         command.spawn().map(Supervised)
     }
@@ -328,21 +332,6 @@ impl Deployment {
         self.repeat(node, "bootstrap", &template).await
     }
 
-    /// Empties the log of a command.
-    fn log(&self, node: NodeId, key: &str) -> io::Result<File> {
-        let log = logs::append(&self.log_path(node, key))?;
-        log.set_len(0)?;
-        Ok(log)
-    }
-
-    fn log_path(&self, node: NodeId, key: &str) -> PathBuf {
-        node_folder(&self.0.folder, node).join(format!("{key}.log"))
-    }
-
-    fn log_of(&self, node: NodeId, key: &str) -> String {
-        logs::tail(&self.log_path(node, key)).unwrap_or_else(|| "it printed nothing".into())
-    }
-
     /// Runs a command until it exits. If the future is dropped, the command is killed.
     async fn run(
         &self,
@@ -351,18 +340,18 @@ impl Deployment {
         template: &str,
     ) -> Result<CommandResult, ClusterError> {
         let failed = |error: io::Error| ClusterError::Command { node, key, why: error.to_string() };
-        let script = self.render(node, template);
         // In a file without `start`, `setup` may start the database, whose processes must survive.
         let detached = key == "setup" && !self.0.file.starts_nodes();
-        let shell = self.0.shell;
         let flags: &[&str] = if detached { &["--detach"] } else { &[] };
-        let mut command = Command::from(shell.supervised(&script, flags).map_err(failed)?);
-        let log = self.log(node, key).map_err(failed)?;
-        command.current_dir(&self.0.file.folder).stdin(Stdio::null()).process_group(0);
+        let mut command = self.command(node, template, flags).map_err(failed)?;
+        let path = node_folder(&self.0.folder, node).join(format!("{key}.log"));
+        let log = logs::append(&path).map_err(failed)?;
+        log.set_len(0).map_err(failed)?;
         command.stdout(log.try_clone().map_err(failed)?).stderr(log);
         let mut process = Supervised(self.spawn_on(node, command).map_err(failed)?);
         let status = process.0.wait().await.map_err(failed)?;
-        let how = format!("{status}\n{}", self.log_of(node, key));
+        let how =
+            format!("{status}\n{}", logs::tail(&path).as_deref().unwrap_or("it printed nothing"));
         Ok(CommandResult { code: status.code(), how })
     }
 
@@ -430,36 +419,22 @@ impl Deployment {
         Ok(())
     }
 
-    async fn start_node(
-        &self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &UnboundedSender<UnexpectedExit>,
-    ) -> Result<Child, ClusterError> {
+    /// Starts a process and waits until it is ready. After a restart, waits only for
+    /// [`RESTART_MAX`] or [`RESTART_ALONE_MAX`].
+    async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Child, ClusterError> {
         if incarnation == 1 {
             self.expect_free_port(node).await?;
             self.set_up(node).await?;
         }
         locked(&self.0.down).remove(&node);
         self.unready().insert(node);
-        let started = self.until_ready(node, incarnation, exits).await;
-        if started.is_err() {
-            self.forget(node);
-        }
-        started
-    }
-
-    /// Starts a process and waits until it is ready. After a restart, waits only for
-    /// [`RESTART_MAX`] or [`RESTART_ALONE_MAX`].
-    async fn until_ready(
-        &self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &UnboundedSender<UnexpectedExit>,
-    ) -> Result<Child, ClusterError> {
-        let child = self.spawn(node, exits)?;
+        let command =
+            self.command(node, &self.commands(node).start.unwrap_or_default(), &["--namespace"]);
+        let command = command.context("cannot find the running program")?;
+        let spawn = |command| self.spawn_on(node, command);
+        let (child, _) = Child::start(command, node, SignalScope::Tree, &self.0.folder, spawn)?;
         let (deployment, end) = (self.clone(), child.end());
-        let mut ready = tokio::spawn(async move {
+        let ready = tokio::spawn(async move {
             tokio::select! {
                 ready = deployment.ready(node) => ready?,
                 ended = end => {
@@ -477,38 +452,15 @@ impl Deployment {
             _ => RESTART_MAX,
         };
         tokio::select! {
-            result = &mut ready => {
-                let ended = "the start was abandoned".to_owned();
-                result.map_err(|_| ClusterError::Ended { node, ended })??;
-            }
+            result = ready => result.context("the start was abandoned")??,
             () = sleep(limit) => if incarnation == 1 {
                 let log = logs::log_excerpt(&node_folder(&self.0.folder, node));
                 let log = format!("to allow more time, set `ready_timeout` in the target \
                                    file\n{log}");
-                return Err(ClusterError::NotReady { node, limit, log });
+                return Err(ClusterError::not_ready(node, limit, &log));
             }
         }
-        child.report_exit();
         Ok(child)
-    }
-
-    fn spawn(
-        &self,
-        node: NodeId,
-        exits: &UnboundedSender<UnexpectedExit>,
-    ) -> Result<Child, ClusterError> {
-        let folder = node_folder(&self.0.folder, node);
-        let template = self.commands(node).start.unwrap_or_default();
-        let failed =
-            |source| ClusterError::Spawn { node, program: "quorate supervise".into(), source };
-        let script = self.render(node, &template);
-        let command = self.0.shell.supervised(&script, &["--namespace"]).map_err(failed)?;
-        let mut command = Command::from(command);
-        command.current_dir(&self.0.file.folder).stdin(Stdio::null()).process_group(0);
-        command.stdout(logs::append(&folder.join(logs::STDOUT)).map_err(failed)?);
-        command.stderr(logs::append(&folder.join(logs::STDERR)).map_err(failed)?);
-        let process = self.spawn_on(node, command).map_err(failed)?;
-        Child::adopt(process, node, SignalScope::Tree, folder, exits.clone()).map_err(failed)
     }
 
     /// Checks that the node's port is free. Otherwise clients would talk to another program that
@@ -533,21 +485,12 @@ impl Launch for Deployment {
         &self.0.members
     }
 
-    fn folder(&self) -> &Path {
-        &self.0.folder
-    }
-
     fn one_by_one(&self) -> bool {
         self.0.file.one_by_one
     }
 
-    fn start<'a>(
-        &'a self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &'a UnboundedSender<UnexpectedExit>,
-    ) -> BoxFuture<'a, Result<Child, ClusterError>> {
-        Box::pin(self.start_node(node, incarnation, exits))
+    fn start(&self, node: NodeId, incarnation: u32) -> BoxFuture<'_, Result<Child, ClusterError>> {
+        Box::pin(self.start_node(node, incarnation))
     }
 
     fn forget(&self, node: NodeId) {
@@ -555,14 +498,10 @@ impl Launch for Deployment {
         self.unready().remove(&node);
     }
 
-    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, Result<()>> {
         let deployment = self.clone();
         let lose = move || deployment.0.disks.get(&node).map_or(Ok(()), Disk::lose_unsynced);
-        Box::pin(async move {
-            let lost = tokio::task::spawn_blocking(lose).await;
-            let lost = lost.unwrap_or_else(|panic| Err(panic.into()));
-            lost.map_err(|error| ClusterError::Disk { node, why: format!("{error:#}") })
-        })
+        Box::pin(async { tokio::task::spawn_blocking(lose).await? })
     }
 }
 

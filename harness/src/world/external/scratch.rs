@@ -77,7 +77,7 @@ fn remove(folder: &Path) -> io::Result<()> {
 
 /// Runs the cleanup, and ends it after the time limit.
 fn clean_up(args: &Args, script: &str) -> io::Result<ExitCode> {
-    let mut command = Shell { unprivileged: args.unprivileged }.supervised_secretly(script)?;
+    let mut command = Shell { unprivileged: args.unprivileged }.supervised(script, &[])?;
     let mut process = command.stdin(Stdio::null()).stdout(io::stderr()).spawn()?;
     let until = Instant::now() + Duration::from_secs(args.limit);
     loop {

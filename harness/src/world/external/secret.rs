@@ -5,11 +5,12 @@
 //! exist in this process, which looks them up again. Users can set the variable and write it
 //! themselves.
 
+use crate::sync::locked;
 use crate::text;
 use reqwest::Url;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 /// The variable that replaces passwords.
 pub const VARIABLE: &str = "QUORATE_PASSWORD";
@@ -19,19 +20,8 @@ pub const MARK: &str = "$QUORATE_PASSWORD";
 const NAMES: [&str; 7] =
     ["password", "passwd", "pwd", "secret", "token", "requirepass", "masterauth"];
 
-/// What was hidden.
-#[derive(Default)]
-struct Hidden {
-    /// The original texts, by the texts that replaced them.
-    texts: BTreeMap<String, String>,
-    passwords: Vec<String>,
-}
-
-static HIDDEN: Mutex<Hidden> = Mutex::new(Hidden { texts: BTreeMap::new(), passwords: Vec::new() });
-
-fn hidden() -> MutexGuard<'static, Hidden> {
-    HIDDEN.lock().unwrap_or_else(PoisonError::into_inner)
-}
+/// The original texts, by the texts that replaced them.
+static HIDDEN: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 
 /// Replaces all passwords in a URL or a target file.
 pub fn hide(text: &str) -> String {
@@ -45,15 +35,13 @@ pub fn hide(text: &str) -> String {
         at = range.end;
     }
     shown.push_str(&text[at..]);
-    let mut hidden = hidden();
-    hidden.passwords.extend(found.into_iter().map(|range| text[range].to_owned()));
-    hidden.texts.insert(shown.clone(), text.to_owned());
+    locked(&HIDDEN).insert(shown.clone(), text.to_owned());
     shown
 }
 
 /// Returns the original of a text.
 pub fn reveal(shown: &str) -> String {
-    hidden().texts.get(shown).cloned().unwrap_or_else(|| shown.to_owned())
+    locked(&HIDDEN).get(shown).cloned().unwrap_or_else(|| shown.to_owned())
 }
 
 /// Replaces the passwords in the value of an option.
@@ -61,9 +49,7 @@ pub fn hide_option(name: &str, value: &str) -> String {
     if !is_secret(name) || value.is_empty() || value == MARK {
         return hide(value);
     }
-    let mut hidden = hidden();
-    hidden.passwords.push(value.to_owned());
-    hidden.texts.insert(format!("{name}={MARK}"), value.to_owned());
+    locked(&HIDDEN).insert(format!("{name}={MARK}"), value.to_owned());
     MARK.to_owned()
 }
 
@@ -72,7 +58,7 @@ pub fn reveal_option(name: &str, shown: &str) -> String {
     if shown != MARK {
         return reveal(shown);
     }
-    let original = hidden().texts.get(&format!("{name}={MARK}")).cloned();
+    let original = locked(&HIDDEN).get(&format!("{name}={MARK}")).cloned();
     original.or_else(|| std::env::var(VARIABLE).ok()).unwrap_or_default()
 }
 
@@ -104,12 +90,6 @@ pub fn split(url: &Url) -> (String, Option<String>) {
     let _ = shown.set_password(None);
     let password = url.password().map(|password| text::from_url(&password.replace('+', "%2B")));
     (shown.into(), password)
-}
-
-/// Checks whether a command contains a password that was hidden, or that of the variable.
-pub(super) fn is_in(command: &str) -> bool {
-    let variable = std::env::var(VARIABLE).ok();
-    hidden().passwords.iter().chain(&variable).any(|password| command.contains(password))
 }
 
 fn is_secret(name: &str) -> bool {
@@ -220,7 +200,6 @@ mod tests {
     fn options_are_hidden_by_their_name() {
         assert_eq!(hide_option("db-password", "a b"), MARK);
         assert_eq!(reveal_option("db-password", MARK), "a b");
-        assert!(is_in("db -p 'a b'"));
         assert_eq!(hide_option("sync", "on"), "on");
         assert_eq!(hide_option("server", "http://u:p@h"), format!("http://u:{MARK}@h"));
     }

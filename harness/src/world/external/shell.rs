@@ -1,18 +1,14 @@
 //! Runs the commands of target files with `sh -e`, in the folder of the file, with an environment
 //! that avoids common problems.
 
-use super::secret;
 use nix::unistd::{Gid, Uid, User};
 use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
 use std::process::Command;
 
-/// The shell and its flags.
-pub const SHELL: [&str; 3] = ["sh", "-e", "-c"];
-
-/// The variable for commands that contain a password, and the command that runs it. All users can
-/// see the arguments of a process, but not its environment.
+/// The variable for a command, and the command that runs it. All users can see the arguments of a
+/// process, but not its environment, and any command may contain a password.
 const SCRIPT: &str = "QUORATE_COMMAND";
 const FROM_ENVIRONMENT: &str = "eval \"$QUORATE_COMMAND\"";
 
@@ -35,33 +31,20 @@ impl Shell {
     /// when the current thread ends. `flags` are those of [`supervise`](super::supervise).
     pub fn supervised(self, script: &str, flags: &[&str]) -> io::Result<Command> {
         let parent = std::process::id().to_string();
-        self.supervise(&[&["--parent", &parent], flags].concat(), script)
-    }
-
-    /// Does the same for a command that may contain passwords.
-    pub(super) fn supervised_secretly(self, script: &str) -> io::Result<Command> {
-        let mut command = self.supervised(FROM_ENVIRONMENT, &[])?;
+        let flags = [&["--parent", &parent], flags].concat();
+        let mut command = self.supervise(&flags, FROM_ENVIRONMENT)?;
         command.env(SCRIPT, script);
         Ok(command)
     }
 
-    /// Returns the supervisor in a new PID namespace.
-    pub(super) fn first_of_namespace(self, script: &str) -> io::Result<Command> {
-        self.supervise(&["--first"], script)
-    }
-
-    fn supervise(self, flags: &[&str], script: &str) -> io::Result<Command> {
+    /// Returns a supervisor with exactly these flags, whose command all users can see.
+    pub(super) fn supervise(self, flags: &[&str], script: &str) -> io::Result<Command> {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg("supervise").args(flags);
         if self.unprivileged {
             command.arg("--unprivileged");
         }
-        if secret::is_in(script) {
-            command.args(["--", FROM_ENVIRONMENT]).env(SCRIPT, script);
-        } else {
-            command.args(["--", script]);
-        }
-        command.env("PATH", path()).env("PYTHONUNBUFFERED", "1");
+        command.args(["--", script]).env("PATH", path()).env("PYTHONUNBUFFERED", "1");
         for name in PROXIES {
             command.env_remove(name);
         }

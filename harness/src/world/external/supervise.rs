@@ -18,7 +18,7 @@
 #[cfg_attr(not(target_os = "linux"), path = "supervise/portable.rs")]
 mod system;
 
-use super::shell::{SHELL, Shell};
+use super::shell::Shell;
 use crate::world::cluster::tree;
 use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{SigSet, Signal, kill};
@@ -66,14 +66,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         system::prepare_namespace()?;
     }
     let mut command = if args.namespace && system::enter_namespace() {
-        Shell { unprivileged: args.unprivileged }.first_of_namespace(&args.script)?
+        Shell { unprivileged: args.unprivileged }.supervise(&["--first"], &args.script)?
     } else {
         if args.unprivileged && geteuid().is_root() {
             system::become_nobody().context("cannot switch to an unprivileged user")?;
         }
-        let [shell, flags @ ..] = SHELL;
-        let mut command = Command::new(shell);
-        command.args(flags).arg(&args.script);
+        let mut command = Command::new("sh");
+        command.args(["-e", "-c", &args.script]);
         command
     };
     // Changes of user and capabilities reset this, so it comes after them.

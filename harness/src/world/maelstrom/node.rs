@@ -6,24 +6,20 @@ use super::topology;
 use crate::errln;
 use crate::plan::command::quote;
 use crate::plan::maelstrom::Maelstrom;
-use crate::world::cluster::{
-    Child, ClusterError, Launch, SignalScope, UnexpectedExit, logs, node_folder,
-};
+use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
 use crate::world::external::shell::Shell;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_workloads::maelstrom::RpcError;
-use std::fs::File;
-use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::AsyncWriteExt;
 use tokio::process::{ChildStdin, Command};
-use tokio::sync::mpsc::{Receiver, UnboundedSender};
+use tokio::sync::mpsc::Receiver;
 use tokio::time::sleep;
 
 /// How long a node may take to answer `init` or `topology`. On a busy machine, programs start
@@ -31,8 +27,6 @@ use tokio::time::sleep;
 const INIT_MAX: Duration = Duration::from_secs(30);
 /// How long other requests to a node are held back if it sends messages but does not answer `init`.
 const HOLD_BACK_MAX: Duration = Duration::from_secs(3);
-/// The maximum length of a line. A longer one comes from a node that never ends its lines.
-const LINE_MAX: u64 = 64 << 20;
 /// The maximum size of one write to a node, if there are several messages.
 const WRITE_MAX: usize = 64 << 10;
 
@@ -52,23 +46,8 @@ impl Launch for Nodes {
         &self.plan.members
     }
 
-    fn folder(&self) -> &Path {
-        &self.folder
-    }
-
-    fn start<'a>(
-        &'a self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &'a UnboundedSender<UnexpectedExit>,
-    ) -> BoxFuture<'a, Result<Child, ClusterError>> {
-        Box::pin(async move {
-            let started = self.start_node(node, incarnation, exits).await;
-            if started.is_err() {
-                self.forget(node);
-            }
-            started
-        })
+    fn start(&self, node: NodeId, incarnation: u32) -> BoxFuture<'_, Result<Child, ClusterError>> {
+        Box::pin(self.start_node(node, incarnation))
     }
 
     fn forget(&self, node: NodeId) {
@@ -77,60 +56,43 @@ impl Launch for Nodes {
 }
 
 impl Nodes {
-    async fn start_node(
-        &self,
-        node: NodeId,
-        incarnation: u32,
-        exits: &UnboundedSender<UnexpectedExit>,
-    ) -> Result<Child, ClusterError> {
-        let child = self.spawn(node, exits)?;
+    async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Child, ClusterError> {
+        let child = self.spawn(node)?;
         tokio::select! {
             ended = child.end() => return Err(ClusterError::Ended { node, ended }),
             initialized = self.initialize(node, incarnation) => initialized?,
         }
-        child.report_exit();
         Ok(child)
     }
 
-    fn spawn(
-        &self,
-        node: NodeId,
-        exits: &UnboundedSender<UnexpectedExit>,
-    ) -> Result<Child, ClusterError> {
-        let folder = node_folder(&self.folder, node);
-        let unwritable = |source| ClusterError::Folder { node, folder: folder.clone(), source };
-        let log = |name: &str| logs::append(&folder.join(name)).map_err(unwritable);
-        let (stdout, stderr) = (log(logs::STDOUT)?, log(logs::STDERR)?);
-        let failed = |source| ClusterError::Spawn { node, program: self.program.clone(), source };
+    fn spawn(&self, node: NodeId) -> anyhow::Result<Child> {
         let arguments = self.plan.arguments.iter().map(String::as_str);
         let program = self.program.to_string_lossy();
         let words = [&*program].into_iter().chain(arguments).map(quote);
         let script = format!("exec {}", words.collect::<Vec<_>>().join(" "));
-        let command = Shell { unprivileged: false }.supervised(&script, &[]).map_err(failed)?;
-        let printed = self.plan.log.stderr;
-        let mut process = Command::from(command)
-            .current_dir(folder.join("data"))
-            .process_group(0)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(if printed {
-                Stdio::piped()
-            } else {
-                stderr.try_clone().map_err(failed)?.into()
-            })
-            .spawn()
-            .map_err(failed)?;
+        let command = Shell { unprivileged: false }.supervised(&script, &[])?.into();
+        let spawn = |mut command: Command| {
+            if self.plan.log.stderr {
+                command.stderr(Stdio::piped());
+            }
+            command.current_dir(node_folder(&self.folder, node).join("data"));
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()
+        };
+        let (child, (stdin, stdout, stderr)) =
+            Child::start(command, node, SignalScope::Tree, &self.folder, spawn)?;
         let messages = self.network.open(node, self.init_client(node));
-        if let Some(stdin) = process.stdin.take() {
+        if let Some(stdin) = stdin {
             tokio::spawn(write_messages(messages, stdin));
         }
-        if let Some(lines) = process.stdout.take() {
-            tokio::spawn(read_messages(Arc::clone(&self.network), node, lines, stdout));
-        }
-        if let Some(lines) = process.stderr.take() {
-            tokio::spawn(print_log(node, lines, stderr));
-        }
-        Child::adopt(process, node, SignalScope::Tree, folder, exits.clone()).map_err(failed)
+        let log = |name| logs::of_node(&self.folder, node, name);
+        let network = Arc::clone(&self.network);
+        let is_message = move |line: &str| line.is_empty() || network.take(node, line);
+        logs::tee(stdout, log(logs::STDOUT)?, is_message);
+        logs::tee(stderr, log(logs::STDERR)?, move |line| {
+            errln!("{node}: {line}");
+            false
+        });
+        Ok(child)
     }
 
     /// Returns the client that initializes a node. Each node has its own.
@@ -219,41 +181,5 @@ async fn write_messages(mut messages: Receiver<Bytes>, mut stdin: ChildStdin) {
         if stdin.write_all(&buffer).await.is_err() {
             return; // the node has exited, which is reported elsewhere
         }
-    }
-}
-
-/// Reads the messages that a node prints to stdout. Lines that are not messages go to its log.
-async fn read_messages(
-    network: Arc<SimulatedNetwork>,
-    node: NodeId,
-    lines: impl AsyncRead + Unpin,
-    mut log: File,
-) {
-    let mut lines = BufReader::with_capacity(WRITE_MAX, lines);
-    let mut line = Vec::new();
-    loop {
-        line.clear();
-        match (&mut lines).take(LINE_MAX).read_until(b'\n', &mut line).await {
-            Ok(1..) => {}
-            Ok(0) | Err(_) => return,
-        }
-        let text = String::from_utf8_lossy(&line);
-        // The end of the last line is missing if the node was killed while it wrote.
-        let is_cut_off = !text.ends_with('\n') && (line.len() as u64) < LINE_MAX;
-        if is_cut_off || !text.trim().is_empty() && !network.take(node, &text) {
-            // Ignore errors: the log is only for people, and a full disk must not stop the node.
-            let _ = log.write_all(&line);
-        }
-    }
-}
-
-/// Prints the lines that a node writes to stderr, and appends them to its log.
-async fn print_log(node: NodeId, lines: impl AsyncRead + Unpin, mut log: File) {
-    let mut lines = BufReader::new(lines);
-    let mut line = Vec::new();
-    while let Ok(1..) = (&mut lines).take(LINE_MAX).read_until(b'\n', &mut line).await {
-        let _ = log.write_all(&line);
-        errln!("{node}: {}", String::from_utf8_lossy(&line).trim_end());
-        line.clear();
     }
 }

@@ -17,7 +17,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, PermissionsExt, chown, symlink};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
 /// The kernel must not cache entries, because the inode number of a removed file is soon reused.
@@ -29,7 +29,7 @@ pub(super) struct Server(pub(super) Arc<Mutex<Files>>);
 
 impl Server {
     pub(super) fn lock(&self) -> MutexGuard<'_, Files> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::sync::locked(&self.0)
     }
 }
 
