@@ -176,7 +176,7 @@ async fn check_case(server: &Server, case: &Case) {
     // The last client also has to connect.
     let ways = [(true, true), (true, false), (false, false)];
     let mut ended = cut(&cutter, &server.url(cutter.port), &ways, case, &mut direct).await;
-    // A real pooler loses its server, and tells the client so in its own words.
+    // A real pooler loses its server, and reports that in its own words.
     if server.name == "postgres"
         && let Some(pooler) = Server::start("pgbouncer", cutter.port)
     {

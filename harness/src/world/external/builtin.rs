@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep};
 /// use up the operations that the clients of other nodes could complete.
 const REFUSED_FOR: Duration = Duration::from_millis(100);
 
-/// Stands for the server that receives all writes, if the option `writes` names one.
+/// The ID of the server that receives all writes, if the option `writes` names one.
 const WRITER: NodeId = NodeId(0);
 
 /// The client of one thread.

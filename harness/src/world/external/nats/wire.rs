@@ -1,4 +1,4 @@
-//! The client protocol of NATS, as far as requests and their answers need it. The manual describes
+//! The part of the protocol of NATS that requests and their answers need. The manual describes
 //! it under "Client Protocol". Nothing happens in the background, and nothing is sent twice.
 
 use crate::text;
@@ -82,7 +82,7 @@ impl Wire {
         }
     }
 
-    /// Returns whether it can carry another request, as far as is known.
+    /// Returns whether it can carry another request. A silent server may still be gone.
     pub(super) fn is_usable(&self) -> bool {
         let next = self.stream.get_ref().peek(&mut [0]).now_or_never();
         !self.is_broken && !matches!(next, Some(Ok(0) | Err(_)))
