@@ -70,8 +70,9 @@ fn per_operation(messages: &Json, operations: usize) -> Json {
 
 fn unavailable(failed: &[OpView<'_>], count: usize, least: f64) -> Anomaly {
     // Rounded down, so that 100 % means all of them.
-    let share = (10_000.0 * (1.0 - failed.len() as f64 / count as f64)).floor() / 100.0;
-    let wanted = if least >= 1.0 { "all".into() } else { format!("at least {} %", 100.0 * least) };
+    let share = (10_000 * (count - failed.len()) / count.max(1)) as f64 / 100.0;
+    let percent = (least * 1e8).round() / 1e6;
+    let wanted = if least >= 1.0 { "all".into() } else { format!("at least {percent} %") };
     let first = failed.first().map_or_else(String::new, |op| {
         let error = op.complete.and_then(|event| event.error.as_ref());
         let error = error.map_or_else(String::new, |error| format!(" ({error})"));

@@ -228,7 +228,7 @@ macro_rules! claimed {
 
 claimed! {
     BANK "bank", "whether every read shows the correct total balance",
-        |case| invariants::bank_with(case.history, case.claims.total, case.claims.has_stale_reads);
+        |case| invariants::bank(case.history, case.claims.total, case.claims.has_stale_reads);
     LONG_FORK "long-fork", "whether all readers see writes in the same order",
         |case| invariants::long_fork(case.history);
     G2 "g2", "whether at most one conditional insert per group succeeds",

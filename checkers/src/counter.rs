@@ -36,7 +36,7 @@ struct Totals {
 
 /// The values that are possible at the end of a run.
 struct Possible {
-    /// The sum of all acknowledged adds.
+    /// The sum of the initial value and all acknowledged adds.
     certain: i128,
     /// The number of adds with an unknown outcome.
     crashed: usize,
@@ -49,16 +49,20 @@ pub fn check(history: &History) -> CheckerReport {
     let unfinished = final_phase::unfinished(history)
         .or_else(|| begin.is_none().then(|| "the history has no final phase".to_owned()));
     let (mut findings, mut totals) = (Findings::new("counter"), Totals::default());
+    findings.need_real_time(history);
+    let Some(initial) = sum(history.initial()) else {
+        return CheckerReport::unknown("the initial value is not a 64-bit integer".to_owned());
+    };
     let (partition, mut supported) = (history.by_key(), true);
     for group in partition.groups() {
         let odd = first_unsupported(&group, &mut findings);
         let reads: Vec<(OpView<'_>, i128)> = reads(&group).collect();
-        within_bounds(&group, &reads, odd, &mut totals, &mut findings);
+        within_bounds(&group, initial, &reads, odd, &mut totals, &mut findings);
         if odd.is_some() {
             supported = false;
             continue;
         }
-        let possible = Possible::of(&group);
+        let possible = Possible::of(&group, initial);
         totals.inexact |= !possible.sums.are_exact();
         let name = group.key.map_or_else(|| "counter".to_owned(), key_text);
         let bounds = possible.sums.bounds().map(|sum| json(&Value::integer(sum)));
@@ -147,13 +151,14 @@ fn first_unsupported(group: &KeyGroup<'_>, findings: &mut Findings) -> Option<Op
 /// Checks each read against the adds that had begun when it ended, as long as the sum is known.
 fn within_bounds(
     group: &KeyGroup<'_>,
+    initial: i128,
     reads: &[(OpView<'_>, i128)],
     odd: Option<OpIndex>,
     totals: &mut Totals,
     findings: &mut Findings,
 ) {
     let mut adds = group.ops().filter_map(|op| Some((op.invoke.index, added(&op)?))).peekable();
-    let (mut sums, mut begun) = (Sums::of(0), 0);
+    let (mut sums, mut begun) = (Sums::of(initial), 0);
     let ended = reads.iter().filter_map(|(op, count)| Some((op.complete?.index, op, *count)));
     let mut reads: Vec<(OpIndex, &OpView<'_>, i128)> = ended.collect();
     reads.sort_unstable_by_key(|(end, ..)| *end);
@@ -189,12 +194,12 @@ fn within_bounds(
 }
 
 impl Possible {
-    fn of(group: &KeyGroup<'_>) -> Possible {
+    fn of(group: &KeyGroup<'_>, initial: i128) -> Possible {
         let ended = |ok: bool| {
             let adds = group.ops().filter(move |op| (op.outcome == EventType::Ok) == ok);
             adds.filter_map(|op| added(&op)).filter(|by| *by != 0)
         };
-        let certain = ended(true).sum();
+        let certain = initial + ended(true).sum::<i128>();
         let mut sums = Sums::of(certain);
         for by in ended(false) {
             sums.may_add(by);

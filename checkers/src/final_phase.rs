@@ -155,7 +155,7 @@ pub(crate) fn final_reads<'a, V: PartialEq>(
 
 /// Returns the name of the node of an operation; empty if the history does not record it.
 pub(crate) fn node<'a>(op: &OpView<'a>) -> &'a str {
-    op.invoke.node.as_deref().unwrap_or("")
+    op.invoke.node.as_deref().or_else(|| op.complete?.node.as_deref()).unwrap_or("")
 }
 
 /// Returns ` at n3`, or nothing if the node is unknown.

@@ -1,8 +1,9 @@
 //! Collects what a checker finds: counts all anomalies, and explains the first ones of each type.
 
 use crate::evidence::Evidence;
-use crate::history::{OpIndex, OpView};
-use crate::linearizable::describe::events;
+use crate::history::{Event, History, OpIndex, OpView};
+use crate::linearizable::describe::{events, is_timed};
+use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use std::collections::BTreeMap;
 const EXPLAINED_MAX: u64 = 8;
 
 /// The anomalies found, counted by type.
+#[derive(Default)]
 pub(crate) struct Findings {
     checker: &'static str,
     counts: BTreeMap<&'static str, u64>,
@@ -18,12 +20,42 @@ pub(crate) struct Findings {
     details: Map<String, Json>,
     /// The first reason why something could not be checked, and the number of such reasons.
     open: Option<(String, u64)>,
+    /// The first assumption of the checker that does not hold.
+    unsupported: Option<String>,
 }
 
 impl Findings {
     pub(crate) fn new(checker: &'static str) -> Findings {
-        let (counts, anomalies, details) = (BTreeMap::new(), Vec::new(), Map::new());
-        Findings { checker, counts, anomalies, details, open: None }
+        Findings { checker, ..Findings::default() }
+    }
+
+    /// Assumes that the history has only these operations, because others could mean anything.
+    pub(crate) fn only(mut self, history: &History, operations: &[&str]) -> Findings {
+        if let Some(op) = history.ops().find(|op| !operations.contains(&op.f().as_str())) {
+            let (index, name, known) = (op.invoke.index, self.checker, operations.join(", "));
+            self.give_up(format!("event {index} is `{}`, but {name} checks only {known}", op.f()));
+        }
+        self
+    }
+
+    /// Assumes that the order of events is that of real time.
+    pub(crate) fn need_real_time(&mut self, history: &History) {
+        if !history.has_real_time() {
+            self.give_up(format!("{} needs a history in the order of real time", self.checker));
+        }
+    }
+
+    /// Assumes that all objects were empty at first.
+    pub(crate) fn need_empty_start(&mut self, history: &History) {
+        let initial = history.initial();
+        if initial.as_items().map_or(*initial != Value::Null, |items| !items.is_empty()) {
+            self.give_up(format!("{} does not support the initial value {initial}", self.checker));
+        }
+    }
+
+    /// Notes that an assumption does not hold. This may explain any anomaly, so none is reported.
+    pub(crate) fn give_up(&mut self, why: String) {
+        self.unsupported.get_or_insert(why);
     }
 
     /// Notes that something could not be checked. Only the first reason is reported.
@@ -74,6 +106,9 @@ impl Findings {
     /// Creates the report. The verdict is unknown, with the reason `nothing`, if nothing was
     /// checked.
     pub(crate) fn report(mut self, looked_at: usize, nothing: &str) -> CheckerReport {
+        if let Some(why) = self.unsupported {
+            return CheckerReport::unknown(why);
+        }
         self.detail("looked-at", looked_at);
         let counts = self.counts.iter().map(|(kind, n)| ((*kind).to_owned(), (*n).into()));
         self.details.insert("found".into(), counts.collect::<Map<_, _>>().into());
@@ -90,4 +125,10 @@ impl Findings {
         let (details, anomalies) = (self.details, self.anomalies);
         CheckerReport { valid, why, details, anomalies, models: BTreeMap::new() }
     }
+}
+
+/// Formats the time of an event, or its index if the times of its history are only an order.
+pub(crate) fn moment(event: &Event) -> String {
+    let seconds = event.time.0 as f64 / 1e9;
+    if is_timed(event) { format!("{seconds:.3} s") } else { format!("event {}", event.index) }
 }

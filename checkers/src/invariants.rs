@@ -31,43 +31,21 @@ mod total_queue;
 mod unique_ids;
 mod watch;
 
+pub use bank::check as bank;
+pub use causal_reverse::check as causal_reverse;
+pub use echo::check as echo;
+pub use g2::check as g2;
+pub use lock::check as mutual_exclusion;
+pub use log::check as log;
+pub use long_fork::check as long_fork;
+pub use monotonic::check as monotonic;
+pub use total_queue::check as total_queue;
+pub use unique_ids::check as unique_ids;
+pub use watch::check as reliable_watch;
+
 use crate::findings::Findings;
 use crate::history::{EventType, History, OpView};
 use crate::value::Value;
-use crate::verdict::CheckerReport;
-
-/// Checks whether every read shows the correct total balance.
-pub fn bank(history: &History) -> CheckerReport {
-    bank_with(history, None, false)
-}
-
-/// Like [`bank()`], with a `total` that the caller knows, and for databases whose reads may be
-/// stale if `has_stale_reads` is set.
-pub fn bank_with(history: &History, total: Option<i64>, has_stale_reads: bool) -> CheckerReport {
-    let check = |history: &History| bank::check(history, total, has_stale_reads);
-    check_operations("bank", &["open", "transfer", "read"], check, history)
-}
-
-/// Checks whether readers of the same keys see their writes in the same order.
-pub fn long_fork(history: &History) -> CheckerReport {
-    check_operations("long-fork", &["read", "write", "txn"], long_fork::check, history)
-}
-
-/// Checks whether at most one insert per group succeeds, if each requires the group to be empty.
-pub fn g2(history: &History) -> CheckerReport {
-    check_operations("g2", &["insert", "read"], g2::check, history)
-}
-
-/// Checks whether a read that shows a row also shows all rows whose insertion had ended before
-/// the insertion of that row began.
-pub fn causal_reverse(history: &History) -> CheckerReport {
-    check_operations("causal-reverse", &["write", "insert", "read"], causal_reverse::check, history)
-}
-
-/// Checks whether counters never decrease and no two increments return the same value.
-pub fn monotonic(history: &History) -> CheckerReport {
-    check_operations("monotonic", &["inc", "read"], monotonic::check, history)
-}
 
 /// Returns whether the history is one of partitioned logs: whether the first step of any
 /// operation is a `send` or a `poll`.
@@ -79,65 +57,12 @@ pub fn is_log(history: &History) -> bool {
     })
 }
 
-/// Checks whether no client gets a lock while another holds it.
-pub fn mutual_exclusion(history: &History) -> CheckerReport {
-    let known = ["acquire", "write", "release", "read"];
-    check_operations("mutual-exclusion", &known, lock::check, history)
-}
-
-/// Checks whether watches report each change once, in order and without gaps.
-pub fn reliable_watch(history: &History) -> CheckerReport {
-    check_operations("reliable-watch", &["put", "watch"], watch::check, history)
-}
-
-/// Checks whether each reply repeats its request.
-pub fn echo(history: &History) -> CheckerReport {
-    check_operations("echo", &["echo"], echo::check, history)
-}
-
-/// Checks whether no identifier is generated twice.
-pub fn unique_ids(history: &History) -> CheckerReport {
-    check_operations("unique-ids", &["generate"], unique_ids::check, history)
-}
-
-/// Checks whether consumers of a partitioned log get all acknowledged messages, at consistent
-/// offsets.
-pub fn log(history: &History) -> CheckerReport {
-    check_operations("log", &log::OPERATIONS, log::check, history)
-}
-
-/// Checks whether every message that a queue accepted is delivered, in any order.
-pub fn total_queue(history: &History) -> CheckerReport {
-    check_operations("total-queue", &total_queue::OPERATIONS, total_queue::check, history)
-}
-
-/// Checks a history. The verdict is unknown if it has operations other than these, because they
-/// could mean anything.
-fn check_operations(
-    name: &str,
-    operations: &[&str],
-    check: impl Fn(&History) -> CheckerReport,
-    history: &History,
-) -> CheckerReport {
-    let odd = history.ops().find(|op| !operations.contains(&op.f().as_str()));
-    let Some(odd) = odd else { return check(history) };
-    CheckerReport::unknown(format!(
-        "event {} is `{}`, but {name} checks only {}",
-        odd.invoke.index,
-        odd.f(),
-        operations.join(", ")
-    ))
-}
-
 /// Returns the successful operations of this name, with their results.
 fn results<'a>(
-    history: &'a History,
-    f: &'a str,
-) -> impl Iterator<Item = (OpView<'a>, &'a Value)> + 'a {
-    history
-        .ops()
-        .filter(move |op| op.outcome == EventType::Ok && op.f().as_str() == f)
-        .filter_map(|op| Some((op, op.output()?)))
+    ops: impl Iterator<Item = OpView<'a>>,
+    f: &str,
+) -> impl Iterator<Item = (OpView<'a>, &'a Value)> {
+    ops.filter(move |op| op.f().as_str() == f).filter_map(|op| Some((op, op.output()?)))
 }
 
 #[cfg(test)]

@@ -42,6 +42,9 @@ use serde_json::json;
 /// The checker's name.
 pub const CHECKER: &str = "orders";
 
+/// The operations of this workload.
+const NAMES: [&str; 8] = ["place", "cancel", "read", "balance", "stock", "drain", "book", "audit"];
+
 /// Guarantees to check beyond those that every saga has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
@@ -60,8 +63,6 @@ struct Violation {
 
 /// Returns whether the operations are those of the workload `orders`, according to their names.
 pub fn fits(history: &History) -> bool {
-    const NAMES: [&str; 8] =
-        ["place", "cancel", "read", "balance", "stock", "drain", "book", "audit"];
     let mut names = history.ops().map(|op| op.f().as_str());
     history.ops().any(|op| op.f().as_str() == "place") && names.all(|name| NAMES.contains(&name))
 }
@@ -87,7 +88,7 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
         Err(why) => return CheckerReport::unknown(why),
     };
     let isolation = isolation::count(&facts);
-    let unfinished = final_phase::unfinished(history);
+    let unfinished = final_phase::unfinished(history).or_else(|| facts.outdated());
     let mut violations = transitions::check(&facts);
     violations.extend(effects::check(&facts));
     violations.extend(money::check(&facts));
@@ -97,7 +98,8 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     if options.isolated {
         violations.extend(isolation.violations());
     }
-    let mut findings = Findings::new(CHECKER);
+    let mut findings = Findings::new(CHECKER).only(history, &NAMES);
+    findings.need_real_time(history);
     findings.detail("orders", facts.orders.len());
     findings.detail("ended", json!(facts.ends()));
     findings.detail("compensated", facts.compensated());

@@ -5,43 +5,48 @@
 //! operations can be removed together.
 
 use crate::ddmin::ddmin;
-use crate::final_phase;
-use crate::history::{History, OpIndex, OpView};
+use crate::final_phase::is_phase;
+use crate::history::{History, OpIndex};
 use crate::linearizable::original;
-use std::convert::Infallible;
+use std::collections::BTreeSet;
+
+/// Operations, by their positions in the history.
+type Positions = BTreeSet<usize>;
 
 /// The maximum number of calls of `fails`.
 const CALLS_MAX: usize = 2000;
 
 /// Returns a part of `history` for which `fails` is true and from which no operation can be
-/// removed, according to at most `CALLS_MAX` calls of `fails`; the whole history if no part fails.
-/// The operations of the events in `evidence` are tried first. Events keep their index in
-/// `history` as the field `original-index`.
+/// removed; the whole history if no part fails. Ends early after `CALLS_MAX` calls of `fails`, or
+/// when `stop` returns true. The operations of the events in `evidence` are removed last, so that
+/// the part fails for the same reason. Events keep their index as the field `original-index`.
 pub fn reduce(
     history: &History,
     evidence: &[OpIndex],
+    stop: impl Fn() -> bool,
     mut fails: impl FnMut(&History) -> bool,
 ) -> History {
     let marked = original(history);
-    let mut named: Vec<usize> =
-        evidence.iter().filter_map(|index| Some(history.op_at(*index)?.position)).collect();
-    named.sort_unstable();
-    named.dedup();
-    let mut calls = 0;
-    let mut attempt = |best: &mut Option<History>, positions: &[usize]| {
-        calls += 1;
-        let is_kept = |op: &OpView<'_>| positions.binary_search(&op.position).is_ok();
-        let part = (calls <= CALLS_MAX).then(|| marked.part(is_kept, final_phase::is_phase));
-        let part = part.filter(|part| fails(part));
-        let found = part.is_some();
-        *best = part.or_else(|| best.take());
-        Ok::<bool, Infallible>(found)
-    };
-    let mut best = None;
-    let Ok(enough) = attempt(&mut best, &named);
-    let kept = if enough { named } else { (0..marked.operations().len()).collect() };
-    let Ok(()) = ddmin(&mut best, kept, &mut attempt);
-    best.unwrap_or(marked)
+    let part = |kept: &Positions| marked.part(|op| kept.contains(&op.position), is_phase);
+    let mut calls = 0..CALLS_MAX;
+    let mut best: Positions = (0..history.operations().len()).collect();
+    let named = evidence.iter().filter_map(|index| Some(history.op_at(*index)?.position));
+    for fixed in [named.collect(), Positions::new()] {
+        let others = best.difference(&fixed).copied().collect();
+        let mut attempt = |best: &mut Positions, others: &[usize]| {
+            calls.next().filter(|_| !stop()).ok_or(())?;
+            let kept = others.iter().chain(&fixed).copied().collect();
+            let is_failing = fails(&part(&kept));
+            if is_failing {
+                *best = kept;
+            }
+            Ok(is_failing)
+        };
+        if ddmin(&mut best, others, &mut attempt) == Err(()) {
+            break;
+        }
+    }
+    if best.len() < history.operations().len() { part(&best) } else { marked }
 }
 
 #[cfg(test)]
@@ -63,11 +68,15 @@ mod tests {
         let has =
             |part: &History, value: i64| part.ops().any(|op| op.input().as_int() == Some(value));
         for evidence in [vec![], vec![OpIndex(6), OpIndex(60)], vec![OpIndex(2)]] {
-            let small = reduce(&history, &evidence, |part| has(part, 3) && has(part, 30));
+            let small = reduce(&history, &evidence, || false, |part| has(part, 3) && has(part, 30));
             let values: Vec<_> = small.ops().map(|op| op.input().as_int()).collect();
             assert_eq!(values, [Some(3), Some(30)], "from {evidence:?}");
         }
-        let whole = reduce(&history, &[], |_| false);
+        let whole = reduce(&history, &[], || false, |_| false);
         assert_eq!(whole.operations().len(), 40);
+        assert_eq!(reduce(&history, &[], || true, |_| true).operations().len(), 40);
+        let either =
+            |part: &History| has(part, 3) && has(part, 35) || has(part, 20) && has(part, 21);
+        assert!(has(&reduce(&history, &[OpIndex(6)], || false, either), 3));
     }
 }

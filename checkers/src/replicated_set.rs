@@ -116,7 +116,10 @@ struct Tally {
 pub fn check(history: &History) -> CheckerReport {
     let begin = final_phase::begin(history).map(|event| event.index);
     let unfinished = final_phase::unfinished(history);
-    let (mut findings, mut tally) = (Findings::new("set"), Tally::default());
+    let mut findings = Findings::new("set").only(history, &["add", "broadcast", "remove", "read"]);
+    findings.need_real_time(history);
+    findings.need_empty_start(history);
+    let mut tally = Tally::default();
     for group in history.by_key().groups() {
         let mut set = Set::new(history, &group, begin, &mut findings);
         if let Some(why) = &unfinished {
@@ -155,19 +158,17 @@ impl<'a> Set<'a> {
                     let number = set.number(op.input());
                     set.elements[number].removed(op);
                 }
-                "read" => {}
-                f => findings.undecided(|| {
-                    format!("{f} (event {}) is not an operation of a set", op.invoke.index)
-                }),
+                _ => {}
             }
         }
         for op in group.ops().filter(|op| op.f().as_str() == "read") {
             match op.output().map(|value| (value, value.as_items())) {
                 Some((_, Some(elements))) => set.read(Read { op, elements }),
                 Some((Value::Null, None)) => set.read(Read { op, elements: &[] }),
-                Some((other, None)) => findings.undecided(|| {
-                    format!("the read at event {} returned {other}, not a list", op.invoke.index)
-                }),
+                Some((other, None)) => findings.give_up(format!(
+                    "the read at event {} returned {other}, not a list",
+                    op.invoke.index
+                )),
                 None => {}
             }
         }

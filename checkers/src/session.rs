@@ -93,7 +93,10 @@ pub fn check(history: &History) -> CheckerReport {
     let mut broken = Vec::new();
     for guarantee in Guarantee::ALL {
         let name = guarantee.model().name();
-        let found = cycles(&sessions, &demands, |demand| demand.is_of(guarantee));
+        let mut found = cycles(&sessions, &demands, |demand| demand.is_of(guarantee));
+        if guarantee == Guarantee::WritesFollowReads && found.is_empty() {
+            found.extend(demand::read_of_own_future(&sessions).map(|demand| vec![demand]));
+        }
         let valid = if found.is_empty() { Valid::True } else { Valid::False };
         models.insert(name.to_owned(), valid);
         details.insert(name.into(), found.len().into());

@@ -7,7 +7,8 @@
 //! * Events are renumbered if their indices are not consecutive from 0. The field
 //!   `original-index` keeps the old index.
 //! * An event whose time is missing, negative or earlier than that of the previous event gets the
-//!   time of the previous event. The order of the file counts, as it does for Jepsen.
+//!   time of the previous event. The order of the file counts, as it does for Jepsen, unless it
+//!   lists whole operations one after the other (see `merge_by_time`).
 //! * The tuples `[key value]` of `jepsen.independent` are split into key and value (see
 //!   `tuples`).
 //! * In transactions, `:r`, `:w` and `:append` become strings, as in our own files. They become
@@ -159,6 +160,7 @@ pub(super) fn assemble(
     mut notes: Notes,
 ) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     name_processes(&mut drafts, &mut notes)?;
+    merge_by_time(&mut drafts, &mut notes);
     tuples::split(&mut drafts, options.tuples, &mut notes)?;
     if options.synthesise {
         drafts = synthesis::complete(drafts, &mut notes);
@@ -200,15 +202,39 @@ pub(super) fn assemble(
 
 const ORIGINAL_INDEX: &str = "original-index";
 
+/// Sorts events by time if only their times show which operations overlapped: each completion
+/// directly follows its invocation, as in the concatenated files of several clients. The order of
+/// such a file would claim that all operations were sequential.
+fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) {
+    let is_indexed = drafts.is_sorted_by(|a, b| a.index < b.index);
+    if is_indexed || drafts.is_sorted_by_key(|draft| draft.time) {
+        return;
+    }
+    let (mut latest, mut places, mut previous) = (BTreeMap::new(), Vec::new(), None);
+    for Draft { time, process, kind, .. } in &*drafts {
+        let ends = *kind != EventType::Invoke && *process != Some(Process::Nemesis);
+        let before = latest.insert(process, *time).flatten();
+        if time.is_none() || *time < before || ends && previous != Some(process) {
+            return;
+        }
+        previous = Some(process);
+        // At equal times, operations begin before others end, but a process keeps its order.
+        places.push((*time, ends || *time == before));
+    }
+    let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
+    placed.sort_by_key(|(place, _)| *place);
+    drafts.extend(placed.into_iter().map(|(_, draft)| draft));
+    notes.add("the file lists operations one after the other, so events were sorted by time");
+}
+
 /// Assigns a process to each event that has none.
 fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> Result<(), (usize, ReadErrorKind)> {
     let known = drafts.iter().filter_map(|draft| match draft.process {
         Some(Process::Client(number)) => Some(number),
         _ => None,
     });
-    let Some(mut fresh) = known.max().map_or(Some(0), |max| max.checked_add(1)) else {
-        return Ok(()); // All numbers are in use, so events without a process remain errors.
-    };
+    let last = known.max();
+    let mut fresh = (last.unwrap_or(0)..=u64::MAX).skip(usize::from(last.is_some()));
     let mut open: Vec<(u64, Name, Value)> = Vec::new();
     for draft in drafts.iter_mut().filter(|draft| draft.process.is_none()) {
         notes.count("had no process and got one");
@@ -219,16 +245,12 @@ fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> Result<(), (usize,
             _ => open.iter().position(fits),
         };
         let number = match found {
-            Some(found) if open[found + 1..].iter().any(fits) => {
-                let missing = ReadErrorKind::Missing { field: "process", expected: PROCESS };
-                return Err((draft.at, missing));
-            }
-            Some(found) => open.swap_remove(found).0,
-            None => {
-                fresh += 1;
-                fresh - 1
-            }
+            Some(found) if open[found + 1..].iter().any(fits) => None,
+            Some(found) => Some(open.swap_remove(found).0),
+            None => fresh.next(),
         };
+        let missing = ReadErrorKind::Missing { field: "process", expected: PROCESS };
+        let number = number.ok_or((draft.at, missing))?;
         draft.process = Some(Process::Client(number));
         if draft.kind == EventType::Invoke {
             open.push((number, draft.f.clone(), draft.value.clone()));

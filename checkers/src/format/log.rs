@@ -37,6 +37,8 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
     let mut open: BTreeMap<Process, Value> = BTreeMap::new();
     let mut begin = 0;
     let mut fields = None;
+    // Whether the current entry, which may have several lines, is from another part of Jepsen.
+    let mut is_other = false;
     for line in text.split_inclusive('\n') {
         let (at, whole) = (begin, line.ends_with('\n'));
         begin += line.len();
@@ -47,9 +49,11 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
         }
         let Some(skip) = event_begin(line) else {
             let is_log = LEVELS.iter().any(|level| line.contains(level));
+            is_other |= is_log;
             match drafts.last_mut().and_then(|draft: &mut Draft| draft.error.as_mut()) {
                 _ if line.is_empty() => {}
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
+                _ if is_other => {}
                 // An error printed as plain text can have several lines.
                 Some(Value::Str(error)) => *error = format!("{error}\n{line}").into(),
                 _ => {
@@ -59,6 +63,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
             }
             continue;
         };
+        is_other = false;
         match line_draft(at, line, skip, &mut names) {
             Ok(mut draft) => {
                 apply_conventions(&mut draft, &mut open);
@@ -78,17 +83,19 @@ const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
 
 /// Returns where the event of a line begins, or `None` if it has none. The name of the logger is
 /// followed by ` - `, by a blank or by a colon, depending on the version of Jepsen. Without the
-/// name, the line begins with the process, unless it begins with a date.
+/// name, the line begins with the process.
 fn event_begin(line: &str) -> Option<usize> {
-    if let Some(mark) = line.find(MARK) {
-        let rest = &line[mark + MARK.len()..];
-        let event = rest.trim_start_matches(':').trim_start();
-        let event = event.strip_prefix("- ").unwrap_or(event);
-        let begins = event.starts_with(|c: char| c.is_ascii_digit() || c == ':');
-        return begins.then(|| line.len() - event.len());
+    let (first, rest) = line.split_once([' ', '\t']).unwrap_or((line, ""));
+    let is_process = first.starts_with(':') || first.parse::<u64>().is_ok();
+    let marked = [MARK, "jepsen.print"].iter().find_map(|mark| line.split_once(mark));
+    // The error of an event may mention the logger, too.
+    if is_process && (marked.is_none() || rest.trim_start().starts_with(':')) {
+        return Some(0);
     }
-    let is_date = line.as_bytes().get(4) == Some(&b'-');
-    (!is_date && line.starts_with(|c: char| c.is_ascii_digit() || c == ':')).then_some(0)
+    let event = marked?.1.trim_start_matches(':').trim_start();
+    let event = event.strip_prefix("- ").unwrap_or(event);
+    let begins = event.starts_with(|c: char| c.is_ascii_digit() || c == ':');
+    begins.then(|| line.len() - event.len())
 }
 
 /// Adds the node and the extra fields from the line before the event.

@@ -27,7 +27,7 @@ impl History {
     /// Returns the elements that each list had at first, or `None` if there are other objects.
     fn earlier_elements(&self) -> Option<BTreeMap<Object<'_>, Value>> {
         let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
-        for op in self.ops() {
+        for op in self.ops().filter(|op| !is_setup(op)) {
             for step in op.output().unwrap_or(op.input()).as_list()? {
                 let [name, key, value] = step.as_list()? else { return None };
                 match (name.as_str()?, value.as_items()) {
@@ -55,7 +55,7 @@ impl History {
     /// Returns the values that each register had at first, or `None` if there are other objects.
     fn earlier_values(&self) -> Option<BTreeMap<Object<'_>, Value>> {
         let mut accesses: Vec<Access<'_>> = Vec::new();
-        for op in self.ops() {
+        for op in self.ops().filter(|op| !is_setup(op)) {
             collect(&op, &mut accesses)?;
         }
         // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
@@ -130,6 +130,11 @@ impl History {
     }
 }
 
+/// Returns whether an operation is an `init` of Jepsen that is neither a write nor a transaction.
+fn is_setup(op: &OpView<'_>) -> bool {
+    op.verb() == "init" && op.input().as_list().is_none()
+}
+
 /// The key of an operation, and the object that it accesses within a transaction.
 type Object<'a> = (Option<&'a Value>, Option<&'a Value>);
 
@@ -161,7 +166,7 @@ fn collect<'a>(op: &OpView<'a>, accesses: &mut Vec<Access<'a>>) -> Option<()> {
             add(None, old, false);
             add(None, new, true);
         }
-        "txn" => {
+        "txn" | "init" => {
             for step in output.as_list()? {
                 let [name, key, rest @ ..] = step.as_list()? else { return None };
                 let value = rest.first().unwrap_or(&Value::Null);

@@ -34,6 +34,7 @@ impl<'a> OpView<'a> {
             "put" | "w" => "write",
             // Keys that do not exist are read as `null`.
             "delete" | "del" if self.input().is_null() => "write",
+            "init" if matches!(self.input(), Value::Int(_) | Value::Str(_)) => "write",
             "lock" => "acquire",
             "unlock" => "release",
             "inc" | "increment" | "dec" | "decrement" => "add",

@@ -148,7 +148,7 @@ fn check_same(
         return Err(HistoryError::Name { at: event.index, invoke, invoked, found });
     }
     match &event.key {
-        Some(found) if key != Some(found) => Err(HistoryError::Key {
+        Some(found) if !found.is_null() && key != Some(found) => Err(HistoryError::Key {
             at: event.index,
             invoke,
             invoked: key.cloned().unwrap_or_default(),

@@ -7,10 +7,11 @@
 //! exist, because an `open` or, without one, a read with balances has ended, a read may show no
 //! balance at all. If reads may be stale, it always may. A list contains the balances of accounts
 //! 0, 1, ... Sums are exact. A read with a balance that is not an integer is not checked, and the
-//! verdict is then at best "unknown".
+//! verdict is then at best "unknown". Each key is a bank of its own.
 
 use super::{Findings, results};
-use crate::history::{History, OpIndex, OpView};
+use crate::final_phase::of_key;
+use crate::history::{EventType::Fail, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::describe::describe;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -27,32 +28,38 @@ struct Bank {
     opened: Option<OpIndex>,
 }
 
-/// Checks a history.
-pub(super) fn check(history: &History, total: Option<i64>, has_stale_reads: bool) -> CheckerReport {
-    let mut findings = Findings::new("bank");
-    let mut bank = match Bank::of(history) {
-        Ok(bank) => Bank { opened: bank.opened.filter(|_| !has_stale_reads), ..bank },
-        Err(why) => return CheckerReport::unknown(why),
-    };
-    bank.total = total.map_or(bank.total, i128::from);
-    let (mut reads, mut lowest, mut highest) = (0, bank.total, bank.total);
-    for (op, balances) in results(history, "read") {
-        reads += 1;
-        if let Some(sum) = check_read(&bank, op, balances, &mut findings) {
-            (lowest, highest) = (lowest.min(sum), highest.max(sum));
+/// Checks whether every read shows the correct total balance. The caller may know the `total`, and
+/// that the database `has_stale_reads`.
+pub fn check(history: &History, total: Option<i64>, has_stale_reads: bool) -> CheckerReport {
+    let mut findings = Findings::new("bank").only(history, &["open", "transfer", "read"]);
+    let mut reads = 0;
+    let banks = history.by_key();
+    for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
+        let mut bank = match Bank::of(&group, total) {
+            Ok(bank) => bank,
+            Err(why) => return CheckerReport::unknown(why),
+        };
+        bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
+        let (mut lowest, mut highest) = (bank.total, bank.total);
+        for (op, balances) in results(group.ops(), "read") {
+            if let Some(sum) = check_read(&bank, op, balances, &mut findings) {
+                (reads, lowest, highest) = (reads + 1, lowest.min(sum), highest.max(sum));
+            }
+        }
+        for (name, sum) in [("total", bank.total), ("lowest", lowest), ("highest", highest)] {
+            findings.detail(&format!("{name}{}", of_key(group.key)), &Value::integer(sum));
         }
     }
-    for (name, sum) in [("total", bank.total), ("lowest", lowest), ("highest", highest)] {
-        findings.detail(name, &Value::integer(sum));
-    }
-    findings.report(reads, "no read succeeded")
+    findings.report(reads, "no read returned any balances")
 }
 
 impl Bank {
     /// Determines the properties. Returns an error if `open` is malformed.
-    fn of(history: &History) -> Result<Bank, String> {
-        let Some(op) = history.ops().find(|op| op.f().as_str() == "open") else {
-            let (total, opened) = usual_total(history);
+    fn of(group: &KeyGroup<'_>, total: Option<i64>) -> Result<Bank, String> {
+        let opens = group.ops().filter(|op| op.f().as_str() == "open");
+        let Some(op) = opens.min_by_key(|op| (op.output().is_none(), op.outcome == Fail)) else {
+            let (usual, opened) = usual_total(group);
+            let total = total.map_or(usual, i128::from);
             return Ok(Bank { total, accounts: None, negative: false, opened });
         };
         let (open, index) = (op.input(), op.invoke.index);
@@ -63,11 +70,11 @@ impl Bank {
                 Err(format!("event {index} has the {name} {other}, which is not an integer"))
             }
         };
-        let total = number("total")?;
+        let total = total.or(number("total")?);
         let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
         let negative = matches!(open.get("negative"), Some(Value::Bool(true)));
         let accounts = number("accounts")?;
-        let opened = results(history, "open").filter_map(|(op, _)| op.complete);
+        let opened = results(group.ops(), "open").filter_map(|(op, _)| op.complete);
         let opened = opened.map(|event| event.index).min();
         Ok(Bank { total: i128::from(total), accounts, negative, opened })
     }
@@ -88,10 +95,10 @@ impl Bank {
 }
 
 /// Returns the total that most reads show, and the first event at which a read had shown balances.
-fn usual_total(history: &History) -> (i128, Option<OpIndex>) {
+fn usual_total(group: &KeyGroup<'_>) -> (i128, Option<OpIndex>) {
     let mut totals: BTreeMap<i128, (usize, Reverse<usize>)> = BTreeMap::new();
     let mut opened = None;
-    for (op, balances) in results(history, "read") {
+    for (op, balances) in results(group.ops(), "read") {
         let balances = balances_of(balances).unwrap_or_default();
         let amounts = balances.iter().map(|(_, amount)| amount.as_int().map(i128::from));
         if !balances.is_empty()
@@ -203,7 +210,7 @@ mod tests {
         let history = bank_with_read(false, r#"{"0":null,"1":null}"#);
         let valid = [false, true]
             .map(|has_stale_reads| super::check(&history, None, has_stale_reads).valid);
-        assert_eq!(valid, [Valid::False, Valid::True]);
+        assert_eq!(valid, [Valid::False, Valid::Unknown], "no read shows a balance");
     }
 
     #[test]

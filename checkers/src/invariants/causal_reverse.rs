@@ -15,7 +15,7 @@
 
 use super::{EventType, Findings, results};
 use crate::history::{History, OpIndex, OpView};
-use crate::linearizable::describe::describe;
+use crate::linearizable::describe::{counted, describe};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,9 +29,10 @@ struct Table<'a> {
     ended: BTreeMap<OpIndex, OpView<'a>>,
 }
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("causal-reverse");
+/// Checks whether rows become visible in the order of their insertion.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("causal-reverse").only(history, &["write", "insert", "read"]);
+    findings.need_real_time(history);
     let mut tables: BTreeMap<Option<&Value>, Table<'_>> = BTreeMap::new();
     for op in history.ops().filter(|op| matches!(op.f().as_str(), "write" | "insert")) {
         let table = tables.entry(op.key()).or_default();
@@ -44,7 +45,7 @@ pub(super) fn check(history: &History) -> CheckerReport {
         }
     }
     let mut reads = 0;
-    for (read, rows) in results(history, "read") {
+    for (read, rows) in results(history.ops(), "read") {
         reads += 1;
         let index = read.invoke.index;
         let rows: BTreeSet<&Value> = match rows.as_items() {
@@ -103,7 +104,7 @@ fn is_possible(insertion: &OpView<'_>, read: &OpView<'_>) -> bool {
 /// Describes a read without listing its many rows.
 fn reader(read: &OpView<'_>) -> String {
     let rows = read.output().and_then(Value::as_items).map_or(0, <[Value]>::len);
-    format!("A read of {rows} rows by client {}", read.process())
+    format!("A read of {} by client {}", counted(rows, "row"), read.process())
 }
 
 #[cfg(test)]

@@ -1,18 +1,19 @@
 //! Echo: a node must answer each request, and repeat exactly what it received.
 
 use super::Findings;
-use crate::final_phase::node;
+use crate::final_phase::{disturbance, node};
 use crate::history::{History, OpView};
-use crate::recovery::INTERRUPTED;
+use crate::value::Value;
 use crate::verdict::CheckerReport;
 
 /// Events that excuse a node from answering.
-const EXCUSES: [&str; 3] = ["kill", "pause", INTERRUPTED];
+const EXCUSES: [&str; 2] = ["kill", "pause"];
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("echo");
-    let excused = history.nemesis().any(|event| EXCUSES.contains(&event.f.as_str()));
+/// Checks whether each reply repeats its request.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("echo").only(history, &["echo"]);
+    let excused = disturbance(history).is_some()
+        || history.nemesis().any(|event| EXCUSES.contains(&event.f.as_str()));
     let name = |op: &OpView<'_>| match node(op) {
         "" => "The node".to_owned(),
         node => node.to_owned(),
@@ -23,7 +24,9 @@ pub(super) fn check(history: &History) -> CheckerReport {
         match op.output() {
             Some(reply) => {
                 answered += 1;
-                if reply != request {
+                // Maelstrom records the whole body of the reply.
+                let is_body = reply.get("type").and_then(Value::as_str) == Some("echo_ok");
+                if reply != request && !(is_body && reply.get("echo") == Some(request)) {
                     let explain = || {
                         format!("{} should have echoed {request}, but answered {reply}.", name(&op))
                     };

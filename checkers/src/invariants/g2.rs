@@ -8,12 +8,15 @@ use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::BTreeMap;
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("g2");
+/// Checks whether at most one insert per group succeeds, if each requires the group to be empty.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("g2").only(history, &["insert", "read"]);
     let mut first: BTreeMap<&Value, OpView<'_>> = BTreeMap::new();
     let mut inserted = 0;
-    for (op, _) in results(history, "insert") {
+    // Some clients report by `false` that the group was not empty.
+    for (op, _) in
+        results(history.ops(), "insert").filter(|(_, result)| **result != Value::Bool(false))
+    {
         let Some(group) = op.key() else {
             findings.undecided(|| format!("event {} inserts into no group", op.invoke.index));
             continue;

@@ -16,7 +16,8 @@
 //! process that ended last.
 
 use super::{EventType, Findings};
-use crate::history::{Event, History, Nanos, OpView, Process};
+use crate::findings::moment;
+use crate::history::{Event, History, OpView, Process};
 use crate::linearizable::falling_tokens;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -42,8 +43,7 @@ impl Section<'_> {
     }
 
     fn words(&self) -> String {
-        let seconds = |time: Nanos| format!("{:.3} s", time.0 as f64 / 1e9);
-        let [begin, end] = self.span().map(|event| seconds(event.time));
+        let [begin, end] = self.span().map(moment);
         format!("client {} from {begin} to {end}", self.acquire.process())
     }
 
@@ -52,9 +52,11 @@ impl Section<'_> {
     }
 }
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("mutual-exclusion");
+/// Checks whether no client gets a lock while another holds it.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings =
+        Findings::new("mutual-exclusion").only(history, &["acquire", "write", "release", "read"]);
+    findings.need_real_time(history);
     let mut held = 0;
     for (lock, mut sections) in sections(history) {
         held += sections.len();

@@ -56,12 +56,14 @@ use steps::Steps;
 /// The operations that consist of steps.
 pub(super) const TRANSACTIONS: [&str; 3] = ["send", "poll", "txn"];
 /// All operations of this workload.
-pub(super) const OPERATIONS: [&str; 7] =
+const OPERATIONS: [&str; 7] =
     ["send", "poll", "txn", "assign", "subscribe", "crash", "debug-topic-partitions"];
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("log");
+/// Checks whether consumers of a log get all acknowledged messages, at consistent offsets.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("log").only(history, &OPERATIONS);
+    findings.need_real_time(history);
+    findings.need_empty_start(history);
     let mut steps = Steps::of(history, &mut findings);
     let offsets = offsets::check(&mut steps, &mut findings);
     let readings = consumers::check(&steps, &offsets, &mut findings);

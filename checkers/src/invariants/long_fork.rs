@@ -20,9 +20,9 @@ use std::collections::BTreeMap;
 /// A micro-operation: its type, its key and its value.
 type MicroOp<'a> = (&'a str, &'a Value, &'a Value);
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("long-fork");
+/// Checks whether readers of the same keys see their writes in the same order.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("long-fork").only(history, &["read", "write", "txn"]);
     // The number of each key, and the value that was written to it.
     let mut keys: BTreeMap<&Value, (u32, Option<&Value>)> = BTreeMap::new();
     let mut reads: Vec<(OpView<'_>, Vec<MicroOp<'_>>)> = Vec::new();
@@ -53,7 +53,7 @@ pub(super) fn check(history: &History) -> CheckerReport {
         let read = (keys.len() + number) as u32;
         for (_, key, value) in done {
             let (key_number, written) = keys[key];
-            if value.is_null() {
+            if *value == history.initial() {
                 edges.push((read, key_number));
             } else if written == Some(value) {
                 edges.push((key_number, read));

@@ -43,9 +43,10 @@ struct Floor<'a> {
     ended: i64,
 }
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("monotonic");
+/// Checks whether counters never decrease and no two increments return the same value.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("monotonic").only(history, &["inc", "read"]);
+    findings.need_real_time(history);
     let mut counters: BTreeMap<Option<&Value>, Counter<'_>> = BTreeMap::new();
     let mut own: BTreeMap<(Process, Option<&Value>), LastResult<'_>> = BTreeMap::new();
     let mut floors: BTreeMap<usize, Floor<'_>> = BTreeMap::new();
@@ -119,7 +120,7 @@ impl<'a> Counter<'a> {
         let below = self.least.filter(|(limit, _)| most < *limit);
         let contradicted = above.map(|(limit, by)| ("most", limit + self.begun, by));
         let contradicted =
-            contradicted.or(below.map(|(limit, by)| ("least", limit + included, by)));
+            contradicted.or(below.map(|(limit, by)| ("least", limit.saturating_add(included), by)));
         if let Some((at, limit, by)) = contradicted {
             findings.add("impossible-value", [by, op], || {
                 format!(

@@ -42,7 +42,7 @@ use rustc_hash::FxBuildHasher;
 use std::collections::BinaryHeap;
 
 /// The operations of this workload.
-pub(super) const OPERATIONS: [&str; 4] = ["enqueue", "dequeue", "drain", "redrive"];
+const OPERATIONS: [&str; 4] = ["enqueue", "dequeue", "drain", "redrive"];
 
 /// An event after all others.
 const NEVER: OpIndex = OpIndex(u32::MAX);
@@ -86,9 +86,12 @@ struct Queue<'a> {
 /// position of its operation in the history.
 type Missing = (OpIndex, usize);
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let (mut findings, mut counts) = (Findings::new("total-queue"), Counts::default());
+/// Checks whether every message that a queue accepted is delivered, in any order.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("total-queue").only(history, &OPERATIONS);
+    findings.need_real_time(history);
+    findings.need_empty_start(history);
+    let mut counts = Counts::default();
     let unfinished = final_phase::unfinished(history);
     for group in history.by_key().groups() {
         let queue = Queue::of(&group, &mut findings);
@@ -176,10 +179,10 @@ impl<'a> Queue<'a> {
         }
         match (op.outcome, values) {
             (EventType::Ok, Some(_)) => self.empty.push(op),
-            (EventType::Ok, None) => findings.undecided(|| {
-                let index = op.invoke.index;
-                format!("the drain at event {index} did not report the messages that it removed")
-            }),
+            (EventType::Ok, None) => findings.give_up(format!(
+                "the drain at event {} did not report the messages that it removed",
+                op.invoke.index
+            )),
             _ => self.taken_away = usize::MAX,
         }
     }
@@ -207,11 +210,10 @@ impl<'a> Queue<'a> {
             if let Some(first) = taken.iter().min_by_key(|op| end(op))
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
-                findings.add(
-                    "unexpected",
-                    sent.first().into_iter().chain([first]).copied(),
-                    || format!("Message {value}{} was delivered before it was sent.", of_key(key)),
-                );
+                let when = if sent.is_empty() { "but never" } else { "before it was" };
+                let explain =
+                    || format!("Message {value}{} was delivered {when} sent.", of_key(key));
+                findings.add("unexpected", sent.iter().take(1).chain([first]).copied(), explain);
             } else if acknowledged > 0 {
                 never_delivered(sent, taken, &mut missing);
             }

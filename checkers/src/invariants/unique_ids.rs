@@ -7,14 +7,14 @@ use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::BTreeMap;
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("unique-ids");
-    let mut first: BTreeMap<&Value, OpView<'_>> = BTreeMap::new();
+/// Checks whether no identifier is generated twice for one key.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("unique-ids").only(history, &["generate"]);
+    let mut first: BTreeMap<(Option<&Value>, &Value), OpView<'_>> = BTreeMap::new();
     let mut generated = 0;
-    for (op, id) in results(history, "generate") {
+    for (op, id) in results(history.ops(), "generate") {
         generated += 1;
-        let earlier = *first.entry(id).or_insert(op);
+        let earlier = *first.entry((op.key(), id)).or_insert(op);
         if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {
                 format!(

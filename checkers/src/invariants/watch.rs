@@ -67,16 +67,26 @@ const MISSED: &str = "missed-change";
 struct Store<'a> {
     /// All known changes, each with its value and the operation that shows it.
     changes: BTreeMap<Change<'a>, (&'a Value, OpView<'a>)>,
-    /// The successful put of each revision.
+    /// The put of each revision, if it is known.
     puts: BTreeMap<i64, OpView<'a>>,
-    /// The puts that wrote each pair without returning a revision. Those that may have succeeded
-    /// are removed when they explain a change.
-    attempts: BTreeMap<Pair<'a>, Vec<OpView<'a>>>,
+    /// The puts that wrote each pair without returning a revision.
+    attempts: BTreeMap<Pair<'a>, Attempts<'a>>,
 }
 
-/// Checks a history.
-pub(super) fn check(history: &History) -> CheckerReport {
-    let mut findings = Findings::new("reliable-watch");
+/// The unsuccessful puts of a pair.
+#[derive(Default)]
+struct Attempts<'a> {
+    /// Those of unknown outcome, in the order of their invocations.
+    crashed: Vec<OpView<'a>>,
+    /// The number of these that explain a change already.
+    used: usize,
+    failed: Option<OpView<'a>>,
+}
+
+/// Checks whether watches report each change once, in order and without gaps.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("reliable-watch").only(history, &["put", "watch"]);
+    findings.need_real_time(history);
     let mut store = Store::default();
     for op in history.ops().filter(|op| op.f().as_str() == "put") {
         if store.put(op).is_none() {
@@ -125,7 +135,7 @@ pub(super) fn check(history: &History) -> CheckerReport {
 
 fn malformed(op: &OpView<'_>, findings: &mut Findings) {
     let index = op.invoke.index;
-    findings.undecided(|| format!("the argument or the result of event {index} is malformed"));
+    findings.give_up(format!("the argument or the result of event {index} is malformed"));
 }
 
 /// Returns the pairs that a put wrote.
@@ -156,7 +166,11 @@ impl<'a> Store<'a> {
     fn put(&mut self, op: OpView<'a>) -> Option<()> {
         let Some(output) = op.output() else {
             for pair in pairs(op.input())? {
-                self.attempts.entry(pair).or_default().push(op);
+                let attempts = self.attempts.entry(pair).or_default();
+                match op.outcome {
+                    EventType::Fail => attempts.failed = Some(op),
+                    _ => attempts.crashed.push(op),
+                }
             }
             return Some(());
         };
@@ -202,22 +216,21 @@ impl<'a> Store<'a> {
             });
             return;
         }
-        let tried = self.attempts.get_mut(&(key, value));
-        let possible = tried.as_ref().and_then(|puts| {
-            let made = |put: &OpView<'_>| put.outcome == EventType::Info;
-            puts.iter().position(|put| made(put) && Some(put.invoke.index) < end)
-        });
-        match (tried, possible) {
-            (Some(puts), Some(at)) => drop(puts.remove(at)),
-            (tried, _) => {
-                let before = self.puts.first_key_value().is_none_or(|(first, _)| revision < *first);
-                let put = tried.and_then(|puts| puts.first().copied());
-                if put.is_some() || !before {
-                    findings.add("unexpected-change", put.into_iter().chain([by]), || {
-                        format!("{}, but no put can have written it.", what())
-                    });
-                    return;
-                }
+        let Attempts { crashed, used, failed } = self.attempts.entry((key, value)).or_default();
+        let is_early = self.puts.first_key_value().is_none_or(|(first, _)| revision < *first);
+        if !is_early || failed.is_some() && crashed.is_empty() {
+            let next = crashed.get(*used).copied();
+            let Some(put) = next.filter(|put| Some(put.invoke.index) < end) else {
+                let explain = || format!("{}, but no put can have written it.", what());
+                let ops = next.or(*failed).into_iter().chain([by]);
+                return findings.add("unexpected-change", ops, explain);
+            };
+            *used += 1;
+            if crashed.len() == 1 {
+                // Only this put can have made the change, so its other changes are known too.
+                self.puts.insert(revision, put);
+                let written = pairs(put.input()).unwrap_or_default().into_iter();
+                self.changes.extend(written.map(|(key, value)| ((revision, key), (value, put))));
             }
         }
         self.changes.insert(change, (value, by));

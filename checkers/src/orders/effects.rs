@@ -55,7 +55,8 @@ fn partial(
         if order.effects.iter().all(|effect| effect.at > read) {
             return None;
         }
-        let (done, _) = COMPENSATIONS.iter().find(|(step, undo)| count(step) > count(undo))?;
+        let (step, undo) = COMPENSATIONS.iter().find(|(step, undo)| count(step) != count(undo))?;
+        let done = if count(step) > count(undo) { step } else { undo };
         let explanation =
             format!("{}, but there is no such order{}", took_effect(done, id), of(order));
         return Some(violation("orphan-effect", id, order, explanation));

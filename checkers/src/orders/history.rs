@@ -167,9 +167,10 @@ impl<'h> OrderHistory<'h> {
         // Each audit returns the whole ledger, so only the last one of each service counts.
         let mut audits: BTreeMap<Option<&str>, OpView<'_>> = BTreeMap::new();
         for op in history.ops() {
-            let key = op.key().and_then(Value::as_str).unwrap_or_default();
+            let no_name = || format!("the key of event {} is not a string", op.invoke.index);
+            let key = || op.key().map_or(Some(""), Value::as_str).ok_or_else(no_name);
             match op.f().as_str() {
-                "place" | "cancel" | "read" => facts.of_order(op, key)?,
+                "place" | "cancel" | "read" => facts.of_order(op, key()?)?,
                 "balance" | "stock" => {
                     let Some(output) = op.output() else { continue };
                     let [amount, version] = output.as_list().unwrap_or_default() else {
@@ -178,7 +179,7 @@ impl<'h> OrderHistory<'h> {
                     let (Some(amount), Some(version)) = (amount.as_int(), version.as_int()) else {
                         return Err(malformed(op, "[amount, entries]"));
                     };
-                    facts.reads.push((op, key, amount, version));
+                    facts.reads.push((op, key()?, amount, version));
                 }
                 "drain" if op.output() == Some(&Value::Int(0)) => {
                     facts.drained.get_or_insert(op);
@@ -221,7 +222,7 @@ impl<'h> OrderHistory<'h> {
     fn read_book(&mut self, op: OpView<'h>) -> Result<(), String> {
         let Some(book) = op.output() else { return Ok(()) };
         let offset = offset(op, book)?;
-        for item in items(book, "orders") {
+        for item in items(op, book, "orders")? {
             let [details, stage] = item.as_list().unwrap_or_default() else {
                 return Err(malformed(op, "[order, stage]"));
             };
@@ -237,7 +238,7 @@ impl<'h> OrderHistory<'h> {
             order.details = Some(details);
             order.last = Some(stage);
         }
-        for item in items(book, "moves") {
+        for item in items(op, book, "moves")? {
             let Some(id) = text(item, "order") else {
                 return Err(malformed(op, "an order in each move"));
             };
@@ -272,7 +273,7 @@ impl<'h> OrderHistory<'h> {
         }
         let initial = int(op, value, "initial")?;
         let mut audit = Audit { op, initial, accounts, entries: BTreeMap::new() };
-        for item in items(value, "effects") {
+        for item in items(op, value, "effects")? {
             let (Some(order), Some(step), Some(account)) =
                 (text(item, "order"), text(item, "step"), text(item, "account"))
             else {
@@ -291,7 +292,7 @@ impl<'h> OrderHistory<'h> {
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);
         }
-        for item in items(value, "repeats") {
+        for item in items(op, value, "repeats")? {
             if let [order, step, count] = item.as_list().unwrap_or_default()
                 && let (Some(order), Some(step)) = (order.as_str(), step.as_str())
             {
@@ -327,6 +328,14 @@ impl<'h> OrderHistory<'h> {
         Some(format!("there is no final audit of {missing}"))
     }
 
+    /// Returns why the book is not final, if clients went on after it was requested.
+    pub(super) fn outdated(&self) -> Option<String> {
+        let book = self.book?.invoke.index;
+        let mut ops = self.orders.values().flat_map(|order| &order.ops);
+        let later = ops.find(|op| op.invoke.index > book)?.invoke.index;
+        Some(format!("the list of orders was read before event {later}, and not at the end"))
+    }
+
     /// Returns whether the order ended before every audit, so that the audits show all its
     /// effects.
     pub(super) fn is_settled(&self, order: &Order<'_>) -> bool {
@@ -345,8 +354,10 @@ fn not_an_integer(op: OpView<'_>, name: &str, value: &Value) -> String {
     malformed(op, &format!("a 64-bit integer for {name}, found {value}"))
 }
 
-fn items<'h>(value: &'h Value, name: &str) -> &'h [Value] {
-    value.get(name).and_then(Value::as_list).unwrap_or_default()
+/// Returns a list from a result; an empty one if it is missing.
+fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value], String> {
+    let items = value.as_map().and(value.get(name).map_or(Some(&[][..]), Value::as_items));
+    items.ok_or_else(|| malformed(op, &format!("a map with a list of {name}")))
 }
 
 fn text<'h>(value: &'h Value, name: &str) -> Option<&'h str> {

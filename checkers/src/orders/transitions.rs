@@ -4,7 +4,7 @@
 
 use super::Violation;
 use super::history::{Order, OrderHistory, SeenStage, Stage};
-use crate::history::OpIndex;
+use crate::history::{EventType, OpIndex};
 
 /// For each stage, the first operation to end that showed it, among those that ended before the
 /// current operation began.
@@ -27,7 +27,7 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     let mut ended: Vec<&SeenStage<'_>> = order.seen.iter().collect();
     ended.sort_by_key(|seen| seen.end);
     let placed = order.ops.iter().filter(|op| op.f().as_str() == "place");
-    let placed = placed.map(|op| op.invoke.index).min();
+    let placed = placed.filter(|op| op.outcome != EventType::Fail).map(|op| op.invoke.index).min();
     let mut shown = ShownStages { by_stage: [None; Stage::COUNT] };
     let mut next = ended.into_iter().peekable();
     for seen in begun {

@@ -3,6 +3,7 @@
 use super::element::Element;
 use super::{Read, Set};
 use crate::final_phase::{at, key_text};
+use crate::findings::moment;
 use crate::history::{History, OpIndex, OpView};
 use crate::value::Value;
 
@@ -178,17 +179,18 @@ pub(super) fn explain(
     let value = element.value;
     let list = |nodes: &[&str]| match nodes {
         [] | [""] => "the last read".to_owned(),
+        ["", ..] => format!("{} of the last reads", nodes.len()),
         [node] => format!("the last read at {node}"),
         nodes => format!("the last reads at {}", nodes.join(", ")),
     };
     let op = |index: Option<OpIndex>| history.op_at(index?);
     let removed = op(element.removes.last).and_then(|remove| remove.complete);
-    let removed = removed.map_or(0.0, |event| event.time.0 as f64 / 1e9);
+    let removed = removed.map(moment).unwrap_or_default();
     let added = match op(element.adds.last.or(element.adds.first)) {
         Some(add) => format!(
-            "It was added{} at {:.3} s ({})",
+            "It was added{} at {} ({})",
             at(crate::final_phase::node(&add)),
-            add.invoke.time.0 as f64 / 1e9,
+            moment(add.invoke),
             if element.adds.last.is_some() { "acknowledged" } else { "not acknowledged, but read" },
         ),
         None => "It was never added".to_owned(),
@@ -208,7 +210,7 @@ pub(super) fn explain(
         ),
         Fate::Resurrected => format!(
             "{value} was removed from {set}, but it is back. {added}, and its removal was \
-             acknowledged at {:.3} s. It is in {}.",
+             acknowledged at {}. It is in {}.",
             removed,
             list(&fate.present)
         ),

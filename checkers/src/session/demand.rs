@@ -127,6 +127,19 @@ pub(super) fn all(sessions: &Sessions<'_>) -> Vec<Demand> {
     demands
 }
 
+/// Returns the demand that a version is older than itself, if a session read it before writing it.
+pub(super) fn read_of_own_future(sessions: &Sessions<'_>) -> Option<Demand> {
+    (0..).zip(sessions.steps()).find_map(|(session, steps)| {
+        (0..).zip(steps).find_map(|(place, read)| {
+            let (writer, later) = sessions.written(read.version)?;
+            let write = steps.get(later as usize).filter(|_| writer == session && later > place)?;
+            let (older, newer) = (read.version, write.version);
+            let causes = [Some(read.index), Some(write.index), None, None];
+            Some(Demand { older, newer, reason: Reason::ReadThenWrote, causes })
+        })
+    })
+}
+
 /// Passes every demand between two versions to `take`. [`horizons`] adds those that define the
 /// horizons.
 fn each(sessions: &Sessions<'_>, take: &mut impl FnMut(Demand)) {

@@ -170,3 +170,19 @@ fn empty_history_is_the_same_in_every_format() {
         assert!(History::default().events().get(OpIndex(0).0 as usize).is_none());
     }
 }
+
+#[test]
+fn reads_stack_traces_and_concatenated_files() {
+    let processes = |text: &str, format| {
+        let read = quorate_checkers::format::read(text.as_bytes(), "h", format, Options::default());
+        read.unwrap().history.events().iter().map(|e| e.process.to_string()).collect::<String>()
+    };
+    let log = "0 :invoke :write 1\n0 :fail :write 1 in jepsen.util$timeout\n\
+               WARN jepsen.core - crashed\n\tat clojure.lang.AFn\n\
+               INFO jepsen.print: 1 :invoke :read nil\n";
+    assert_eq!(processes(log, Format::JepsenLog), "001");
+    let clients = "{:process 0 :time 3 :type :invoke :f :a} {:process 0 :time 4 :type :ok :f :a}\
+                   {:process 1 :time 1 :type :invoke :f :a}\
+                   {:process 1 :time 3 :type :ok :f :a :key nil}";
+    assert_eq!(processes(clients, Format::Edn), "1010");
+}

@@ -41,8 +41,9 @@ mod transactions_predicates;
 mod transactions_support;
 mod weak;
 
-/// Returns the number of random histories that a test tries: `few`, or `many` if the variable
-/// `QUORATE_NIGHTLY` is set.
+/// Returns the number of random histories that a test tries: that in the variable `QUORATE_ROUNDS`,
+/// or `many` if `QUORATE_NIGHTLY` is set, and otherwise `few`.
 fn rounds(few: u64, many: u64) -> u64 {
-    if std::env::var_os("QUORATE_NIGHTLY").is_some() { many } else { few }
+    let usual = if std::env::var_os("QUORATE_NIGHTLY").is_some() { many } else { few };
+    std::env::var("QUORATE_ROUNDS").map_or(usual, |rounds| rounds.parse().unwrap())
 }

@@ -34,7 +34,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
             }
         };
         let evidence = verdict.anomalies.first().map(|anomaly| anomaly.ops.clone());
-        reduce::reduce(history, &evidence.unwrap_or_default(), fails)
+        reduce::reduce(history, &evidence.unwrap_or_default(), &stop, fails)
     });
     // In a part, any read can be the first. It still proves what it proves in the whole history.
     smallest.set_initial(history.initial().clone());

@@ -3,7 +3,7 @@
 
 use super::super::Findings;
 use super::offsets::Offsets;
-use super::steps::{Step, Steps};
+use super::steps::Steps;
 use super::{TRANSACTIONS, describe};
 use crate::final_phase::{self, has_flag};
 use crate::history::{EventType, OpView, Process};
@@ -28,6 +28,8 @@ pub(super) struct Reading {
     pub(super) key: u32,
     /// The event that moved the process to the beginning.
     pub(super) begin: u32,
+    /// The offset at which it began. No known offset is lower.
+    pub(super) from: i64,
     /// The highest offset reached.
     pub(super) reached: Option<i64>,
     /// The position in the history of the last operation that returned messages of the log, or of
@@ -155,7 +157,7 @@ impl<'a> Consumers<'_, 'a> {
                 client.readings.insert(key, self.readings.all.len() as u32);
                 let begin = op.invoke.index.0;
                 let (reached, last, ended) = (None, by, false);
-                self.readings.all.push(Reading { key, begin, reached, last, ended });
+                self.readings.all.push(Reading { key, begin, from, reached, last, ended });
             }
         };
         let keys = op.input();
@@ -172,8 +174,16 @@ impl<'a> Consumers<'_, 'a> {
         let first = self.steps.txns[txn as usize].polled.start as usize;
         let mut within: Vec<(u32, Position)> = Vec::new();
         for (at, step) in polled.iter().enumerate() {
-            let key = self.steps.messages[step.message as usize].key;
-            let Some(offset) = step.offset else { continue };
+            let message = &self.steps.messages[step.message as usize];
+            let (key, offset) = (message.key, step.offset.or(message.only_offset()));
+            if op.outcome == EventType::Ok
+                && let Some(reading) = client.readings.get(&key)
+            {
+                self.readings.of_step[first + at] = *reading;
+                let reading = &mut self.readings.all[*reading as usize];
+                (reading.reached, reading.last) = (reading.reached.max(offset), by);
+            }
+            let Some(offset) = offset else { continue };
             let before = within.iter_mut().find(|(other, _)| *other == key);
             let (last, from, kinds) = if let Some((_, last)) = before {
                 let next = Position { offset, ..*last };
@@ -189,14 +199,7 @@ impl<'a> Consumers<'_, 'a> {
             let reached = self.readings.reached.entry((key, from)).or_insert((offset, by));
             *reached = (*reached).max((offset, by));
             if let Some(last) = last {
-                self.compare_position(last, step, op, kinds, findings);
-            }
-            if op.outcome == EventType::Ok
-                && let Some(reading) = client.readings.get(&key)
-            {
-                self.readings.of_step[first + at] = *reading;
-                let reading = &mut self.readings.all[*reading as usize];
-                (reading.reached, reading.last) = (reading.reached.max(Some(offset)), by);
+                self.compare_position(last, (step.message, offset), op, kinds, findings);
             }
         }
         if op.outcome == EventType::Ok {
@@ -226,14 +229,13 @@ impl<'a> Consumers<'_, 'a> {
     fn compare_position(
         &self,
         last: Position,
-        step: &Step,
+        (message, offset): (u32, i64),
         op: &OpView<'a>,
         [back, skip]: [&'static str; 2],
         findings: &mut Findings,
     ) {
-        let Some(offset) = step.offset else { return };
         let ops = || [self.steps.history.op(last.by as usize), *op];
-        let (process, message) = (op.process(), step.message);
+        let process = op.process();
         if offset <= last.offset {
             findings.add(back, ops(), || {
                 let message = describe(self.steps, message);
@@ -258,8 +260,9 @@ impl<'a> Consumers<'_, 'a> {
         let by = op.position as u32;
         for step in self.steps.sent_by(txn).iter().filter(|_| op.outcome != EventType::Fail) {
             let message = &self.steps.messages[step.message as usize];
-            let known = message.offset.filter(|_| message.sends == 1);
-            let Some(offset) = step.offset.or(known) else { continue };
+            // A database that recognizes a retry returns the offset of the first attempt.
+            let offset = step.offset.or(message.offset).filter(|_| message.sends == 1);
+            let Some(offset) = offset else { continue };
             let Some(last) = client.sent.insert(message.key, Position { offset, from: offset, by })
             else {
                 continue;

@@ -181,7 +181,8 @@ fn find(
             });
             return true;
         }
-        if reading.ended && log.sent_until.0 < reading.begin {
+        let is_covered = message.offset.is_some() || reading.from <= 0;
+        if is_covered && reading.ended && log.sent_until.0 < reading.begin {
             findings.add("unseen", by(reading.last), || {
                 format!(
                     "{}, but lost. Client {process} later read {} from beginning to end, and did \

@@ -41,6 +41,11 @@ impl Message<'_> {
     pub(super) fn only_sender(&self) -> Option<u32> {
         self.sender.filter(|_| self.sends == 1)
     }
+
+    /// Returns its offset, if only one is possible.
+    pub(super) fn only_offset(&self) -> Option<i64> {
+        self.offset.filter(|_| self.sends == 1)
+    }
 }
 
 /// A step of an operation, which sent or polled a message.
@@ -82,8 +87,7 @@ impl<'a> Steps<'a> {
             let (sent, polled) = (steps.sent.len() as u32, steps.polled.len() as u32);
             if steps.read(&op).is_none() {
                 let index = op.invoke.index;
-                findings
-                    .undecided(|| format!("event {index} is a {} with malformed steps", op.f()));
+                findings.give_up(format!("event {index} is a {} with malformed steps", op.f()));
             }
             steps.txns.push(Txn {
                 position: op.position as u32,
@@ -167,7 +171,7 @@ impl<'a> Steps<'a> {
                 ([f, key, sent], [_, _, value]) if f.as_str() == Some("send") => {
                     self.send(op, key, sent, value)?;
                 }
-                ([f], _) if f.as_str() == Some("poll") => {
+                ([f] | [f, Value::Null], _) if f.as_str() == Some("poll") => {
                     self.polls_crashed |= op.outcome == EventType::Info;
                 }
                 ([f, polled], _) if f.as_str() == Some("poll") => {

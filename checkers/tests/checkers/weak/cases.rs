@@ -2,7 +2,8 @@
 //! must accept.
 
 use super::notation::history;
-use quorate_checkers::history::History;
+use quorate_checkers::checker::{self, CHECKERS, Claims};
+use quorate_checkers::history::{History, jsonl};
 use quorate_checkers::models::Model;
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use quorate_checkers::{convergence, counter, replicated_set, session};
@@ -16,6 +17,29 @@ fn expect(check: Check, valid: Valid, kinds: &[&str], text: &str) -> CheckerRepo
     assert_eq!((report.valid, &found[..]), (valid, kinds), "{:?}\n{text}", report.why);
     assert_eq!(report.why.is_some(), valid != Valid::True, "a sentence where it is not true");
     report
+}
+
+/// Each paragraph of the file names a checker and its verdict, and has one operation per line:
+/// `PROCESS F KEY ARGUMENT OUTCOME RESULT [FIELDS]`.
+#[test]
+fn unusual_histories_get_the_right_verdict() {
+    let events = |line: &str| {
+        let words: Vec<&str> = line.split(' ').collect();
+        let (process, f, key) = (words[0], words[1], words[2].replace('-', "null"));
+        let end = words.get(6).map_or("}".into(), |fields| fields.replacen('{', ",", 1));
+        let begin = format!(r#"{{"time":0,"process":{process},"f":"{f}","key":{key}"#);
+        [("invoke", words[3]), (words[4], words[5])]
+            .map(|(kind, value)| format!("{begin},\"type\":\"{kind}\",\"value\":{value}{end}\n"))
+    };
+    for case in include_str!("unusual.txt").split("\n\n") {
+        let title: Vec<&str> = case.split([' ', ':']).collect();
+        let text: String = case.lines().skip(1).flat_map(events).collect();
+        let (history, claims) = (&jsonl::read(text.as_bytes(), case).unwrap(), &Claims::default());
+        let check = CHECKERS.iter().find(|checker| checker.name == title[0]).unwrap().check;
+        let report = check(&checker::Case { history, claims, threads: 1, stop: &|| false });
+        let found = ["invalid", "unknown", "valid"][report.valid as usize];
+        assert_eq!(found, title[1], "{:?}\n{case}", report.why);
+    }
 }
 
 const ADDED: &str = "

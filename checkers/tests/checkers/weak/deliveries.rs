@@ -1,14 +1,15 @@
 //! Compares the checkers of queues and watches with their definitions, by trying all ways in which
 //! the messages and changes of a small random history can belong together.
 
-use super::invariants::{agree, int, overlapping};
-use super::overlap::{Operation, interval};
-use quorate_checkers::history::{EventType, OpView};
+use super::invariants::{agree, done, int, overlapping, verdict};
+use super::overlap::Operation;
+use quorate_checkers::history::{EventType, History, OpView, Process};
 use quorate_checkers::invariants;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeMap;
 
 /// The values that an operation delivered.
 fn delivered(op: &OpView<'_>) -> Vec<Value> {
@@ -144,7 +145,9 @@ impl Store {
     fn pairs(&mut self, rng: &mut ChaCha8Rng) -> Value {
         self.written += 1;
         let keys = &["a", "b"][rng.random_range(0..2)..];
-        let pairs = keys.iter().map(|key| Value::list([Value::str(*key), int(self.written)]));
+        // The values of single keys repeat.
+        let value = int(if keys.len() == 1 { 0 } else { self.written });
+        let pairs = keys.iter().map(|key| Value::list([Value::str(*key), value.clone()]));
         Value::list(pairs.collect::<Vec<_>>())
     }
 
@@ -157,8 +160,8 @@ impl Store {
     }
 
     /// Returns the messages of a new watch, in one or two parts. Sometimes one change is wrong,
-    /// missing, repeated or out of order, and the flag is set.
-    fn messages(&self, from: i64, rng: &mut ChaCha8Rng, is_wrong: &mut bool) -> Value {
+    /// missing, repeated or out of order.
+    fn messages(&self, from: i64, rng: &mut ChaCha8Rng) -> Value {
         let mut revisions: Vec<Vec<(i64, Value, Value)>> = Vec::new();
         for change in self.changes.iter().filter(|change| change.0 >= from) {
             match revisions.last_mut().filter(|last| last[0].0 == change.0) {
@@ -168,7 +171,6 @@ impl Store {
         }
         let newest = revisions.last().map_or(0, |last| last[0].0);
         if !revisions.is_empty() && rng.random_bool(0.3) {
-            *is_wrong = true;
             let at = rng.random_range(0..revisions.len());
             match rng.random_range(0..4) {
                 0 => revisions[at][0].2 = int(99),
@@ -194,49 +196,84 @@ impl Store {
     }
 }
 
-#[test]
-fn watches_are_valid_unless_a_change_is_wrong() {
-    let rounds = crate::rounds(10_000, 1_000_000);
-    let (mut valid, mut invalid) = (0, 0);
-    for seed in 0..rounds {
-        let rng = &mut super::overlap::rng(seed);
-        let (store, is_wrong) = (std::cell::RefCell::new(Store::default()), &mut false);
-        let draw_op = |rng: &mut ChaCha8Rng| -> Operation {
-            if rng.random_bool(0.6) {
-                return ("put", None, store.borrow_mut().pairs(rng));
-            }
-            ("watch", None, int(rng.random_range(1..=3)))
-        };
-        let history = overlapping(rng, draw_op, |rng, (f, _, value)| {
-            let mut store = store.borrow_mut();
-            if *f == "put" {
-                store.apply(value);
-                return Value::list([int(store.revision), value.clone()]);
-            }
-            store.messages(value.as_int().unwrap(), rng, is_wrong)
-        });
-        let report = invariants::reliable_watch(&history);
-        let seen =
-            history.ops().filter(|op| op.f().as_str() == "watch").filter_map(|op| op.output());
-        let seen = seen.flat_map(|messages| messages.as_list().unwrap());
-        let is_any = seen
-            .into_iter()
-            .any(|message| !message.as_list().unwrap()[1].as_list().unwrap().is_empty());
-        let expected = match (*is_wrong, is_any) {
-            (true, _) => Valid::False,
-            (false, true) => Valid::True,
-            (false, false) => Valid::Unknown,
-        };
-        let ends: Vec<_> = history.ops().map(|op| interval(&op)).collect();
-        assert_eq!(
-            report.valid,
-            expected,
-            "{seed}: {:?} {ends:?} {:?}",
-            report.why,
-            history.events()
-        );
-        valid += u32::from(expected == Valid::True);
-        invalid += u32::from(expected == Valid::False);
+/// The puts of a store, by revision.
+type Log<'a> = BTreeMap<i64, OpView<'a>>;
+
+fn items(list: &Value) -> &[Value] {
+    list.as_list().unwrap()
+}
+
+/// Returns whether each message of each watch has exactly the next whole revisions of the log.
+fn is_reported(history: &History, log: &Log<'_>) -> bool {
+    let mut positions = BTreeMap::new();
+    history.ops().filter(|op| op.f().as_str() == "watch").all(|watch| {
+        let next = positions.entry(watch.process()).or_insert(None);
+        *next = watch.output().and(watch.input().as_int().or(*next));
+        watch.output().into_iter().flat_map(items).map(items).all(|message| {
+            let changes = items(&message[1]);
+            let revisions = || changes.iter().filter_map(|change| items(change)[2].as_int());
+            let from = next.or(revisions().min()).unwrap();
+            let until = revisions().max().or(message[0].as_int()).unwrap();
+            *next = Some(from.max(until + 1));
+            let mut puts = log.range(from..from.max(until + 1));
+            let due = puts.clone().flat_map(|(revision, put)| {
+                let change = |pair| Value::list([items(pair), &[int(*revision)]].concat());
+                items(put.input()).iter().map(change)
+            });
+            due.eq(changes.iter().cloned())
+                && puts.all(|(_, put)| put.invoke.index.0 < last_event(&watch))
+        })
+    })
+}
+
+/// Tries all ways in which each crashed put got one of the `free` revisions, or none.
+fn has_log<'a>(history: &History, log: &Log<'a>, crashed: &[OpView<'a>], free: &[i64]) -> bool {
+    let [put, others @ ..] = crashed else { return is_reported(history, log) };
+    let with = |revision: &i64| log.clone().into_iter().chain([(*revision, *put)]).collect();
+    let mut unused = free.iter().filter(|revision| !log.contains_key(revision));
+    unused.any(|revision| has_log(history, &with(revision), others, free))
+        || has_log(history, log, others, free)
+}
+
+/// Returns a history of puts and watches. Some puts take effect, but lose their results.
+fn watched(rng: &mut ChaCha8Rng) -> History {
+    let store = std::cell::RefCell::new(Store::default());
+    let draw_op = |rng: &mut ChaCha8Rng| match rng.random_range(0..10) {
+        0 => ("watch", None, Value::Null),
+        from @ 1..=3 => ("watch", None, int(from)),
+        _ => ("put", None, store.borrow_mut().pairs(rng)),
+    };
+    let history = overlapping(rng, draw_op, |rng, (f, _, value)| {
+        let mut store = store.borrow_mut();
+        if *f == "put" {
+            store.apply(value);
+            return Value::list([int(store.revision), value.clone()]);
+        }
+        store.messages(value.as_int().unwrap_or(store.revision), rng)
+    });
+    let mut events = history.events().to_vec();
+    for put in done(&history, "put") {
+        // Changes before the first known revision could be older than the history.
+        if items(put.output().unwrap())[0] != int(1) && rng.random_bool(0.3) {
+            let [begin, end] = [put.invoke.index.0, last_event(&put)].map(|at| at as usize);
+            events[begin].process = Process::Client(100 + begin as u64);
+            (events[end].process, events[end].kind) = (events[begin].process, EventType::Info);
+        }
     }
-    assert!(valid > 1000 && invalid > 300, "{valid} {invalid}");
+    History::from_events(events).unwrap()
+}
+
+#[test]
+fn watches_agree_with_all_logs() {
+    agree(invariants::reliable_watch, watched, |history| {
+        let revision = |put: &OpView<'_>| items(put.output().unwrap())[0].as_int().unwrap();
+        let log = done(history, "put").into_iter().map(|put| (revision(&put), put)).collect();
+        let puts = history.ops().filter(|op| op.f().as_str() == "put");
+        let crashed: Vec<_> = puts.filter(|op| op.outcome == EventType::Info).collect();
+        let watches = done(history, "watch");
+        let messages = watches.iter().filter_map(OpView::output).flat_map(items);
+        let newest = messages.clone().filter_map(|message| items(message)[0].as_int()).max();
+        let free: Vec<i64> = (1..=newest.unwrap_or(0)).collect();
+        verdict(has_log(history, &log, &crashed, &free), messages.count())
+    });
 }

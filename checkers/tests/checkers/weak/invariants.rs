@@ -38,7 +38,7 @@ pub(super) fn overlapping(
 
 /// Returns the verdict on a history that satisfies a definition or not. If no operation succeeded,
 /// it proves nothing.
-fn verdict(holds: bool, looked_at: usize) -> Valid {
+pub(super) fn verdict(holds: bool, looked_at: usize) -> Valid {
     match (holds, looked_at) {
         (false, _) => Valid::False,
         (true, 0) => Valid::Unknown,
@@ -268,7 +268,8 @@ fn bank() {
             }
         })
     };
-    agree(invariants::bank, random, |history| {
+    let check = |history: &History| invariants::bank(history, None, false);
+    agree(check, random, |history| {
         let balances = |read: &OpView<'_>| -> Vec<Option<i64>> {
             let map = read.output().and_then(Value::as_map).unwrap_or_default();
             map.iter().map(|(_, amount)| amount.as_int()).collect()
@@ -287,7 +288,7 @@ fn bank() {
                 early && nothing || right && positive
             })
         };
-        verdict((0..=12).any(holds), reads.len())
+        verdict((0..=12).any(holds), reads.iter().filter(is_whole).count())
     });
 }
 

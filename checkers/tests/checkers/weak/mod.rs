@@ -7,4 +7,5 @@ mod invariants;
 mod notation;
 mod oracles;
 mod overlap;
+mod sagas;
 mod session_oracle;

@@ -71,7 +71,7 @@ fn holds(guarantee: usize, steps: &[Step], key: usize, order: &[i64]) -> bool {
         let fine = match (guarantee, b.writes) {
             (0, false) => own().filter(|a| a.writes).all(no_older),
             (1, false) => own().filter(|a| !a.writes).all(no_older),
-            (3, true) => own().filter(|a| !a.writes).all(no_older),
+            (3, true) => own().filter(|a| !a.writes).all(|a| place(a.version) < place(b.version)),
             (2 | 3, false) => {
                 // The earlier operations of the processes whose writes were read before.
                 let reads = before(b.process).filter(|read| !read.writes);
@@ -99,14 +99,29 @@ fn holds(guarantee: usize, steps: &[Step], key: usize, order: &[i64]) -> bool {
 fn agrees_with_exhaustive_search() {
     let mut broken = [0; 5];
     for seed in 0..crate::rounds(6_000, 1_000_000) {
-        let steps = draw(&mut ChaCha8Rng::seed_from_u64(seed));
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let steps = draw(rng);
         let mut story = Sequence::default();
-        for step in &steps {
+        for (at, step) in steps.iter().enumerate() {
             let value = if step.version == 0 { Value::Null } else { Value::Int(step.version) };
             let name = NAMES[step.key];
             let (f, input) =
                 if step.writes { ("write", value.clone()) } else { ("read", Value::Null) };
-            story.op(step.process, (f, name), input, EventType::Ok, value, "n1");
+            // Failed attempts do not count, and a last write counts even if it crashed.
+            if rng.random_bool(0.1) {
+                story.op(
+                    step.process,
+                    (f, name),
+                    input.clone(),
+                    EventType::Fail,
+                    Value::Null,
+                    "n1",
+                );
+            }
+            let is_last = steps[at + 1..].iter().all(|later| later.process != step.process);
+            let crashes = step.writes && is_last && rng.random_bool(0.5);
+            let outcome = if crashes { EventType::Info } else { EventType::Ok };
+            story.op(step.process, (f, name), input, outcome, value, "n1");
         }
         let report = session::check(&story.history());
         let writes = |key: usize| steps.iter().filter(|s| s.writes && s.key == key).count() as i64;
