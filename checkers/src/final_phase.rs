@@ -93,8 +93,7 @@ fn is_final(op: &OpView<'_>) -> bool {
 
 /// Returns whether an event has the extra field `field` with the value true.
 pub(crate) fn has_flag(event: &Event, field: &str) -> bool {
-    let extra = event.extra.as_deref().unwrap_or_default();
-    extra.iter().any(|(name, value)| name.as_str() == field && *value == Value::Bool(true))
+    event.field(field) == Some(&Value::Bool(true))
 }
 
 /// Returns the last event among the operations that may have changed something. (A crashed

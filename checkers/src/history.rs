@@ -6,10 +6,25 @@
 //! happen) or `info` (the outcome is unknown). After `info`, the operation remains concurrent
 //! with everything that follows, and its process number is not used again.
 //!
-//! [`Pairing`] defines the rules of a well-formed history. [`Builder`] collects the events that
-//! satisfy them, [`History`] is the result, and [`jsonl`] reads and writes it as a file.
+//! ```text
+//! index  process  type    f      value
+//! 0      0        invoke  write  1
+//! 1      1        invoke  read   null
+//! 2      0        info    write  1       a timeout: the write may still happen
+//! 3      1        ok      read   null    it has not happened yet
+//! 4      1        invoke  read   null
+//! 5      1        ok      read   1       now it has
+//! ```
+//!
+//! These six [`Event`]s are three [`Operation`]s. One operation precedes another in real time if
+//! its completion has a lower index than the invocation of the other. Checkers compare indices and
+//! not times, because two events may have the same time.
+//!
+//! A [`History`] is always well-formed, so no checker has to doubt that. [`Builder`] enforces the
+//! rules, and [`jsonl`] reads and writes histories as files.
 
 mod before;
+mod declarations;
 mod error;
 pub(crate) mod fields;
 pub mod jsonl;
@@ -18,11 +33,12 @@ mod pairing;
 mod partition;
 mod read_error;
 
+pub(crate) use declarations::REAL_TIME;
 pub use error::HistoryError;
 pub(crate) use jsonl::Names;
 pub use jsonl::ParsedHistory;
 pub use op_view::OpView;
-pub use pairing::{Pairing, Role};
+pub use pairing::Builder;
 pub use partition::{KeyGroup, Partition};
 pub use read_error::{ReadError, ReadErrorKind};
 
@@ -83,6 +99,14 @@ pub struct Event {
     pub node: Option<Name>,
     /// Fields that this format does not define, kept as they were read.
     pub extra: Option<Box<[(Name, Value)]>>,
+}
+
+impl Event {
+    /// Returns the value of an extra field.
+    pub(crate) fn field(&self, field: &str) -> Option<&Value> {
+        let mut extra = self.extra.iter().flatten();
+        extra.find(|(name, _)| name.as_str() == field).map(|(_, value)| value)
+    }
 }
 
 impl fmt::Display for OpIndex {
@@ -146,26 +170,7 @@ pub struct History {
 
 const UNPAIRED: u32 = u32::MAX;
 
-/// The field that shows whether the order of events is that of real time.
-pub(crate) const REAL_TIME: &str = "real-time";
-/// The field with the value that each object had at first.
-const INITIAL: &str = "initial";
-/// Fields of the first event that concern the whole history.
-const DECLARATIONS: [&str; 2] = [REAL_TIME, INITIAL];
-
 impl History {
-    /// Checks events and pairs invocations with completions. The `index` of each event must be
-    /// its position.
-    pub fn from_events(events: Vec<Event>) -> Result<History, HistoryError> {
-        let mut pairing = Pairing::default();
-        let mut history = History::default();
-        for event in &events {
-            history.note(pairing.accept(event)?, event);
-        }
-        history.events = events;
-        Ok(history)
-    }
-
     /// Returns all events in order.
     pub fn events(&self) -> &[Event] {
         &self.events
@@ -216,126 +221,8 @@ impl History {
         Partition::by_key(self)
     }
 
-    /// Returns a history of only these operations and events of the nemesis. What the first event
-    /// says about the whole history also holds for its parts.
-    pub(crate) fn part(
-        &self,
-        keep: impl Fn(&OpView<'_>) -> bool,
-        keep_nemesis: impl Fn(&Event) -> bool,
-    ) -> History {
-        let mut kept = vec![false; self.events.len()];
-        for event in self.nemesis().filter(|event| keep_nemesis(event)) {
-            kept[event.index.0 as usize] = true;
-        }
-        for op in self.ops().filter(keep) {
-            for event in [Some(op.invoke), op.complete].into_iter().flatten() {
-                kept[event.index.0 as usize] = true;
-            }
-        }
-        let kept = self.events.iter().filter(|event| kept[event.index.0 as usize]);
-        let mut events: Vec<Event> = kept.cloned().collect();
-        for (at, event) in events.iter_mut().enumerate() {
-            event.index = OpIndex(at as u32);
-        }
-        if let Some(first) = events.first_mut() {
-            let mut extra = first.extra.take().map(Vec::from).unwrap_or_default();
-            extra.retain(|(name, _)| !DECLARATIONS.contains(&name.as_str()));
-            extra.extend(self.declarations().cloned());
-            first.extra = (!extra.is_empty()).then(|| extra.into());
-        }
-        History::from_events(events).unwrap_or_default()
-    }
-
-    /// Returns the fields of the first event that concern the whole history.
-    fn declarations(&self) -> impl Iterator<Item = &(Name, Value)> {
-        let extra = self.events.first().into_iter().flat_map(|event| event.extra.iter().flatten());
-        extra.filter(|(name, _)| DECLARATIONS.contains(&name.as_str()))
-    }
-
-    /// Returns the value of a field that concerns the whole history.
-    fn declared(&self, field: &str) -> Option<&Value> {
-        self.declarations().find(|(name, _)| name.as_str() == field).map(|(_, value)| value)
-    }
-
-    /// Returns whether the order of events is a real-time order. Histories of tools that record
-    /// only sessions have the field `"real-time": false` in their first event. In these, only the
-    /// order within each process counts.
-    pub fn has_real_time(&self) -> bool {
-        self.declared(REAL_TIME) != Some(&Value::Bool(false))
-    }
-
-    /// Returns the value that each object had at first, unless it was written: `null`, or the field
-    /// `initial` of the first event.
-    pub fn initial(&self) -> &Value {
-        self.declared(INITIAL).unwrap_or(&Value::Null)
-    }
-
-    /// Declares the value that each object had at first.
-    pub fn set_initial(&mut self, value: Value) {
-        let Some(first) = self.events.first_mut() else { return };
-        let mut extra = first.extra.take().map(Vec::from).unwrap_or_default();
-        extra.retain(|(name, _)| name.as_str() != INITIAL);
-        extra.push((INITIAL.into(), value));
-        first.extra = Some(extra.into());
-    }
-
     /// Returns the events and drops the rest.
     pub fn into_events(self) -> Vec<Event> {
         self.events
-    }
-
-    fn note(&mut self, role: Role, event: &Event) {
-        let position = match role {
-            Role::Invocation { operation } => {
-                let outcome = EventType::Info;
-                self.operations.push(Operation { invoke: event.index, complete: None, outcome });
-                operation
-            }
-            Role::Completion { operation, .. } => {
-                let known = &mut self.operations[operation as usize];
-                known.complete = Some(event.index);
-                known.outcome = event.kind;
-                operation
-            }
-            Role::Nemesis => UNPAIRED,
-        };
-        self.operation_of.push(position);
-    }
-}
-
-/// Builds a history from events that arrive one by one, and checks each of them.
-#[derive(Debug, Default)]
-pub struct Builder {
-    pairing: Pairing,
-    history: History,
-}
-
-impl Builder {
-    /// Adds the next event. An error leaves the builder unchanged.
-    pub fn push(&mut self, event: Event) -> Result<Role, HistoryError> {
-        let role = self.pairing.accept(&event)?;
-        self.history.note(role, &event);
-        self.history.events.push(event);
-        Ok(role)
-    }
-
-    /// Returns the index that the next event must have.
-    pub fn next_index(&self) -> OpIndex {
-        self.pairing.next_index()
-    }
-
-    /// Returns the invocation of the operation that process `number` has in progress.
-    pub fn open_event(&self, number: u64) -> Option<&Event> {
-        self.pairing.open_operation(number).map(|(_, invoke)| self.history.event(invoke))
-    }
-
-    /// Returns the history so far, which is always well-formed.
-    pub fn history(&self) -> &History {
-        &self.history
-    }
-
-    /// Returns the complete history.
-    pub fn finish(self) -> History {
-        self.history
     }
 }

@@ -15,7 +15,7 @@ impl History {
     /// in transactions. A first read of a register began before any write to it had ended. The
     /// elements that a list had at first are those at its beginning that nobody appended.
     pub fn with_earlier_writes(&self) -> Option<(History, Value)> {
-        if self.declared(super::INITIAL).is_some() {
+        if self.declared(super::declarations::INITIAL).is_some() {
             return None;
         }
         let earlier = self.earlier_elements().or_else(|| self.earlier_values())?;
@@ -122,11 +122,7 @@ impl History {
         let writes = earlier.iter().flat_map(|(object, value)| {
             [EventType::Invoke, EventType::Ok].map(|kind| event(kind, object, value))
         });
-        let mut events: Vec<Event> = writes.chain(self.events.iter().cloned()).collect();
-        for (at, event) in events.iter_mut().enumerate() {
-            event.index = OpIndex(at as u32);
-        }
-        History::from_events(events).unwrap_or_default()
+        self.with_events(writes.chain(self.events.iter().cloned()))
     }
 }
 

@@ -119,22 +119,6 @@ pub enum HistoryError {
 }
 
 impl HistoryError {
-    /// Returns the event that violates the rule.
-    pub fn at(&self) -> OpIndex {
-        match self {
-            HistoryError::Index { at, .. }
-            | HistoryError::Time { at, .. }
-            | HistoryError::Busy { at, .. }
-            | HistoryError::Retired { at, .. }
-            | HistoryError::NotInvoked { at, .. }
-            | HistoryError::NemesisType { at, .. }
-            | HistoryError::Name { at, .. }
-            | HistoryError::Key { at, .. }
-            | HistoryError::Extra { at, .. }
-            | HistoryError::TooLong { at } => *at,
-        }
-    }
-
     /// Returns the field that violates the rule.
     pub fn field(&self) -> &str {
         match self {

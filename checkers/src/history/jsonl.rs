@@ -216,7 +216,7 @@ impl Reader<'_> {
         if event.index == ABSENT {
             event.index = self.builder.next_index();
         }
-        self.builder.push(event).map(drop).map_err(ReadErrorKind::History)
+        self.builder.push(event).map_err(ReadErrorKind::History)
     }
 }
 

@@ -5,155 +5,120 @@
 //! so a second one would overlap with it. The nemesis is not such a process: its events are all
 //! `info` and are not paired.
 //!
-//! Each event costs one lookup. Memory is needed for every process that was ever seen.
+//! Each event takes constant time. Memory is needed for every process that was ever seen.
 
 use super::fields::FIELDS;
-use super::{Event, EventType, HistoryError, Nanos, OpIndex, Process};
+use super::{Event, EventType, History, HistoryError, OpIndex, Operation, Process, UNPAIRED};
 use crate::value::{Name, Value};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// The role of an event in its history. Operations are numbered from 0 in the order of
-/// invocations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// The event begins an operation.
-    Invocation {
-        /// The number of the operation.
-        operation: u32,
-    },
-    /// The event completes an operation.
-    Completion {
-        /// The number of the operation.
-        operation: u32,
-        /// The invocation of the operation.
-        invoke: OpIndex,
-    },
-    /// The event belongs to the nemesis.
-    Nemesis,
+/// Builds a history from events that arrive one by one, and checks each of them.
+#[derive(Debug, Default)]
+pub struct Builder {
+    history: History,
+    /// The position of each process's latest operation, which shows the state of the process.
+    latest: HashMap<u64, u32, FxBuildHasher>,
 }
 
-/// Checks the rules, and keeps the state that this requires.
-#[derive(Clone, Debug, Default)]
-pub struct Pairing {
-    next: u32,
-    operations: u32,
-    time: Nanos,
-    processes: HashMap<u64, State, FxBuildHasher>,
-    open: usize,
+impl History {
+    /// Checks events and pairs invocations with completions. The `index` of each event must be
+    /// its position.
+    pub fn from_events(events: Vec<Event>) -> Result<History, HistoryError> {
+        let mut builder = Builder::default();
+        builder.history.events = events;
+        (0..builder.history.events.len()).try_for_each(|_| builder.pair_next())?;
+        Ok(builder.history)
+    }
 }
 
-#[derive(Clone, Debug)]
-enum State {
-    Idle,
-    Busy { operation: u32, invoke: OpIndex, f: Name, key: Option<Value> },
-    Retired { info: OpIndex },
-}
-
-impl Pairing {
-    /// Checks the next event. An error leaves the state unchanged.
-    pub fn accept(&mut self, event: &Event) -> Result<Role, HistoryError> {
-        let at = OpIndex(self.next);
-        if self.next == u32::MAX {
-            return Err(HistoryError::TooLong { at });
-        }
-        if event.index != at {
-            return Err(HistoryError::Index { at, found: event.index });
-        }
-        if event.time < self.time {
-            return Err(HistoryError::Time { at, before: self.time, found: event.time });
-        }
-        if let Some(extra) = &event.extra {
-            check_extra(at, extra)?;
-        }
-        let role = match event.process {
-            Process::Nemesis if event.kind == EventType::Info => Role::Nemesis,
-            Process::Nemesis => return Err(HistoryError::NemesisType { at, kind: event.kind }),
-            Process::Client(number) => self.step(number, event)?,
-        };
-        self.time = event.time;
-        self.next += 1;
-        Ok(role)
+impl Builder {
+    /// Adds the next event. An error leaves the builder unchanged.
+    pub fn push(&mut self, event: Event) -> Result<(), HistoryError> {
+        self.history.events.push(event);
+        self.pair_next().inspect_err(|_| drop(self.history.events.pop()))
     }
 
     /// Returns the index that the next event must have.
     pub fn next_index(&self) -> OpIndex {
-        OpIndex(self.next)
+        OpIndex(self.history.operation_of.len() as u32)
     }
 
-    /// Returns the time of the last event. The next one must not be earlier.
-    pub fn last_time(&self) -> Nanos {
-        self.time
+    /// Returns the invocation of the operation that process `number` has in progress.
+    pub fn open_event(&self, number: u64) -> Option<&Event> {
+        let op = self.history.op(*self.latest.get(&number)? as usize);
+        op.complete.is_none().then_some(op.invoke)
     }
 
-    /// Returns the number of operations in progress.
-    pub fn open(&self) -> usize {
-        self.open
+    /// Returns the history so far, which is always well-formed.
+    pub fn history(&self) -> &History {
+        &self.history
     }
 
-    /// Returns the operation that process `number` has in progress: its number and its
-    /// invocation.
-    pub fn open_operation(&self, number: u64) -> Option<(u32, OpIndex)> {
-        match self.processes.get(&number) {
-            Some(State::Busy { operation, invoke, .. }) => Some((*operation, *invoke)),
-            _ => None,
+    /// Returns the complete history.
+    pub fn finish(self) -> History {
+        self.history
+    }
+
+    /// Checks the first event that is not paired yet, and notes its operation.
+    fn pair_next(&mut self) -> Result<(), HistoryError> {
+        let at = self.next_index();
+        let History { events, operations, operation_of } = &mut self.history;
+        let event @ &Event { process, kind, .. } = &events[at.0 as usize];
+        check_place(at, event, events[..at.0 as usize].last())?;
+        let Process::Client(number) = process else {
+            if kind != EventType::Info {
+                return Err(HistoryError::NemesisType { at, kind });
+            }
+            operation_of.push(UNPAIRED);
+            return Ok(());
+        };
+        let latest = self.latest.get(&number).map(|&of| (of, operations[of as usize]));
+        match (latest, kind) {
+            (Some((_, Operation { complete: Some(info), outcome: EventType::Info, .. })), _) => {
+                return Err(HistoryError::Retired { at, process, info });
+            }
+            (Some((_, Operation { complete: None, invoke, .. })), EventType::Invoke) => {
+                return Err(HistoryError::Busy { at, process, invoke });
+            }
+            (Some((of, Operation { complete: None, invoke, .. })), outcome) => {
+                check_same(&events[invoke.0 as usize], event)?;
+                operations[of as usize] = Operation { invoke, complete: Some(at), outcome };
+                operation_of.push(of);
+            }
+            (_, EventType::Invoke) => {
+                self.latest.insert(number, operations.len() as u32);
+                operation_of.push(operations.len() as u32);
+                operations.push(Operation { invoke: at, complete: None, outcome: EventType::Info });
+            }
+            _ => return Err(HistoryError::NotInvoked { at, process, kind }),
         }
+        Ok(())
     }
+}
 
-    fn step(&mut self, number: u64, event: &Event) -> Result<Role, HistoryError> {
-        let at = event.index;
-        let process = event.process;
-        let state = self.processes.entry(number).or_insert(State::Idle);
-        match (&*state, event.kind) {
-            (State::Retired { info }, _) => Err(HistoryError::Retired { at, process, info: *info }),
-            (State::Busy { invoke, .. }, EventType::Invoke) => {
-                Err(HistoryError::Busy { at, process, invoke: *invoke })
-            }
-            (State::Idle, EventType::Invoke) => {
-                let operation = self.operations;
-                *state = State::Busy {
-                    operation,
-                    invoke: at,
-                    f: event.f.clone(),
-                    key: event.key.clone(),
-                };
-                self.operations += 1;
-                self.open += 1;
-                Ok(Role::Invocation { operation })
-            }
-            (State::Idle, kind) => Err(HistoryError::NotInvoked { at, process, kind }),
-            (State::Busy { operation, invoke, f, key }, kind) => {
-                check_same(event, *invoke, f, key.as_ref())?;
-                let role = Role::Completion { operation: *operation, invoke: *invoke };
-                *state = match kind {
-                    EventType::Info => State::Retired { info: at },
-                    _ => State::Idle,
-                };
-                self.open -= 1;
-                Ok(role)
-            }
-        }
+/// Checks the rules that do not depend on the process of an event.
+fn check_place(at: OpIndex, event: &Event, previous: Option<&Event>) -> Result<(), HistoryError> {
+    match previous.map(|previous| previous.time).unwrap_or_default() {
+        _ if at.0 == u32::MAX => Err(HistoryError::TooLong { at }),
+        _ if event.index != at => Err(HistoryError::Index { at, found: event.index }),
+        before if event.time < before => Err(HistoryError::Time { at, before, found: event.time }),
+        _ => check_extra(at, event.extra.as_deref().unwrap_or_default()),
     }
 }
 
 /// Checks that a completion has the same name as its invocation, and the same key or none.
-fn check_same(
-    event: &Event,
-    invoke: OpIndex,
-    f: &Name,
-    key: Option<&Value>,
-) -> Result<(), HistoryError> {
-    if event.f != *f {
-        let (invoked, found) = (f.clone(), event.f.clone());
-        return Err(HistoryError::Name { at: event.index, invoke, invoked, found });
+fn check_same(invocation: &Event, completion: &Event) -> Result<(), HistoryError> {
+    let (invoke, at) = (invocation.index, completion.index);
+    if completion.f != invocation.f {
+        let (invoked, found) = (invocation.f.clone(), completion.f.clone());
+        return Err(HistoryError::Name { at, invoke, invoked, found });
     }
-    match &event.key {
-        Some(found) if !found.is_null() && key != Some(found) => Err(HistoryError::Key {
-            at: event.index,
-            invoke,
-            invoked: key.cloned().unwrap_or_default(),
-            found: found.clone(),
-        }),
+    match &completion.key {
+        Some(found) if !found.is_null() && completion.key != invocation.key => {
+            let invoked = invocation.key.clone().unwrap_or_default();
+            Err(HistoryError::Key { at, invoke, invoked, found: found.clone() })
+        }
         _ => Ok(()),
     }
 }

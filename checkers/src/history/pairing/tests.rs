@@ -1,7 +1,7 @@
 //! Tests each rule of a well-formed history.
 
 use super::*;
-use crate::history::{Builder, History};
+use crate::history::Nanos;
 
 const C: fn(u64) -> Process = Process::Client;
 
@@ -29,7 +29,6 @@ fn events(list: &[(Process, EventType)]) -> Vec<Event> {
 fn check(list: &[(Process, EventType)], field: &str, message: &str) {
     let error = History::from_events(events(list)).unwrap_err();
     assert_eq!((error.field(), error.to_string().as_str()), (field, message));
-    assert_eq!(error.at().0 as usize, list.len() - 1);
 }
 
 use EventType::{Fail, Info, Invoke, Ok as Done};
@@ -110,22 +109,22 @@ fn an_error_leaves_the_builder_usable() {
 
 #[test]
 fn completion_must_match_its_invocation() {
-    let mut pairing = Pairing::default();
+    let mut builder = Builder::default();
     let on = |key: i64, event: Event| Event { key: Some(Value::Int(key)), ..event };
-    pairing.accept(&on(1, event(0, C(0), Invoke))).unwrap();
-    assert_eq!(pairing.open_operation(0), Some((0, OpIndex(0))));
-    let error = pairing.accept(&on(2, event(1, C(0), Done))).unwrap_err();
+    builder.push(on(1, event(0, C(0), Invoke))).unwrap();
+    assert_eq!(builder.open_event(0).map(|event| event.index), Some(OpIndex(0)));
+    let error = builder.push(on(2, event(1, C(0), Done))).unwrap_err();
     assert_eq!(error.field(), "key");
     let renamed = Event { f: "write".into(), ..event(1, C(0), Done) };
-    let error = pairing.accept(&renamed).unwrap_err();
+    let error = builder.push(renamed).unwrap_err();
     assert_eq!(
         error.to_string(),
         "the completion is of `write` (event 1), but its invocation is of `read` (event 0)"
     );
     // A completion may omit its key.
-    let role = pairing.accept(&event(1, C(0), Info)).unwrap();
-    assert_eq!(role, Role::Completion { operation: 0, invoke: OpIndex(0) });
-    assert_eq!(pairing.open(), 0);
+    builder.push(event(1, C(0), Info)).unwrap();
+    assert_eq!(builder.history().operations()[0].complete, Some(OpIndex(1)));
+    assert_eq!(builder.open_event(0), None);
 }
 
 #[test]
@@ -134,9 +133,9 @@ fn extra_field_names_must_be_unique() {
         let pairs = names.iter().map(|name| (Name::from(*name), Value::Null)).collect();
         Event { extra: Some(pairs), ..event(0, C(0), Invoke) }
     };
-    assert!(Pairing::default().accept(&with(&["a", "b"])).is_ok());
+    assert!(Builder::default().push(with(&["a", "b"])).is_ok());
     for names in [["a", "a"], ["a", "time"]] {
-        let error = Pairing::default().accept(&with(&names)).unwrap_err();
+        let error = Builder::default().push(with(&names)).unwrap_err();
         assert_eq!(error.field(), names[1]);
     }
 }

@@ -216,10 +216,8 @@ impl<'a> Consumers<'_, 'a> {
 
     /// Returns whether the database moved a key to or from a subscriber during an operation.
     fn is_moved(&self, op: &OpView<'a>, key: u32) -> bool {
-        let extra = op.complete.and_then(|event| event.extra.as_deref()).unwrap_or_default();
-        let moves = extra.iter().filter(|(name, _)| name.as_str() == "rebalance-log");
-        let mut moves = moves.flat_map(|(_, moves)| moves.as_items().unwrap_or_default());
-        moves.any(|moved| {
+        let moves = op.complete.and_then(|event| event.field("rebalance-log")?.as_items());
+        moves.into_iter().flatten().any(|moved| {
             let keys = moved.get("keys").and_then(Value::as_items).unwrap_or_default();
             keys.iter().any(|moved| self.steps.known_key(moved) == Some(key))
         })
