@@ -4,7 +4,8 @@
 //! caller decides on the claims; nothing is guessed here. [`run`] runs each checker that
 //! [`applies_to`](Checker::applies_to) the case.
 //!
-//! To add a checker, write its module and add a row here. Workloads refer to checkers by value.
+//! To add a checker, write its module and add a row here. Each row becomes a `static`, by which
+//! workloads refer to their checkers, so a misspelt name does not compile.
 
 use crate::history::History;
 use crate::linearizable::{ModelKind, Variant};
@@ -88,11 +89,6 @@ impl Checker {
     pub fn applies_to(&self, case: &Case<'_>) -> bool {
         (self.applies_to)(self, case)
     }
-
-    /// Returns whether the case claims the guarantee that this checker decides.
-    pub fn is_claimed(&self, case: &Case<'_>) -> bool {
-        case.claims.guarantees.contains(&self)
-    }
 }
 
 impl PartialEq for Checker {
@@ -109,36 +105,6 @@ impl fmt::Debug for Checker {
     }
 }
 
-/// All checkers, in the order in which they are listed.
-pub static CHECKERS: [&Checker; 26] = [
-    &LINEARIZABLE,
-    &CONSISTENCY,
-    &TRANSACTIONS,
-    &ISOLATION,
-    &TIMESTAMPS,
-    &BANK,
-    &LONG_FORK,
-    &G2,
-    &CAUSAL_REVERSE,
-    &MONOTONIC,
-    &LOCK,
-    &WATCH,
-    &LOG,
-    &TOTAL_QUEUE,
-    &ORDERS,
-    &ECHO,
-    &UNIQUE_IDS,
-    &SET,
-    &COUNTER,
-    &CONVERGENCE,
-    &SESSION,
-    &IN_DOUBT_LOCKS,
-    &STATS,
-    &AVAILABILITY,
-    &PROTOCOL,
-    &RECOVERY,
-];
-
 /// Runs those of the checkers that apply to a case, and returns their reports by name.
 pub fn run<'a>(
     checkers: impl IntoIterator<Item = &'a &'static Checker>,
@@ -148,85 +114,62 @@ pub fn run<'a>(
     fitting.map(|checker| (checker.name.to_owned(), (checker.check)(case))).collect()
 }
 
-/// Linearizability of single operations, key by key.
-pub static LINEARIZABLE: Checker = Checker {
-    name: linearizable::CHECKER,
-    about: "whether the history of each key is linearizable",
-    applies_to: |_, case| !case.claims.objects.is_empty(),
-    check: linearizable,
-};
-
-/// Consistency models of registers that are weaker than linearizability.
-pub static CONSISTENCY: Checker = Checker {
-    name: consistency::CHECKER,
-    about: "which weaker consistency models the reads of registers satisfy",
-    applies_to: |_, case| {
-        case.claims.registers.iter().any(|model| model.decided_by() != DecidedBy::Guarantees)
-    },
-    check: |case| {
-        let models = case.claims.registers.iter().copied();
-        let models: Vec<Model> =
-            models.filter(|model| model.decided_by() != DecidedBy::Guarantees).collect();
-        consistency::check(case.history, &models, options(case))
-    },
-};
-
-/// Isolation of transactions, decided from the dependencies between them.
-pub static TRANSACTIONS: Checker = Checker {
-    name: transactions::CHECKER,
-    about: "which isolation levels the dependencies between transactions rule out",
-    applies_to: |_, case| case.claims.transactions.is_some(),
-    check: |case| {
-        let options = case.claims.transactions.clone().unwrap_or_default();
-        transactions::check_until(case.history, &options, case.stop)
-    },
-};
-
-/// Isolation of transactions over registers whose version order is unknown.
-pub static ISOLATION: Checker = Checker {
-    name: isolation::CHECKER,
-    about: "isolation of transactions over registers whose version order is unknown",
-    applies_to: |_, case| !case.claims.isolation.is_empty(),
-    check: |case| {
-        if isolation::is_lists(case.history, &case.claims.isolation) {
-            return transactions::check_causal_lists(case.history, case.stop);
-        }
-        let options = serial::Options { stop: Some(&|| (case.stop)()), ..Default::default() };
-        isolation::check(case.history, &case.claims.isolation, &options)
-    },
-};
-
-/// The models whose definition refers to snapshots, so that timestamps can violate them.
-const SNAPSHOTS: [Model; 2] = [Model::SnapshotIsolation, Model::StrongSessionSnapshotIsolation];
-
-/// Snapshot isolation, checked against the database's own timestamps of snapshots and commits.
-pub static TIMESTAMPS: Checker = Checker {
-    name: "timestamps",
-    about: "whether transactions are consistent with the timestamps of their database",
-    applies_to: |_, case| {
-        let is_wanted = |model: &Model| SNAPSHOTS.contains(model);
-        case.claims.isolation.iter().any(is_wanted) && timestamps::has_timestamps(case.history)
-    },
-    check: |case| {
-        let sessions = case.claims.isolation.contains(&Model::StrongSessionSnapshotIsolation);
-        timestamps::check(case.history, sessions)
-    },
-};
-
-/// Defines checkers that apply wherever their guarantee is claimed.
-macro_rules! claimed {
-    ($($checker:ident $name:expr, $about:literal, $check:expr;)+) => {$(
-        #[doc = concat!("Decides ", $about, ".")]
-        pub static $checker: Checker = Checker {
-            name: $name,
-            about: $about,
-            applies_to: Checker::is_claimed,
-            check: $check,
-        };
-    )+};
+/// Defines a `static` for each row, and the list of all. A row has the name, the description and
+/// the check. The checker applies `if` its condition holds, or without one, if it is claimed.
+macro_rules! table {
+    ($($checker:ident $name:expr, $about:literal, $check:expr $(, if $condition:expr)?;)+) => {
+        $(
+            #[doc = concat!("Decides ", $about, ".")]
+            pub static $checker: Checker = Checker {
+                name: $name,
+                about: $about,
+                applies_to: table!(@condition $($condition)?),
+                check: $check,
+            };
+        )+
+        /// All checkers, in the order in which they are listed.
+        pub static CHECKERS: [&Checker; [$($about),+].len()] = [$(&$checker),+];
+    };
+    (@condition $condition:expr) => { $condition };
+    (@condition) => { is_claimed };
 }
 
-claimed! {
+table! {
+    // Consistency models: some order of the operations must explain their results.
+    LINEARIZABLE linearizable::CHECKER, "whether the history of each key is linearizable",
+        linearizable,
+        if |_, case| !case.claims.objects.is_empty();
+    CONSISTENCY consistency::CHECKER,
+        "which weaker consistency models the reads of registers satisfy",
+        |case| consistency::check(case.history, &weaker_models(case), options(case)),
+        if |_, case| !weaker_models(case).is_empty();
+    TRANSACTIONS transactions::CHECKER,
+        "which isolation levels the dependencies between transactions rule out",
+        |case| {
+            let options = case.claims.transactions.clone().unwrap_or_default();
+            transactions::check_until(case.history, &options, case.stop)
+        },
+        if |_, case| case.claims.transactions.is_some();
+    ISOLATION isolation::CHECKER,
+        "isolation of transactions over registers whose version order is unknown",
+        |case| {
+            if isolation::is_lists(case.history, &case.claims.isolation) {
+                return transactions::check_causal_lists(case.history, case.stop);
+            }
+            let options = serial::Options { stop: Some(&|| (case.stop)()), ..Default::default() };
+            isolation::check(case.history, &case.claims.isolation, &options)
+        },
+        if |_, case| !case.claims.isolation.is_empty();
+    TIMESTAMPS "timestamps",
+        "whether transactions are consistent with the timestamps of their database",
+        |case| {
+            let sessions = case.claims.isolation.contains(&Model::StrongSessionSnapshotIsolation);
+            timestamps::check(case.history, sessions)
+        },
+        if |_, case| SNAPSHOTS.iter().any(|model| case.claims.isolation.contains(model))
+            && timestamps::has_timestamps(case.history);
+
+    // Guarantees of particular workloads.
     BANK "bank", "whether every read shows the correct total balance",
         |case| invariants::bank(case.history, case.claims.total, case.claims.has_stale_reads);
     LONG_FORK "long-fork", "whether all readers see writes in the same order",
@@ -257,55 +200,38 @@ claimed! {
         |case| counter::check(case.history);
     CONVERGENCE "convergence", "whether replicas converge after healing, and how long that takes",
         |case| convergence::check(case.history);
-    // If no operation succeeded, the other checkers had nothing to check.
+    SESSION "session", "session guarantees, such as read-your-writes and monotonic reads",
+        |case| match &session_guarantees(case)[..] {
+            [] => session::check(case.history),
+            named => session::check_only(case.history, named),
+        },
+        if |checker, case| is_claimed(checker, case) || !session_guarantees(case).is_empty();
+
+    // Service: a system that never answers violates none of the above.
+    IN_DOUBT_LOCKS "blocked", "how long in-doubt transactions kept a key locked",
+        |case| in_doubt_locks::check(case.history),
+        if |_, case| in_doubt_locks::longest(case.history).is_some();
     STATS "stats", "whether operations of each kind succeeded at least once",
         |case| stats::check(case.history);
+    AVAILABILITY availability::CHECKER, "availability, latency and number of messages",
+        |case| availability::check(case.history, case.claims.min_success_share.unwrap_or(0.0)),
+        if |_, case| case.claims.min_success_share.is_some();
+    PROTOCOL protocol::CHECKER,
+        "whether nodes follow Maelstrom's protocol (shown only if they do not)",
+        |case| protocol::check(case.history),
+        if |_, case| AVAILABILITY.applies_to(case) && protocol::has_findings(case.history);
+    RECOVERY recovery::CHECKER,
+        "whether the cluster recovered after healing, and no node crashed on its own",
+        |case| recovery::check(case.history),
+        if |_, _| true;
 }
 
-/// Session guarantees: those that are claimed by name, or all four.
-pub static SESSION: Checker = Checker {
-    name: "session",
-    about: "session guarantees, such as read-your-writes and monotonic reads",
-    applies_to: |checker, case| checker.is_claimed(case) || !guarantees(case).is_empty(),
-    check: |case| match &guarantees(case)[..] {
-        [] => session::check(case.history),
-        named => session::check_only(case.history, named),
-    },
-};
+/// The models whose definition refers to snapshots, so that timestamps can violate them.
+const SNAPSHOTS: [Model; 2] = [Model::SnapshotIsolation, Model::StrongSessionSnapshotIsolation];
 
-/// Locks that nobody could release while a transaction was in doubt.
-pub static IN_DOUBT_LOCKS: Checker = Checker {
-    name: "blocked",
-    about: "how long in-doubt transactions kept a key locked",
-    applies_to: |_, case| in_doubt_locks::longest(case.history).is_some(),
-    check: |case| in_doubt_locks::check(case.history),
-};
-
-/// Availability, latency and message counts.
-pub static AVAILABILITY: Checker = Checker {
-    name: availability::CHECKER,
-    about: "availability, latency and number of messages",
-    applies_to: |_, case| case.claims.min_success_share.is_some(),
-    check: |case| availability::check(case.history, case.claims.min_success_share.unwrap_or(0.0)),
-};
-
-/// Nodes that print invalid messages, crash or do not start.
-pub static PROTOCOL: Checker = Checker {
-    name: protocol::CHECKER,
-    about: "whether nodes follow Maelstrom's protocol (shown only if they do not)",
-    applies_to: |_, case| {
-        case.claims.min_success_share.is_some() && protocol::has_findings(case.history)
-    },
-    check: |case| protocol::check(case.history),
-};
-
-/// Recovery at the end of a run; applies to every history.
-pub static RECOVERY: Checker = Checker {
-    name: recovery::CHECKER,
-    about: "whether the cluster recovered after healing, and no node crashed on its own",
-    applies_to: |_, _| true,
-    check: |case| recovery::check(case.history),
-};
+fn is_claimed(checker: &Checker, case: &Case<'_>) -> bool {
+    case.claims.guarantees.contains(&checker)
+}
 
 fn options<'a>(case: &Case<'a>) -> linearizable::Options<'a> {
     linearizable::Options {
@@ -317,6 +243,7 @@ fn options<'a>(case: &Case<'a>) -> linearizable::Options<'a> {
     }
 }
 
+/// Checks linearizability, and measures the staleness of reads on request.
 fn linearizable(case: &Case<'_>) -> CheckerReport {
     let objects = &case.claims.objects;
     let mut report = linearizable::check_each(case.history, objects, &options(case));
@@ -338,7 +265,13 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     report
 }
 
-fn guarantees(case: &Case<'_>) -> Vec<Model> {
+/// Returns the claimed models of registers, except the session guarantees.
+fn weaker_models(case: &Case<'_>) -> Vec<Model> {
+    let models = case.claims.registers.iter().copied();
+    models.filter(|model| model.decided_by() != DecidedBy::Guarantees).collect()
+}
+
+fn session_guarantees(case: &Case<'_>) -> Vec<Model> {
     let models = case.claims.registers.iter().copied();
     models.filter(|model| model.decided_by() == DecidedBy::Guarantees).collect()
 }
