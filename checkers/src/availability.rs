@@ -5,7 +5,6 @@
 //! The event that begins the final phase contains the number of messages until then, as
 //! `{"messages":{"all":9,"clients":4,"servers":5}}`. Takes O(n log n) time for n operations.
 
-use crate::evidence::Evidence;
 use crate::final_phase::{self, quantiles_ms};
 use crate::history::{EventType, History, OpView};
 use crate::linearizable::describe::describe;
@@ -51,13 +50,9 @@ pub fn check(history: &History, least: f64) -> CheckerReport {
         details.insert("messages".into(), messages);
     }
     let anomaly = (share < least).then(|| unavailable(&failed, count, least));
-    CheckerReport {
-        valid: if anomaly.is_some() { Valid::False } else { Valid::True },
-        why: anomaly.as_ref().map(|anomaly| anomaly.explanation.clone()),
-        details,
-        anomalies: anomaly.into_iter().collect(),
-        models: BTreeMap::new(),
-    }
+    let valid = if anomaly.is_some() { Valid::False } else { Valid::True };
+    let why = anomaly.as_ref().map(|anomaly| anomaly.explanation.clone());
+    CheckerReport { details, anomalies: Vec::from_iter(anomaly), ..CheckerReport::new(valid, why) }
 }
 
 fn per_operation(messages: &Json, operations: usize) -> Json {
@@ -78,17 +73,13 @@ fn unavailable(failed: &[OpView<'_>], count: usize, least: f64) -> Anomaly {
         let error = error.map_or_else(String::new, |error| format!(" ({error})"));
         format!(", the first was {}{error}", describe(op))
     });
-    Anomaly {
-        kind: "unavailable".into(),
-        checker: CHECKER.into(),
-        explanation: format!(
-            "{share:.2} % of the operations succeeded, but {wanted} must: {} of {count} \
-             did not succeed{first}.",
-            failed.len()
-        ),
-        ops: failed.iter().take(LISTED_MAX).map(|op| op.invoke.index).collect(),
-        evidence: Evidence::default(),
-    }
+    let explanation = format!(
+        "{share:.2} % of the operations succeeded, but {wanted} must: {} of {count} did not \
+         succeed{first}.",
+        failed.len()
+    );
+    let ops = failed.iter().take(LISTED_MAX).map(|op| op.invoke.index).collect();
+    Anomaly::of(CHECKER, "unavailable", explanation, ops)
 }
 
 #[cfg(test)]

@@ -89,8 +89,7 @@ pub fn check(history: &History) -> CheckerReport {
         details.insert("ops".into(), json!(block.ops.map(|op| op.0)));
         format!("longest in-doubt lock {:.1} s: {}", ms / 1e3, block.lock)
     });
-    let (anomalies, models) = (Vec::new(), BTreeMap::new());
-    CheckerReport { valid: Valid::True, why, details, anomalies, models }
+    CheckerReport { details, ..CheckerReport::new(Valid::True, why) }
 }
 
 #[cfg(test)]

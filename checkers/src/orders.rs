@@ -61,6 +61,12 @@ struct Violation {
     ops: Vec<OpIndex>,
 }
 
+impl Violation {
+    fn of(kind: &'static str, order: &str, explanation: String, ops: Vec<OpIndex>) -> Violation {
+        Violation { kind, order: Some(order.to_owned()), explanation, ops }
+    }
+}
+
 /// Returns whether the operations are those of the workload `orders`, according to their names.
 pub fn fits(history: &History) -> bool {
     let mut names = history.ops().map(|op| op.f().as_str());
@@ -95,15 +101,15 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     if unfinished.is_none() {
         violations.extend(liveness::check(&facts));
     }
-    if options.isolated {
-        violations.extend(isolation.violations());
-    }
     let mut findings = Findings::new(CHECKER).only(history, &NAMES);
     findings.need_real_time(history);
     findings.detail("orders", facts.orders.len());
     findings.detail("ended", json!(facts.ends()));
     findings.detail("compensated", facts.compensated());
     findings.detail("isolation", isolation.report());
+    if options.isolated {
+        violations.extend(isolation.violations());
+    }
     for Violation { kind, order, explanation, ops } in violations {
         findings.add_with(kind, || {
             let events = |order: &str| events::of_order(&facts, order);

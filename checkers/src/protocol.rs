@@ -13,13 +13,10 @@
 //!
 //! A reply of the wrong form is recorded as the error `malformed-reply` of its operation.
 
-use crate::evidence::Evidence;
-use crate::final_phase::{node, was_killed};
-use crate::history::{Event, EventType, History, OpIndex, OpView};
-use crate::recovery::NODE_DIED;
+use crate::final_phase::{NODE_DIED, node, was_killed};
+use crate::history::{Event, EventType, History, OpView};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
-use std::collections::BTreeMap;
 
 /// The name of this checker in reports.
 pub const CHECKER: &str = "protocol";
@@ -55,7 +52,7 @@ pub fn check(history: &History) -> CheckerReport {
     let replies = malformed_replies(history).take(EXPLAINED_MAX);
     anomalies.extend(replies.map(|(op, why)| {
         let explanation = format!("{} sent an invalid reply to `{}`: {why}.", node(&op), op.f());
-        anomaly(MALFORMED_REPLY, explanation, op.invoke.index)
+        Anomaly::of(CHECKER, MALFORMED_REPLY, explanation, vec![op.invoke.index])
     }));
     let of = |f: &'static str| history.nemesis().filter(move |event| event.f.as_str() == f);
     // Why the node crashed is reported by the checker `recovery`.
@@ -69,13 +66,8 @@ pub fn check(history: &History) -> CheckerReport {
     let wrong = anomalies.first().map(|anomaly| anomaly.explanation.clone()).or(dead);
     let mut details = serde_json::Map::new();
     details.insert("ignored_messages".into(), of(IGNORED_MESSAGE).count().into());
-    CheckerReport {
-        valid: if wrong.is_some() { Valid::False } else { Valid::True },
-        why: wrong.or(odd),
-        details,
-        anomalies,
-        models: BTreeMap::new(),
-    }
+    let valid = if wrong.is_some() { Valid::False } else { Valid::True };
+    CheckerReport { details, anomalies, ..CheckerReport::new(valid, wrong.or(odd)) }
 }
 
 fn of_event(event: &Event) -> Option<Anomaly> {
@@ -92,15 +84,11 @@ fn of_event(event: &Event) -> Option<Anomaly> {
         }
         _ => return None,
     };
-    Some(anomaly(kind, explanation, event.index))
+    Some(Anomaly::of(CHECKER, kind, explanation, vec![event.index]))
 }
 
-fn anomaly(kind: &str, explanation: String, index: OpIndex) -> Anomaly {
-    let (kind, checker, ops) = (kind.to_owned(), CHECKER.to_owned(), vec![index]);
-    Anomaly { kind, checker, explanation, ops, evidence: Evidence::default() }
-}
-
-fn field<'a>(event: &'a Event, name: &str) -> &'a str {
+/// Returns a text from the value of a nemesis event.
+pub(crate) fn field<'a>(event: &'a Event, name: &str) -> &'a str {
     event.value.get(name).and_then(Value::as_str).unwrap_or("?")
 }
 

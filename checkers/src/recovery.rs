@@ -14,9 +14,9 @@
 
 pub use crate::final_phase::{FINAL_PHASE, INTERRUPTED, NODE_DIED};
 
-use crate::evidence::Evidence;
 use crate::final_phase;
 use crate::history::{Event, EventType, History, OpIndex};
+use crate::protocol::field;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::collections::BTreeMap;
@@ -71,27 +71,19 @@ pub fn check(history: &History) -> CheckerReport {
         (true, false) => Valid::Unknown,
         (true, true) => Valid::True,
     };
-    CheckerReport {
-        valid,
-        why: match anomalies.first() {
-            Some(anomaly) => Some(anomaly.explanation.clone()),
-            None if !finished => disturbance.or_else(|| Some(NO_FINAL_PHASE.to_owned())),
-            None => in_doubt.first().map(|request| {
-                let node = if request.node.is_empty() { "the cluster" } else { &request.node };
-                let why = match request.sent {
-                    0 => "no client process was ready to send it",
-                    _ => "it was sent only once",
-                };
-                format!(
-                    "{node} did not answer the final request for key {}, but {why}",
-                    request.key
-                )
-            }),
-        },
-        details,
-        anomalies,
-        models: BTreeMap::new(),
-    }
+    let why = match anomalies.first() {
+        Some(anomaly) => Some(anomaly.explanation.clone()),
+        None if !finished => disturbance.or_else(|| Some(NO_FINAL_PHASE.to_owned())),
+        None => in_doubt.first().map(|request| {
+            let node = if request.node.is_empty() { "the cluster" } else { &request.node };
+            let why = match request.sent {
+                0 => "no client process was ready to send it",
+                _ => "it was sent only once",
+            };
+            format!("{node} did not answer the final request for key {}, but {why}", request.key)
+        }),
+    };
+    CheckerReport { details, anomalies, ..CheckerReport::new(valid, why) }
 }
 
 /// A request of the final phase that was never answered, with its last try.
@@ -111,13 +103,8 @@ fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = 
 /// Returns how many orders are in progress, if that is the answer to a `drain`: `fail` with the
 /// error `["open", 3]`. The service is available, but not done.
 pub fn still_open(event: &Event) -> Option<&Value> {
-    match event.error.as_ref()? {
-        Value::List(parts) if event.f.as_str() == "drain" => match &**parts {
-            [name, open] if name.as_str() == Some("open") => Some(open),
-            _ => None,
-        },
-        _ => None,
-    }
+    let [label, open] = event.error.as_ref()?.as_list()? else { return None };
+    (event.f.as_str() == "drain" && label.as_str() == Some("open")).then_some(open)
 }
 
 fn unanswered_requests(history: &History) -> Vec<UnansweredRequest> {
@@ -169,37 +156,14 @@ fn unanswered_anomaly(history: &History, unanswered: &[&UnansweredRequest]) -> O
         first.tries,
         if first.tries == 1 { "try" } else { "tries" },
     );
-    Some(Anomaly {
-        kind: "unavailable-after-heal".into(),
-        checker: CHECKER.into(),
-        explanation,
-        ops: unanswered.iter().take(LISTED_MAX).map(|request| request.last).collect(),
-        evidence: Evidence::default(),
-    })
+    let ops = unanswered.iter().take(LISTED_MAX).map(|request| request.last).collect();
+    Some(Anomaly::of(CHECKER, "unavailable-after-heal", explanation, ops))
 }
 
 fn death(event: &Event) -> Anomaly {
-    let field = |name: &str| match &event.value {
-        Value::Map(pairs) => pairs
-            .iter()
-            .find(|(key, _)| key.as_str() == Some(name))
-            .and_then(|(_, value)| value.as_str())
-            .unwrap_or("?")
-            .to_owned(),
-        other => other.to_string(),
-    };
-    Anomaly {
-        kind: "node-died".into(),
-        checker: CHECKER.into(),
-        explanation: format!(
-            "{} crashed at {:.3} s, but not because of a fault: {}",
-            field("node"),
-            event.time.0 as f64 / 1e9,
-            field("reason")
-        ),
-        ops: vec![event.index],
-        evidence: Evidence::default(),
-    }
+    let (node, why, at) = (field(event, "node"), field(event, "reason"), event.time.0 as f64 / 1e9);
+    let explanation = format!("{node} crashed at {at:.3} s, but not because of a fault: {why}");
+    Anomaly::of(CHECKER, NODE_DIED, explanation, vec![event.index])
 }
 
 #[cfg(test)]

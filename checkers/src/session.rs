@@ -40,17 +40,23 @@ mod demand;
 mod sessions;
 
 use crate::consistency::{ConsistencyChecker, ModelResult, Options};
-use crate::evidence::Evidence;
 use crate::history::History;
 use crate::models::Model;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use cycle::Graph;
-use demand::{Demand, Guarantee};
+use demand::Demand;
 use sessions::Sessions;
 use std::collections::BTreeMap;
 
 /// The maximum number of cycles that are explained for each guarantee.
 const EXPLAINED_MAX: usize = 4;
+
+const GUARANTEES: [Model; 4] = [
+    Model::ReadYourWrites,
+    Model::MonotonicReads,
+    Model::MonotonicWrites,
+    Model::WritesFollowReads,
+];
 
 /// All four guarantees together.
 const ALL_FOUR: Model = Model::SessionGuarantees;
@@ -63,7 +69,7 @@ pub fn check_only(history: &History, guarantees: &[Model]) -> CheckerReport {
     }
     let names: Vec<&str> = guarantees.iter().map(|model| model.name()).collect();
     report.models.retain(|name, _| names.contains(&name.as_str()));
-    let guarantees = Guarantee::ALL.map(|guarantee| guarantee.model().name());
+    let guarantees = GUARANTEES.map(Model::name);
     let is_other = |kind: &str| guarantees.contains(&kind) || kind == ALL_FOUR.name();
     report
         .anomalies
@@ -91,10 +97,10 @@ pub fn check(history: &History) -> CheckerReport {
     details.insert("reads".into(), sessions.reads().into());
     details.insert("writes".into(), sessions.writes().into());
     let mut broken = Vec::new();
-    for guarantee in Guarantee::ALL {
-        let name = guarantee.model().name();
+    for guarantee in GUARANTEES {
+        let name = guarantee.name();
         let mut found = cycles(&sessions, &demands, |demand| demand.is_of(guarantee));
-        if guarantee == Guarantee::WritesFollowReads && found.is_empty() {
+        if guarantee == Model::WritesFollowReads && found.is_empty() {
             found.extend(demand::read_of_own_future(&sessions).map(|demand| vec![demand]));
         }
         let valid = if found.is_empty() { Valid::True } else { Valid::False };
@@ -126,7 +132,7 @@ fn without_versions(history: &History, why: String) -> CheckerReport {
     let Some(ModelResult { valid, why, anomaly, .. }) = checker.for_all_models() else {
         return CheckerReport::unknown(why);
     };
-    let guarantees = Guarantee::ALL.map(Guarantee::model).into_iter().chain([ALL_FOUR]);
+    let guarantees = GUARANTEES.into_iter().chain([ALL_FOUR]);
     let models = guarantees.map(|model| (model.name().to_owned(), valid)).collect();
     let anomalies = anomaly.into_iter().collect();
     CheckerReport { valid, why, details: serde_json::Map::new(), anomalies, models }
@@ -152,11 +158,5 @@ fn anomaly(name: &str, sessions: &Sessions<'_>, cycle: &[Demand]) -> Anomaly {
         cycle.iter().flat_map(|demand| demand.causes.iter().flatten().copied()).collect();
     ops.sort_unstable();
     ops.dedup();
-    Anomaly {
-        kind: name.to_owned(),
-        checker: "session".to_owned(),
-        explanation: demand::explain(sessions, name, cycle),
-        ops,
-        evidence: Evidence::default(),
-    }
+    Anomaly::of("session", name, demand::explain(sessions, name, cycle), ops)
 }

@@ -76,13 +76,8 @@ pub fn check(history: &History) -> CheckerReport {
     for (name, value) in [("total", serde_json::json!(total)), ("by-f", serde_json::json!(by_f))] {
         details.insert(name.to_string(), value);
     }
-    CheckerReport {
-        valid: if why.is_some() { Valid::Unknown } else { Valid::True },
-        why,
-        details,
-        anomalies: Vec::new(),
-        models: BTreeMap::new(),
-    }
+    let valid = if why.is_some() { Valid::Unknown } else { Valid::True };
+    CheckerReport { details, ..CheckerReport::new(valid, why) }
 }
 
 /// Returns the text of the first error among the selected operations, cut off after `ERROR_MAX`

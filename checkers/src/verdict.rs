@@ -97,15 +97,23 @@ pub struct Verdict {
 }
 
 impl CheckerReport {
+    /// Returns a report without details, anomalies and models.
+    pub(crate) fn new(valid: Valid, why: Option<String>) -> CheckerReport {
+        let (details, anomalies, models) = Default::default();
+        CheckerReport { valid, why, details, anomalies, models }
+    }
+
     /// Returns a report of "unknown", for this reason.
     pub fn unknown(why: String) -> CheckerReport {
-        CheckerReport {
-            valid: Valid::Unknown,
-            why: Some(why),
-            details: serde_json::Map::new(),
-            anomalies: Vec::new(),
-            models: BTreeMap::new(),
-        }
+        CheckerReport::new(Valid::Unknown, Some(why))
+    }
+}
+
+impl Anomaly {
+    /// Returns an anomaly whose only evidence are these events.
+    pub(crate) fn of(checker: &str, kind: &str, explanation: String, ops: Vec<OpIndex>) -> Anomaly {
+        let (kind, checker) = (kind.to_owned(), checker.to_owned());
+        Anomaly { kind, checker, explanation, ops, evidence: Evidence::default() }
     }
 }
 

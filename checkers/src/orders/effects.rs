@@ -3,6 +3,8 @@
 
 use super::Violation;
 use super::history::{Order, OrderHistory, Stage};
+use crate::value::Value;
+use std::cmp::Ordering::{Equal, Greater};
 use std::collections::BTreeMap;
 
 /// Steps with their compensations.
@@ -34,8 +36,7 @@ fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
 fn repeated(id: &str, order: &Order<'_>, counts: &BTreeMap<&str, usize>) -> Option<Violation> {
     let (step, count) = counts.iter().find(|(_, count)| **count > 1)?;
     let times = if *count == 2 { "twice".to_owned() } else { format!("{count} times") };
-    let explanation = format!("{} {times}{}", took_effect(step, id), of(order));
-    Some(violation("duplicate-effect", id, order, explanation))
+    Some(violation("duplicate-effect", id, order, &format!("was {} {times}", done(step))))
 }
 
 /// Returns a violation if the effects of an order do not fit its final stage, or if the order
@@ -56,49 +57,26 @@ fn partial(
             return None;
         }
         let (step, undo) = COMPENSATIONS.iter().find(|(step, undo)| count(step) != count(undo))?;
-        let done = if count(step) > count(undo) { step } else { undo };
-        let explanation =
-            format!("{}, but there is no such order{}", took_effect(done, id), of(order));
-        return Some(violation("orphan-effect", id, order, explanation));
+        let did = done(if count(step) > count(undo) { step } else { undo });
+        let what = format!("was {did}, but there is no such order");
+        return Some(violation("orphan-effect", id, order, &what));
     }
     if !facts.is_settled(order) {
         return None;
     }
     let last = order.last?;
-    for (step, undo) in COMPENSATIONS {
-        let service = match step {
-            "reserve" => "inventory",
-            "charge" => "payments",
-            _ => "shipping",
+    let audited = COMPENSATIONS.into_iter().zip(["inventory", "payments", "shipping"]);
+    for ((step, undo), _) in audited.filter(|(_, service)| facts.audits.contains_key(service)) {
+        let (end, did, undid) = (last.name(), done(step), done(undo));
+        let (kind, what) = match (last == Stage::Confirmed, count(step).cmp(&count(undo))) {
+            (true, Greater) | (false, Equal) => continue,
+            (true, _) => ("missing-effect", format!("is {end}, but it was never {did}")),
+            (_, Greater) => {
+                ("leftover-effect", format!("is {end}, but it was {did} and never {undid}"))
+            }
+            _ => ("duplicate-effect", format!("was {undid}, although it had not been {did}")),
         };
-        if !facts.audits.contains_key(service) {
-            continue;
-        }
-        let left = count(step) as i64 - count(undo) as i64;
-        if last == Stage::Confirmed && left < 1 {
-            let explanation =
-                format!("Order {id} is confirmed, but it was never {}{}", done(step), of(order));
-            return Some(violation("missing-effect", id, order, explanation));
-        }
-        if last != Stage::Confirmed && left > 0 {
-            let explanation = format!(
-                "Order {id} is {}, but it was {} and never {}{}",
-                last.name(),
-                done(step),
-                done(undo),
-                of(order)
-            );
-            return Some(violation("leftover-effect", id, order, explanation));
-        }
-        if last != Stage::Confirmed && left < 0 {
-            let explanation = format!(
-                "{}, although it had not been {}{}",
-                took_effect(undo, id),
-                done(step),
-                of(order)
-            );
-            return Some(violation("duplicate-effect", id, order, explanation));
-        }
+        return Some(violation(kind, id, order, &what));
     }
     None
 }
@@ -116,24 +94,14 @@ pub(super) fn done(step: &str) -> &str {
     }
 }
 
-fn took_effect(step: &str, id: &str) -> String {
-    format!("Order {id} was {}", done(step))
-}
-
 /// Describes an order in parentheses.
 fn of(order: &Order<'_>) -> String {
     let Some(details) = order.details else { return String::new() };
-    let field = |name| details.get(name).map(ToString::to_string).unwrap_or_default();
-    format!(
-        " (customer {}, amount {}, item {}, quantity {})",
-        field("customer"),
-        field("amount"),
-        field("item"),
-        field("quantity")
-    )
+    let field = |name| format!("{name} {}", details.get(name).unwrap_or(&Value::Null));
+    format!(" ({})", ["customer", "amount", "item", "quantity"].map(field).join(", "))
 }
 
-fn violation(kind: &'static str, id: &str, order: &Order<'_>, explanation: String) -> Violation {
+fn violation(kind: &'static str, id: &str, order: &Order<'_>, what: &str) -> Violation {
     let ops = order.ops.iter().map(|op| op.invoke.index).take(8).collect();
-    Violation { kind, order: Some(id.to_owned()), explanation, ops }
+    Violation::of(kind, id, format!("Order {id} {what}{}", of(order)), ops)
 }

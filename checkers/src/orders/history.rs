@@ -4,49 +4,27 @@ use crate::history::{EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
-/// The stages of an order as clients read them, in the order in which they follow each other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
-    Placed,
-    Reserving,
-    Charging,
-    Shipping,
-    Capturing,
-    Picking,
-    Recalling,
-    Refunding,
-    Releasing,
-    Confirmed,
-    Cancelled,
-    Refused,
+crate::named_enum! {
+    /// The stages of an order as clients read them, in the order in which they follow each other.
+    pub(super) enum Stage {
+        Placed = "placed",
+        Reserving = "reserving",
+        Charging = "charging",
+        Shipping = "shipping",
+        Capturing = "capturing",
+        Picking = "picking",
+        Recalling = "recalling",
+        Refunding = "refunding",
+        Releasing = "releasing",
+        Confirmed = "confirmed",
+        Cancelled = "cancelled",
+        Refused = "refused",
+    }
 }
 
-/// All stages with their names.
-const STAGES: [(Stage, &str); 12] = [
-    (Stage::Placed, "placed"),
-    (Stage::Reserving, "reserving"),
-    (Stage::Charging, "charging"),
-    (Stage::Shipping, "shipping"),
-    (Stage::Capturing, "capturing"),
-    (Stage::Picking, "picking"),
-    (Stage::Recalling, "recalling"),
-    (Stage::Refunding, "refunding"),
-    (Stage::Releasing, "releasing"),
-    (Stage::Confirmed, "confirmed"),
-    (Stage::Cancelled, "cancelled"),
-    (Stage::Refused, "refused"),
-];
-
 impl Stage {
-    /// The number of stages.
-    pub(super) const COUNT: usize = STAGES.len();
-
     pub(super) fn parse(name: &str) -> Option<Stage> {
-        STAGES.iter().find(|(_, known)| *known == name).map(|(stage, _)| *stage)
-    }
-
-    pub(super) fn name(self) -> &'static str {
-        STAGES[self as usize].1
+        Stage::ALL.into_iter().find(|stage| stage.name() == name)
     }
 
     pub(super) fn is_end(self) -> bool {
@@ -173,10 +151,7 @@ impl<'h> OrderHistory<'h> {
                 "place" | "cancel" | "read" => facts.of_order(op, key()?)?,
                 "balance" | "stock" => {
                     let Some(output) = op.output() else { continue };
-                    let [amount, version] = output.as_list().unwrap_or_default() else {
-                        return Err(malformed(op, "[amount, entries]"));
-                    };
-                    let (Some(amount), Some(version)) = (amount.as_int(), version.as_int()) else {
+                    let Some(&[Value::Int(amount), Value::Int(version)]) = output.as_list() else {
                         return Err(malformed(op, "[amount, entries]"));
                     };
                     facts.reads.push((op, key()?, amount, version));
@@ -208,13 +183,10 @@ impl<'h> OrderHistory<'h> {
             order.details = Some(op.input());
         }
         let (Some(output), Some(complete)) = (op.output(), op.complete) else { return Ok(()) };
-        let stage = match output {
-            Value::Null => None,
-            named => match named.as_str().and_then(Stage::parse) {
-                Some(stage) => Some(stage),
-                None => return Err(malformed(op, "a stage")),
-            },
-        };
+        let stage = output.as_str().and_then(Stage::parse);
+        if stage.is_none() && !output.is_null() {
+            return Err(malformed(op, "a stage"));
+        }
         order.seen.push(SeenStage { op, end: complete.index, stage });
         Ok(())
     }

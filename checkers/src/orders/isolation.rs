@@ -9,33 +9,20 @@
 
 use super::Violation;
 use super::history::{Audit, Effect, OrderHistory, Stage};
-use crate::history::OpIndex;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
 /// The anomalies found.
+#[derive(Default)]
 pub(super) struct Isolation {
-    dirty_reads: Vec<(OpIndex, String, String)>,
+    dirty_reads: Vec<Violation>,
     reads: usize,
     dirty_refusals: Vec<String>,
-    lost_updates: Vec<LostUpdate>,
-}
-
-/// An entry that was not based on the result of the one before it.
-struct LostUpdate {
-    order: String,
-    words: String,
-    /// The operation that returned the ledger.
-    audit: OpIndex,
+    lost_updates: Vec<Violation>,
 }
 
 pub(super) fn count(facts: &OrderHistory<'_>) -> Isolation {
-    let mut found = Isolation {
-        dirty_reads: Vec::new(),
-        reads: facts.reads.len(),
-        dirty_refusals: Vec::new(),
-        lost_updates: Vec::new(),
-    };
+    let mut found = Isolation { reads: facts.reads.len(), ..Isolation::default() };
     // For each service and account, by number of entries: an order whose dirty changes were
     // visible.
     let mut traces: BTreeMap<(&str, &str), Vec<Option<&str>>> = BTreeMap::new();
@@ -55,7 +42,8 @@ pub(super) fn count(facts: &OrderHistory<'_>) -> Isolation {
                  {order} did not succeed",
                 op.f()
             );
-            found.dirty_reads.push((op.invoke.index, order.to_owned(), words));
+            let ops = vec![op.invoke.index];
+            found.dirty_reads.push(Violation::of("dirty-read", order, words, ops));
         }
     }
     found
@@ -80,8 +68,8 @@ fn trace<'h>(
                 "{} of {} changed {} by {} to {}, but the amount before it was {before}",
                 entry.step, entry.order, entry.account, entry.change, entry.after
             );
-            let order = entry.order.to_owned();
-            found.lost_updates.push(LostUpdate { order, words, audit: audit.op.invoke.index });
+            let ops = vec![audit.op.invoke.index];
+            found.lost_updates.push(Violation::of("lost-update", entry.order, words, ops));
         }
         before = entry.after;
         let needed = facts.orders.get(entry.order).and_then(|order| {
@@ -115,34 +103,21 @@ fn trace<'h>(
 impl Isolation {
     /// Returns the result as details of the report.
     pub(super) fn report(&self) -> Json {
-        let example =
-            self.dirty_reads.first().map(|(op, _, words)| json!({"op": op.0, "what": words}));
+        let example = |read: &Violation| json!({"op": read.ops[0].0, "what": read.explanation});
         json!({
             "reads": self.reads,
             "dirty_reads": self.dirty_reads.len(),
-            "dirty_read_example": example,
+            "dirty_read_example": self.dirty_reads.first().map(example),
             "refused_on_dirty_grounds": self.dirty_refusals.len(),
             "refused_on_dirty_grounds_example": self.dirty_refusals.first(),
             "lost_updates": self.lost_updates.len(),
-            "lost_update_example": self.lost_updates.first().map(|lost| &lost.words),
+            "lost_update_example": self.lost_updates.first().map(|lost| &lost.explanation),
         })
     }
 
     /// Returns the violations if isolation is claimed. Refused orders are not among them, because
     /// a lock may refuse an order while another one holds what it needs.
-    pub(super) fn violations(&self) -> impl Iterator<Item = Violation> + '_ {
-        let dirty = self.dirty_reads.iter().map(|(op, order, words)| Violation {
-            kind: "dirty-read",
-            order: Some(order.clone()),
-            explanation: words.clone(),
-            ops: vec![*op],
-        });
-        let lost = self.lost_updates.iter().map(|lost| Violation {
-            kind: "lost-update",
-            order: Some(lost.order.clone()),
-            explanation: lost.words.clone(),
-            ops: vec![lost.audit],
-        });
-        dirty.chain(lost)
+    pub(super) fn violations(self) -> impl Iterator<Item = Violation> {
+        self.dirty_reads.into_iter().chain(self.lost_updates)
     }
 }

@@ -4,20 +4,10 @@
 
 use super::Violation;
 use super::history::{Order, OrderHistory, SeenStage, Stage};
-use crate::history::{EventType, OpIndex};
-
-/// For each stage, the first operation to end that showed it, among those that ended before the
-/// current operation began.
-struct ShownStages<'a, 'h> {
-    by_stage: [Option<&'a SeenStage<'h>>; Stage::COUNT],
-}
+use crate::history::EventType;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
-    let mut found = Vec::new();
-    for (id, order) in &facts.orders {
-        found.extend(of_order(id, order));
-    }
-    found
+    facts.orders.iter().filter_map(|(id, order)| of_order(id, order)).collect()
 }
 
 /// Returns the first violation of one order. The others usually follow from it.
@@ -28,11 +18,15 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     ended.sort_by_key(|seen| seen.end);
     let placed = order.ops.iter().filter(|op| op.f().as_str() == "place");
     let placed = placed.filter(|op| op.outcome != EventType::Fail).map(|op| op.invoke.index).min();
-    let mut shown = ShownStages { by_stage: [None; Stage::COUNT] };
+    // For each stage, the first operation to end that showed it, among those that ended before the
+    // current operation began.
+    let mut shown = [None; Stage::ALL.len()];
     let mut next = ended.into_iter().peekable();
     for seen in begun {
         while let Some(before) = next.next_if(|before| before.end < seen.op.invoke.index) {
-            shown.add(before);
+            if let Some(stage) = before.stage {
+                shown[stage as usize].get_or_insert((stage, before));
+            }
         }
         if seen.stage.is_some() && placed.is_none_or(|placed| placed > seen.end) {
             let explanation = format!(
@@ -40,31 +34,20 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
                 state(seen.stage),
                 by(seen)
             );
-            return Some(violation("phantom-order", id, explanation, vec![seen.op.invoke.index]));
+            return Some(Violation::of(
+                "phantom-order",
+                id,
+                explanation,
+                vec![seen.op.invoke.index],
+            ));
         }
-        if let Some(before) = shown.conflict(seen.stage) {
+        // Final stages come first, because these violations are the most serious.
+        let leads_here = |stage: Stage| seen.stage.is_some_and(|now| stage.reaches(now));
+        if let Some((_, before)) = shown.iter().flatten().rfind(|(stage, _)| !leads_here(*stage)) {
             return Some(conflict(id, before, seen));
         }
     }
     None
-}
-
-impl<'a, 'h> ShownStages<'a, 'h> {
-    fn add(&mut self, seen: &'a SeenStage<'h>) {
-        if let Some(stage) = seen.stage {
-            self.by_stage[stage as usize].get_or_insert(seen);
-        }
-    }
-
-    /// Returns an operation that showed a stage from which `stage` cannot be reached. Prefers
-    /// final stages, because these violations are the most serious.
-    fn conflict(&self, stage: Option<Stage>) -> Option<&'a SeenStage<'h>> {
-        self.by_stage.iter().rev().flatten().copied().find(|before| match (before.stage, stage) {
-            (Some(before), Some(now)) => !before.reaches(now),
-            (Some(_), None) => true,
-            (None, _) => false,
-        })
-    }
 }
 
 fn kind_of(before: Option<Stage>, now: Option<Stage>) -> &'static str {
@@ -84,7 +67,7 @@ fn conflict(id: &str, before: &SeenStage<'_>, now: &SeenStage<'_>) -> Violation 
         by(now)
     );
     let shown = [before.op.invoke.index, now.op.invoke.index];
-    violation(kind_of(before.stage, now.stage), id, explanation, shown.to_vec())
+    Violation::of(kind_of(before.stage, now.stage), id, explanation, shown.to_vec())
 }
 
 fn state(stage: Option<Stage>) -> &'static str {
@@ -95,8 +78,4 @@ fn state(stage: Option<Stage>) -> &'static str {
 fn by(seen: &SeenStage<'_>) -> String {
     let (f, process) = (seen.op.f(), seen.op.process());
     format!("{f} (client {process}, events {} to {})", seen.op.invoke.index, seen.end)
-}
-
-fn violation(kind: &'static str, id: &str, explanation: String, ops: Vec<OpIndex>) -> Violation {
-    Violation { kind, order: Some(id.to_owned()), explanation, ops }
 }

@@ -57,15 +57,8 @@ pub(super) fn of_element<'a>(
     reads: &[Read<'_>],
     last: &[(&'a str, usize)],
 ) -> ElementFate<'a> {
-    let (present, absent) = (Vec::new(), Vec::new());
-    let mut result = ElementFate {
-        fate: Fate::NeverRead,
-        latency: None,
-        present,
-        absent,
-        shown: None,
-        missed: None,
-    };
+    let (latency, present, absent, shown, missed) = Default::default();
+    let mut result = ElementFate { fate: Fate::NeverRead, latency, present, absent, shown, missed };
     if element.is_unexpected() {
         result.fate = Fate::Unexpected;
         result.shown = element.first_read.map(|(_, read)| read);
@@ -83,7 +76,7 @@ pub(super) fn of_element<'a>(
     result.fate = fate(element, !result.present.is_empty(), !result.absent.is_empty());
     let known = element.known.filter(|_| element.removes.first.is_none());
     if let (Fate::Stable | Fate::Recovered, Some(known)) = (result.fate, known) {
-        result.latency = Some(latency(element, known.index, known.time.0, reads));
+        result.latency = Some(lag(element, known.index, known.time.0, reads));
     }
     result
 }
@@ -132,12 +125,7 @@ pub(super) fn explain_undecided(
 
 /// Returns the time from the first evidence of the element to the start of the last read that
 /// missed it.
-fn latency(
-    element: &Element<'_>,
-    known: crate::history::OpIndex,
-    since: u64,
-    reads: &[Read<'_>],
-) -> u64 {
+fn lag(element: &Element<'_>, known: OpIndex, since: u64, reads: &[Read<'_>]) -> u64 {
     // Goes backwards until a read missed the element, so the number of steps is limited by the
     // number of reads that returned it.
     let mut present = element.read_by.iter().rev().peekable();

@@ -9,15 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
-/// A session guarantee.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Guarantee {
-    ReadYourWrites,
-    MonotonicReads,
-    MonotonicWrites,
-    WritesFollowReads,
-}
-
 /// The reason for a demand, which names the older version first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
@@ -49,34 +40,16 @@ pub(super) struct Demand {
     pub(super) causes: [Option<OpIndex>; 4],
 }
 
-impl Guarantee {
-    pub(super) const ALL: [Guarantee; 4] = [
-        Guarantee::ReadYourWrites,
-        Guarantee::MonotonicReads,
-        Guarantee::MonotonicWrites,
-        Guarantee::WritesFollowReads,
-    ];
-
-    pub(super) fn model(self) -> Model {
-        match self {
-            Guarantee::ReadYourWrites => Model::ReadYourWrites,
-            Guarantee::MonotonicReads => Model::MonotonicReads,
-            Guarantee::MonotonicWrites => Model::MonotonicWrites,
-            Guarantee::WritesFollowReads => Model::WritesFollowReads,
-        }
-    }
-}
-
 impl Demand {
-    pub(super) fn is_of(&self, guarantee: Guarantee) -> bool {
+    pub(super) fn is_of(&self, guarantee: Model) -> bool {
         match self.reason {
-            Reason::OwnOrder => guarantee != Guarantee::MonotonicReads,
-            Reason::OwnWrite => guarantee == Guarantee::ReadYourWrites,
-            Reason::ReadBefore => guarantee == Guarantee::MonotonicReads,
+            Reason::OwnOrder => guarantee != Model::MonotonicReads,
+            Reason::OwnWrite => guarantee == Model::ReadYourWrites,
+            Reason::ReadBefore => guarantee == Model::MonotonicReads,
             Reason::HadRead | Reason::ReadThenWrote | Reason::WriterRead => {
-                guarantee == Guarantee::WritesFollowReads
+                guarantee == Model::WritesFollowReads
             }
-            Reason::WriterWrote => guarantee == Guarantee::MonotonicWrites,
+            Reason::WriterWrote => guarantee == Model::MonotonicWrites,
         }
     }
 }
@@ -240,13 +213,8 @@ fn horizons(sessions: &Sessions<'_>, take: &mut impl FnMut(Demand)) {
         for step in steps.iter().filter(|step| !step.writes) {
             let before = latest.insert(sessions.key_of(step.version), step.horizon);
             for older in [Some(step.version), before].into_iter().flatten() {
-                let because = [Some(step.index), None, None, None];
-                take(Demand {
-                    older,
-                    newer: step.horizon,
-                    reason: Reason::HadRead,
-                    causes: because,
-                });
+                let causes = [Some(step.index), None, None, None];
+                take(Demand { older, newer: step.horizon, reason: Reason::HadRead, causes });
             }
         }
     }
@@ -372,55 +340,21 @@ pub(super) fn explain(sessions: &Sessions<'_>, guarantee: &str, cycle: &[Demand]
 
 fn sentence(sessions: &Sessions<'_>, demand: &Demand) -> String {
     let (older, newer) = (sessions.shown(demand.older), sessions.shown(demand.newer));
-    let ops: Vec<OpIndex> = demand.causes.iter().flatten().copied().collect();
-    let client_name =
-        |at: usize| ops.get(at).map_or_else(String::new, |index| sessions.client_name(*index));
-    let at = |at: usize| ops.get(at).map_or_else(String::new, |index| format!("event {index}"));
-    let text = match demand.reason {
-        Reason::OwnOrder => {
-            format!("{} wrote {older} ({}) and then {newer} ({})", client_name(0), at(0), at(1))
-        }
-        Reason::OwnWrite => {
-            format!(
-                "{} wrote {older} ({}) and then read {newer} ({})",
-                client_name(0),
-                at(0),
-                at(1)
-            )
-        }
-        Reason::ReadBefore | Reason::HadRead => {
-            format!("{} read {older} ({}) and then {newer} ({})", client_name(0), at(0), at(1))
-        }
-        Reason::ReadThenWrote => {
-            format!(
-                "{} read {older} ({}) and then wrote {newer} ({})",
-                client_name(0),
-                at(0),
-                at(1)
-            )
-        }
-        Reason::WriterWrote | Reason::WriterRead => {
-            let did = if demand.reason == Reason::WriterWrote { "wrote" } else { "read" };
-            format!(
-                "{} {did} {older} ({}) and later wrote ({}) a value that {} read ({}) before it \
-                 read {newer} ({})",
-                client_name(0),
-                at(0),
-                at(1),
-                client_name(2),
-                at(2),
-                at(3)
-            )
-        }
+    let [first, second, third, fourth] = demand.causes.map(Option::unwrap_or_default);
+    let (did, then) = match demand.reason {
+        Reason::OwnOrder | Reason::WriterWrote => ("wrote", ""),
+        Reason::OwnWrite => ("wrote", "read "),
+        Reason::ReadBefore | Reason::HadRead | Reason::WriterRead => ("read", ""),
+        Reason::ReadThenWrote => ("read", "wrote "),
     };
-    format!("{text}, so {older} must be older than {newer}")
-}
-
-impl Sessions<'_> {
-    fn client_name(&self, index: OpIndex) -> String {
-        match self.process_at(index) {
-            Some(process) => format!("client {process}"),
-            None => "an unknown client".to_owned(),
-        }
-    }
+    let next = match demand.reason {
+        Reason::WriterWrote | Reason::WriterRead => format!(
+            "later wrote (event {second}) a value that client {} read (event {third}) before it \
+             read {newer} (event {fourth})",
+            sessions.process_at(third)
+        ),
+        _ => format!("then {then}{newer} (event {second})"),
+    };
+    let steps = format!("client {} {did} {older} (event {first})", sessions.process_at(first));
+    format!("{steps} and {next}, so {older} must be older than {newer}")
 }

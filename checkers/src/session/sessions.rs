@@ -178,11 +178,8 @@ impl<'a> Sessions<'a> {
     }
 
     /// Returns the process of an event.
-    pub(super) fn process_at(&self, index: OpIndex) -> Option<u64> {
-        match self.history.event(index).process {
-            Process::Client(process) => Some(process),
-            Process::Nemesis => None,
-        }
+    pub(super) fn process_at(&self, index: OpIndex) -> Process {
+        self.history.event(index).process
     }
 
     /// Formats a version for explanations.

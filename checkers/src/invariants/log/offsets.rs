@@ -3,13 +3,10 @@
 use super::super::Findings;
 use super::name;
 use super::steps::{Step, Steps};
+use crate::grouped::Grouped;
 
 /// The known offsets of each log, in ascending order.
-pub(super) struct Offsets {
-    /// For each key, the index of its first offset, and the end of the last key.
-    starts: Vec<u32>,
-    all: Vec<i64>,
-}
+pub(super) struct Offsets(Grouped<i64>);
 
 /// A message at an offset, with the operation that shows it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,15 +34,7 @@ pub(super) fn check(steps: &mut Steps<'_>, findings: &mut Findings) -> Offsets {
     offsets.dedup_by_key(|place| (place.key, place.offset, place.message));
     find_inconsistent(steps, &offsets, findings);
     find_duplicates(steps, &offsets, findings);
-    let mut starts = vec![0; steps.keys.len() + 1];
-    offsets.dedup_by_key(|place| (place.key, place.offset));
-    for place in &offsets {
-        starts[place.key as usize + 1] += 1;
-    }
-    for key in 1..starts.len() {
-        starts[key] += starts[key - 1];
-    }
-    Offsets { starts, all: offsets.into_iter().map(|place| place.offset).collect() }
+    Offsets(Grouped::new(steps.keys.len(), || offsets.iter().map(|at| (at.key, at.offset))))
 }
 
 /// Notes a new offset of a message. Most operations only repeat the known one.
@@ -106,8 +95,7 @@ impl Offsets {
         if high == low.saturating_add(1) {
             return None;
         }
-        let (from, to) = (self.starts[key as usize], self.starts[key as usize + 1]);
-        let known = &self.all[from as usize..to as usize];
+        let known = self.0.of(key);
         let next = known.get(known.partition_point(|offset| *offset <= low))?;
         (*next < high).then_some(*next)
     }
