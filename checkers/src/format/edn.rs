@@ -14,6 +14,7 @@ mod write;
 
 pub(crate) use write::{write_keyword, write_value};
 
+use super::json::first_duplicate;
 use crate::history::Names;
 use crate::value::Value;
 
@@ -259,17 +260,10 @@ fn reject_duplicates<'v>(
     begin: usize,
     values: impl Iterator<Item = &'v Value>,
 ) -> Result<(), EdnError> {
-    let mut sorted: Vec<&Value> = values.collect();
-    sorted.sort_unstable();
-    let duplicate = sorted.windows(2).find(|two| two[0] == two[1]).map(|two| two[0]);
-    match duplicate {
-        Some(value) => {
-            let mut problem = String::new();
-            let _ = write_value(&mut problem, value);
-            Err(EdnError { at: begin, problem: problem + " appears twice" })
-        }
-        None => Ok(()),
-    }
+    let Some(value) = first_duplicate(values) else { return Ok(()) };
+    let mut problem = String::new();
+    let _ = write_value(&mut problem, value);
+    Err(EdnError { at: begin, problem: problem + " appears twice" })
 }
 
 /// Returns whether `text` can follow the colon of a keyword.

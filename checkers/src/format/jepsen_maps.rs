@@ -48,6 +48,14 @@ pub(super) struct Draft {
     pub(super) extra: Vec<(Name, Value)>,
 }
 
+impl Draft {
+    /// Returns a draft without optional fields.
+    pub(super) fn new(at: usize, kind: EventType, f: Name) -> Draft {
+        let (index, time, process, key, value, error, node, extra) = Default::default();
+        Draft { at, index, time, process, kind, f, key, value, error, node, extra }
+    }
+}
+
 /// The note about a last event that was cut off.
 pub(super) const TORN_TAIL: &str = "the last event is cut off and was omitted";
 
@@ -93,19 +101,7 @@ pub(super) fn draft(
         other => return Err(problem(format!("expected a map, found {}", other.kind()))),
     };
     let (mut kind, mut f, mut extra) = (None, None, Vec::new());
-    let mut draft = Draft {
-        at,
-        index: None,
-        time: None,
-        process: None,
-        kind: EventType::Invoke,
-        f: names.get("txn"),
-        key: None,
-        value: Value::Null,
-        error: None,
-        node: None,
-        extra: Vec::new(),
-    };
+    let mut draft = Draft::new(at, EventType::Invoke, names.get("txn"));
     for (field, value) in pairs {
         let Some(field) = field.as_str() else {
             return Err(problem(format!("expected a field's name, found {field}")));

@@ -13,6 +13,7 @@ use crate::value::Value;
 use std::borrow::Cow;
 
 pub(crate) use number::number_value;
+pub(crate) use text::escape;
 
 /// The maximum nesting depth of lists and objects. The deepest known histories need five.
 pub(crate) const DEPTH_MAX: usize = 128;
@@ -142,10 +143,7 @@ impl<'a> Scanner<'a> {
         match self.peek() {
             Some(b'"') => {
                 self.at += 1;
-                Ok(match text::string_tail(self)? {
-                    Cow::Borrowed(text) => Value::str(text),
-                    Cow::Owned(text) => Value::str(text),
-                })
+                text::string_tail(self).map(Value::str)
             }
             Some(b'-' | b'0'..=b'9') => number::number(self),
             Some(b'[') => self.list(depth),
@@ -202,7 +200,7 @@ impl<'a> Scanner<'a> {
             self.need(b',', "`,` or `}`")?;
         }
         if pairs.len() > SMALL
-            && let Some(key) = first_duplicate(&pairs)
+            && let Some(key) = first_duplicate(pairs.iter().map(|(key, _)| key))
         {
             return Err(duplicate_key(begin, key));
         }
@@ -225,8 +223,8 @@ fn duplicate_key(at: usize, key: &Value) -> JsonError {
 }
 
 /// Returns a key that occurs more than once.
-fn first_duplicate(pairs: &[(Value, Value)]) -> Option<&Value> {
-    let mut keys: Vec<&Value> = pairs.iter().map(|(key, _)| key).collect();
+pub(super) fn first_duplicate<'v>(keys: impl Iterator<Item = &'v Value>) -> Option<&'v Value> {
+    let mut keys: Vec<&Value> = keys.collect();
     keys.sort_unstable();
     keys.windows(2).find(|two| two[0] == two[1]).map(|two| two[0])
 }

@@ -140,19 +140,7 @@ fn line_draft(
         (Ok(error), Ok(None)) => error,
         _ => Some(Value::str(rest)),
     };
-    Ok(Draft {
-        at,
-        index: None,
-        time: None,
-        process: Some(process),
-        kind,
-        f,
-        key: None,
-        value,
-        error,
-        node: None,
-        extra: Vec::new(),
-    })
+    Ok(Draft { process: Some(process), value, error, ..Draft::new(at, kind, f) })
 }
 
 /// Interprets the two conventions of the log.
@@ -252,27 +240,15 @@ fn log_line(out: &mut String, history: &History, event: &Event) -> std::fmt::Res
 
 /// Writes Porcupine's key-value data, without times, nodes, extra fields and the nemesis.
 pub(super) fn write_kv(output: &mut impl Write, history: &History) -> Result<(), WriteError> {
-    for event in history.events() {
-        if event.process == Process::Nemesis {
-            continue;
-        }
-        let fields = kv_fields(history, event).map_err(|why| WriteError::Unrepresentable {
-            format: Format::KvLog,
-            at: event.index,
-            why,
-        })?;
-        let (process, kind, f, key, value) = fields;
-        writeln!(
-            output,
-            "{{:process {process}, :type :{kind}, :f :{f}, :key {key}, :value {value}}}"
-        )?;
+    for event in history.events().iter().filter(|event| event.process != Process::Nemesis) {
+        let (format, at) = (Format::KvLog, event.index);
+        let unrepresentable = |why| WriteError::Unrepresentable { format, at, why };
+        writeln!(output, "{}", kv_line(history, event).map_err(unrepresentable)?)?;
     }
     Ok(())
 }
 
-type KvFields<'a> = (Process, EventType, &'a str, String, String);
-
-fn kv_fields<'a>(history: &History, event: &'a Event) -> Result<KvFields<'a>, &'static str> {
+fn kv_line(history: &History, event: &Event) -> Result<String, &'static str> {
     // Porcupine's readers end a string at the first quote.
     let quoted = |text: &str| {
         let plain = |c: char| c != '"' && c != '\\' && !c.is_control();
@@ -293,5 +269,6 @@ fn kv_fields<'a>(history: &History, event: &'a Event) -> Result<KvFields<'a>, &'
         _ => None,
     };
     let value = value.ok_or("values must be strings without quotes")?;
-    Ok((event.process, event.kind, event.f.as_str(), key, value))
+    let Event { process, kind, f, .. } = event;
+    Ok(format!("{{:process {process}, :type :{kind}, :f :{f}, :key {key}, :value {value}}}"))
 }

@@ -13,6 +13,7 @@ use std::io::{self, Write};
 type ParseResult<T> = Result<T, (usize, ReadErrorKind)>;
 
 /// The state of reading a text.
+#[derive(Default)]
 struct Reading<'a> {
     text: &'a str,
     drafts: Vec<Draft>,
@@ -24,12 +25,7 @@ struct Reading<'a> {
     begin: usize,
 }
 
-impl<'a> Reading<'a> {
-    fn new(text: &'a str) -> Reading<'a> {
-        let (names, notes) = (Names::default(), Notes::default());
-        Reading { text, drafts: Vec::new(), names, notes, listed: false, begin: 0 }
-    }
-
+impl Reading<'_> {
     fn add(&mut self, value: Value) -> ParseResult<()> {
         let draft = jepsen_maps::draft(self.begin, value, &mut self.names, &mut self.notes);
         self.drafts.push(draft.map_err(|fault| (self.begin, fault))?);
@@ -61,7 +57,7 @@ fn syntax(problem: impl Into<String>) -> ReadErrorKind {
 
 /// Reads maps in EDN, either one after the other or in one vector or list.
 pub(super) fn read_edn(text: &str, options: Options) -> ParseResult<ParsedHistory> {
-    let mut reading = Reading::new(text);
+    let mut reading = Reading { text, ..Reading::default() };
     let result = edn_maps(&mut edn::Scanner::new(text), &mut reading);
     reading.finish(result, options)
 }
@@ -96,7 +92,7 @@ fn edn_maps(scanner: &mut edn::Scanner<'_>, reading: &mut Reading<'_>) -> ParseR
 
 /// Reads objects in JSON, either one after the other or in one list.
 pub(super) fn read_json(text: &str, options: Options) -> ParseResult<ParsedHistory> {
-    let mut reading = Reading::new(text);
+    let mut reading = Reading { text, ..Reading::default() };
     let result = json_maps(&mut json::Scanner::new(text), &mut reading);
     reading.finish(result, options)
 }
@@ -197,11 +193,11 @@ fn fields(event: &Event, no_tuples: bool) -> Vec<(&str, Value)> {
     fields.push((
         "process",
         match event.process {
-            Process::Client(number) => unsigned(number),
+            Process::Client(number) => Value::from(number),
             Process::Nemesis => Value::str("nemesis"),
         },
     ));
-    fields.push(("time", unsigned(event.time.0)));
+    fields.push(("time", Value::from(event.time.0)));
     fields.push(("index", Value::Int(event.index.0.into())));
     fields.extend(event.error.iter().map(|error| ("error", error.clone())));
     fields.extend(event.node.iter().map(|node| ("node", Value::str(node.as_str()))));
@@ -209,8 +205,4 @@ fn fields(event: &Event, no_tuples: bool) -> Vec<(&str, Value)> {
     fields.extend(extra.map(|(name, value)| (name.as_str(), value.clone())));
     fields.extend((no_tuples && event.index.0 == 0).then_some((TUPLES, Value::Bool(false))));
     fields
-}
-
-fn unsigned(n: u64) -> Value {
-    i64::try_from(n).map_or_else(|_| Value::BigInt(n.to_string().into()), Value::Int)
 }

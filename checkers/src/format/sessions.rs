@@ -82,7 +82,7 @@ impl Recording {
         }
         let list = |op: MicroOp| {
             let name = Value::str(if op.write { "w" } else { "r" });
-            Value::list([name, number(op.key), op.value.map_or(Value::Null, number)])
+            Value::list([name, Value::integer(op.key), op.value.map(Value::integer).into()])
         };
         let value = Value::List(self.ops.drain(..).map(list).collect());
         self.txns.push((session, outcome, value));
@@ -96,7 +96,7 @@ impl Recording {
                 && let Some(Value::List(parts)) = ops.get_mut(*op)
                 && let Some(value) = parts.last_mut()
             {
-                *value = number(INITIAL);
+                *value = Value::integer(INITIAL);
             }
         }
     }
@@ -145,12 +145,6 @@ impl Recording {
     }
 }
 
-/// Converts the number of a key or a value. Cobra's hashes are signed; dbcop's keys need all 64
-/// bits.
-fn number(n: i128) -> Value {
-    i64::try_from(n).map_or_else(|_| Value::BigInt(n.to_string().into()), Value::Int)
-}
-
 /// Reads numbers and bytes from an input and keeps track of the offset.
 struct Bytes<R> {
     input: R,
@@ -167,17 +161,10 @@ impl<R: Read> Bytes<R> {
 
     /// Returns the next byte, or `None` at the end.
     fn next(&mut self) -> ParseResult<Option<u8>> {
-        let mut byte = [0];
-        loop {
-            return match self.input.read(&mut byte) {
-                Ok(0) => Ok(None),
-                Ok(_) => {
-                    self.at += 1;
-                    Ok(Some(byte[0]))
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                Err(error) => Err((self.at, ReadErrorKind::Io(error))),
-            };
+        match self.array("byte") {
+            Ok([byte]) => Ok(Some(byte)),
+            Err((_, ReadErrorKind::Missing { .. })) => Ok(None),
+            Err(error) => Err(error),
         }
     }
 

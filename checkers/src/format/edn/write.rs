@@ -2,7 +2,7 @@
 
 use super::text::NAMED;
 use super::{is_name, is_symbol};
-use crate::value::Value;
+use crate::value::{Value, write_string};
 use std::fmt;
 
 /// Writes `value` as EDN. Keywords and symbols whose names are invalid in EDN are written as
@@ -56,22 +56,6 @@ fn write_items(out: &mut impl fmt::Write, open: &str, items: &[Value], close: &s
         write_value(out, item)?;
     }
     out.write_str(close)
-}
-
-fn write_string(out: &mut impl fmt::Write, text: &str) -> fmt::Result {
-    out.write_char('"')?;
-    for c in text.chars() {
-        match c {
-            '"' => out.write_str("\\\"")?,
-            '\\' => out.write_str("\\\\")?,
-            '\n' => out.write_str("\\n")?,
-            '\r' => out.write_str("\\r")?,
-            '\t' => out.write_str("\\t")?,
-            control if control < ' ' => write!(out, "\\u{:04x}", u32::from(control))?,
-            plain => out.write_char(plain)?,
-        }
-    }
-    out.write_char('"')
 }
 
 fn write_char(out: &mut impl fmt::Write, c: char) -> fmt::Result {

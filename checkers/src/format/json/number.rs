@@ -31,20 +31,10 @@ pub(super) fn number(scanner: &mut Scanner<'_>) -> Result<Value, JsonError> {
     let text = scanner.text;
     let bytes = text.as_bytes();
     let begin = scanner.at;
-    let negative = bytes[begin] == b'-';
-    scanner.at += usize::from(negative);
-    let mut magnitude: Option<u64> = Some(0);
-    let digits_from = scanner.at;
-    while let Some(digit @ b'0'..=b'9') = bytes.get(scanner.at) {
-        let digit = u64::from(digit - b'0');
-        magnitude = magnitude.and_then(|n| n.checked_mul(10)?.checked_add(digit));
-        scanner.at += 1;
-        if magnitude == Some(0) {
-            break; // No digit follows a leading zero.
-        }
-    }
-    if scanner.at == digits_from {
-        return Err(scanner.expected("a digit"));
+    scanner.at += usize::from(bytes[begin] == b'-');
+    match bytes.get(scanner.at) {
+        Some(b'0') => scanner.at += 1, // No digit follows a leading zero.
+        _ => digits(scanner)?,
     }
     if matches!(bytes.get(scanner.at), Some(b'.' | b'e' | b'E')) {
         fraction(scanner)?;
@@ -52,12 +42,8 @@ pub(super) fn number(scanner: &mut Scanner<'_>) -> Result<Value, JsonError> {
         let value = number_value(&text[begin..scanner.at]);
         return value.ok_or(JsonError { at: begin, problem });
     }
-    let int = match (negative, magnitude) {
-        (false, Some(n)) => i64::try_from(n).ok(),
-        (true, Some(n)) => 0_i64.checked_sub_unsigned(n),
-        (_, None) => None,
-    };
-    Ok(int.map_or_else(|| Value::BigInt(text[begin..scanner.at].into()), Value::Int))
+    let text = &text[begin..scanner.at];
+    Ok(text.parse().map_or_else(|_| Value::BigInt(text.into()), Value::Int))
 }
 
 /// Consumes the rest of a number, from its point or its exponent on.

@@ -43,7 +43,8 @@ fn escaped(scanner: &mut Scanner<'_>, begin: usize) -> Result<String, JsonError>
     }
 }
 
-fn escape(scanner: &mut Scanner<'_>) -> Result<char, JsonError> {
+/// Parses an escape whose backslash is at the current position.
+pub(crate) fn escape(scanner: &mut Scanner<'_>) -> Result<char, JsonError> {
     let begin = scanner.at;
     scanner.at += 1;
     let Some(kind) = scanner.text.as_bytes().get(scanner.at) else {

@@ -146,13 +146,8 @@ pub(in crate::format) fn read_awdit(
 
 fn number(text: &str) -> Result<i128, String> {
     let text = text.trim();
-    if let Ok(n) = text.parse::<i64>() {
-        return Ok(n.into());
-    }
-    let bounded = text
-        .parse::<i128>()
-        .ok()
-        .filter(|n| (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(n));
+    let fits = |n: &i128| (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(n);
+    let bounded = text.parse().ok().filter(fits);
     bounded.ok_or_else(|| format!("`{text}` is not a 64-bit number"))
 }
 
