@@ -91,9 +91,9 @@ fn acknowledged(steps: &Steps<'_>, txn: u32) -> Option<OpIndex> {
 /// The messages with one value, which several operations sent.
 #[derive(Default)]
 struct Copies {
-    /// The number of acknowledged sends, and the offsets that they returned.
+    /// The number of acknowledged copies, and their offsets. A retry may return the same offset.
     acknowledged: usize,
-    at: Vec<i64>,
+    at: BTreeSet<i64>,
     /// The offsets at which consumers got the value.
     polled: BTreeSet<Option<i64>>,
 }
@@ -105,8 +105,7 @@ fn copies(steps: &Steps<'_>) -> BTreeMap<u32, Copies> {
     for step in steps.sent.iter().filter(is_copied) {
         let copies = all.entry(step.message).or_default();
         if steps.op(step.txn).outcome == EventType::Ok {
-            copies.acknowledged += 1;
-            copies.at.extend(step.offset);
+            copies.acknowledged += usize::from(step.offset.is_none_or(|at| copies.at.insert(at)));
         }
     }
     for step in steps.polled.iter().filter(is_copied) {
