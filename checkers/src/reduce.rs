@@ -18,8 +18,8 @@ const CALLS_MAX: usize = 2000;
 
 /// Returns a part of `history` for which `fails` is true and from which no operation can be
 /// removed; the whole history if no part fails. Ends early after `CALLS_MAX` calls of `fails`, or
-/// when `stop` returns true. The operations of the events in `evidence` are removed last, so that
-/// the part fails for the same reason. Events keep their index as the field `original-index`.
+/// when `stop` returns true. The operations of the events in `evidence` are tried first.
+/// Events keep their index as the field `original-index`.
 pub fn reduce(
     history: &History,
     evidence: &[OpIndex],
@@ -31,21 +31,19 @@ pub fn reduce(
     let mut calls = 0..CALLS_MAX;
     let mut best: Positions = (0..history.operations().len()).collect();
     let named = evidence.iter().filter_map(|index| Some(history.op_at(*index)?.position));
-    for fixed in [named.collect(), Positions::new()] {
-        let others = best.difference(&fixed).copied().collect();
-        let mut attempt = |best: &mut Positions, others: &[usize]| {
-            calls.next().filter(|_| !stop()).ok_or(())?;
-            let kept = others.iter().chain(&fixed).copied().collect();
-            let is_failing = fails(&part(&kept));
-            if is_failing {
-                *best = kept;
-            }
-            Ok(is_failing)
-        };
-        if ddmin(&mut best, others, &mut attempt) == Err(()) {
-            break;
+    let mut attempt = |best: &mut Positions, kept: &[usize]| -> Result<bool, ()> {
+        calls.next().filter(|_| !stop()).ok_or(())?;
+        let kept: Positions = kept.iter().copied().collect();
+        let is_failing = fails(&part(&kept));
+        if is_failing {
+            *best = kept;
         }
-    }
+        Ok(is_failing)
+    };
+    // An error only means that the budget is used up; the best part so far still fails.
+    let _ = attempt(&mut best, &named.collect::<Vec<_>>());
+    let kept = best.iter().copied().collect();
+    let _ = ddmin(&mut best, kept, &mut attempt);
     if best.len() < history.operations().len() { part(&best) } else { marked }
 }
 
@@ -75,8 +73,5 @@ mod tests {
         let whole = reduce(&history, &[], || false, |_| false);
         assert_eq!(whole.operations().len(), 40);
         assert_eq!(reduce(&history, &[], || true, |_| true).operations().len(), 40);
-        let either =
-            |part: &History| has(part, 3) && has(part, 35) || has(part, 20) && has(part, 21);
-        assert!(has(&reduce(&history, &[OpIndex(6)], || false, either), 3));
     }
 }

@@ -126,9 +126,9 @@ impl History {
     }
 }
 
-/// Returns whether an operation is an `init` of Jepsen that is neither a write nor a transaction.
+/// Returns whether an operation is an `init` of Jepsen that does not record what it wrote.
 fn is_setup(op: &OpView<'_>) -> bool {
-    op.verb() == "init" && op.input().as_list().is_none()
+    op.verb() == "init" && op.input().is_null()
 }
 
 /// The key of an operation, and the object that it accesses within a transaction.

@@ -1,6 +1,6 @@
 //! Shrinks a history that fails its check.
 
-use super::{Request, check, stop_after};
+use super::{Request, run_checkers, stop_after};
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::{Valid, Verdict};
 use quorate_checkers::{linearizable, reduce};
@@ -23,15 +23,12 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let object = claims.objects.first();
     let linearizable = object.and_then(|kind| linearizable::minimize(history, *kind, &options));
     let mut smallest = linearizable.unwrap_or_else(|| {
-        let request = &Request { in_depth: false, starts_empty: true, ..request.clone() };
         // Removing a write while keeping a read of its value also makes a history invalid, but by
         // new types of anomaly. So only those of the whole history count.
         let fails = |part: &History| {
-            !stop() && {
-                let smaller = check(part, request);
-                let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
-                smaller.valid == Valid::False && smaller.anomaly_types.iter().all(is_known)
-            }
+            let smaller = Verdict::merge(run_checkers(part, request, &stop));
+            let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
+            smaller.valid == Valid::False && smaller.anomaly_types.iter().all(is_known)
         };
         let evidence = verdict.anomalies.first().map(|anomaly| anomaly.ops.clone());
         reduce::reduce(history, &evidence.unwrap_or_default(), &stop, fails)
