@@ -29,9 +29,3 @@ pub enum ClockFault {
     /// The clock is right again, in reading and rate.
     Reset,
 }
-
-/// Returns the error of a strobing clock that began to strobe `since` ago. All arguments have the
-/// same unit.
-pub(crate) fn strobed(error: i64, period: u64, since: u64) -> i64 {
-    if (since / period.max(1)) % 2 == 1 { error } else { 0 }
-}

@@ -11,8 +11,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "the host gives the node its clock and its disk")]
 
-mod batch;
 mod clock;
+mod database;
 mod http;
 mod inbox;
 mod journal;
@@ -20,17 +20,17 @@ mod node_loop;
 mod outbox;
 mod peers;
 mod process;
-mod timers;
 #[cfg(test)]
 mod toy;
 
-pub use clock::Clock;
 pub use journal::{Disk, JournalError, lose_unsynced};
 
 use crate::bugs::Bug;
 use crate::names::UnknownName;
 use crate::node::{Config, Node, NodeId};
 use crate::seed::Seed;
+use clock::SharedClock;
+use database::Database;
 use inbox::{INBOX_MAX, InboxItem};
 use journal::JournalFile;
 use node_loop::NodeLoop;
@@ -197,7 +197,11 @@ impl HostError {
 }
 
 /// Runs a node until it receives SIGTERM or SIGINT, or fails.
-pub fn run_node<N: Node + 'static>(options: &HostOptions) -> Result<(), HostError> {
+pub fn run_node<N: Node>(options: &HostOptions) -> Result<(), HostError> {
+    run(&Database::of::<N>(), options)
+}
+
+fn run(database: &Database, options: &HostOptions) -> Result<(), HostError> {
     if let Some(parent) = options.parent {
         process::exit_with_parent(parent)?;
     }
@@ -207,7 +211,7 @@ pub fn run_node<N: Node + 'static>(options: &HostOptions) -> Result<(), HostErro
         .map_err(HostError::Process)?;
     runtime.block_on(async {
         let sockets = Sockets::bind(options).await?;
-        let host = Host::<N>::start(options, sockets)?;
+        let host = Host::new(database, options, sockets)?;
         announce(options, &host).map_err(HostError::Process)?;
         host.run_until(async {
             if let Err(error) = process::stop_signal().await {
@@ -220,7 +224,7 @@ pub fn run_node<N: Node + 'static>(options: &HostOptions) -> Result<(), HostErro
 }
 
 /// Prints the line that announces that the node is ready.
-fn announce<N: Node>(options: &HostOptions, host: &Host<N>) -> io::Result<()> {
+fn announce(options: &HostOptions, host: &Host) -> io::Result<()> {
     let id = options.id;
     let (client, peer) = (host.client_addr, host.peer_addr);
     tracing::info!("{id} of {} serves clients on {client}, peers on {peer}", options.target);
@@ -267,24 +271,36 @@ async fn listen(
 }
 
 /// A node hosted in this process. It runs while [`Host::run_until`] does.
-pub struct Host<N: Node> {
+pub struct Host {
     client_addr: SocketAddr,
     peer_addr: SocketAddr,
-    clock: Clock,
-    node_loop: NodeLoop<N, JournalFile>,
-    inbox: mpsc::Receiver<InboxItem<N>>,
+    node_loop: NodeLoop<JournalFile>,
+    inbox: mpsc::Receiver<InboxItem>,
     /// The tasks of the sockets, which end when this is dropped.
     tasks: JoinSet<()>,
 }
 
-impl<N: Node + 'static> Host<N> {
+impl Host {
     /// Restores the node from its journal and begins to accept connections.
-    pub fn start(options: &HostOptions, sockets: Sockets) -> Result<Self, HostError> {
+    pub fn start<N: Node>(options: &HostOptions, sockets: Sockets) -> Result<Self, HostError> {
+        Host::new(&Database::of::<N>(), options, sockets)
+    }
+
+    fn new(
+        database: &Database,
+        options: &HostOptions,
+        sockets: Sockets,
+    ) -> Result<Self, HostError> {
         let config = options.config()?;
-        let (journal, records) =
-            journal::open(&options.data, &options.target, options.id, options.disk)?;
-        let node = N::boot(config.clone(), records).map_err(HostError::Boot)?;
-        let clock = Clock::default();
+        let (journal, records) = journal::open(
+            &options.data,
+            &options.target,
+            options.id,
+            options.disk,
+            database.record,
+        )?;
+        let node = (database.boot)(config.clone(), records).map_err(HostError::Boot)?;
+        let clock = SharedClock::default();
         let (sender, inbox) = mpsc::channel(INBOX_MAX);
         let mut tasks = JoinSet::new();
         let outboxes: BTreeMap<_, _> = config.peers().map(|peer| (peer, Arc::default())).collect();
@@ -293,9 +309,11 @@ impl<N: Node + 'static> Host<N> {
         }
         let peers = Arc::new(config.peers().collect());
         let checksum = Checksum::of(options.authorization.as_deref());
-        tasks.spawn(peers::listen::<N>(sockets.peer, peers, checksum, sender.clone()));
+        tasks.spawn(peers::listen(sockets.peer, peers, checksum, database.frame, sender.clone()));
         let access = http::Access(options.authorization.clone());
-        let serve = http::serve::<N>(sockets.client, (options.id, access), sender, clock.clone());
+        let help = http::help(options.id, &database.apis, sockets.client_addr);
+        let router = http::router(database, help, access, sender, clock.clone());
+        let serve = http::serve(sockets.client, router);
         tasks.spawn(async {
             if let Err(error) = serve.await {
                 tracing::error!("stopped serving clients: {error}");
@@ -303,19 +321,14 @@ impl<N: Node + 'static> Host<N> {
         });
         let rng = options.seed.stream(&format!("node/{}", options.id));
         let id = (options.id, checksum);
-        let node_loop = NodeLoop::new(id, node, journal, clock.clone(), rng, outboxes);
+        let node_loop = NodeLoop::new(id, node, journal, clock, rng, outboxes);
         let Sockets { client_addr, peer_addr, .. } = sockets;
-        Ok(Host { client_addr, peer_addr, clock, node_loop, inbox, tasks })
+        Ok(Host { client_addr, peer_addr, node_loop, inbox, tasks })
     }
 
     /// Returns the address for clients.
     pub fn client_addr(&self) -> SocketAddr {
         self.client_addr
-    }
-
-    /// Returns the node's clock, so that a caller can skew it.
-    pub fn clock(&self) -> Clock {
-        self.clock.clone()
     }
 
     /// Runs the node until `stop` completes or the node fails. After `stop`, syncs the journal.

@@ -12,6 +12,7 @@ pub mod caller;
 #[cfg(feature = "client")]
 pub mod client;
 pub mod clock_fault;
+mod erased;
 pub mod eventual;
 #[cfg(feature = "host")]
 pub mod host;

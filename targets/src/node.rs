@@ -245,7 +245,7 @@ impl Config {
 }
 
 /// A database node as a state machine.
-pub trait Node: Sized {
+pub trait Node: Sized + Send + 'static {
     /// The HTTP path of its API, without the slash: `kv` for `POST /kv`.
     const API: &'static str;
 

@@ -16,7 +16,7 @@ use crate::raft::{Machine, RaftKv};
 use crate::saga::{SagaOrders, invariants::Invariants as SagaInvariants};
 use crate::seed::Seed;
 use crate::shards::{self, Shards};
-use crate::sim::{Clients, Cluster, Coverage, Observer, Setup, SetupError, World};
+use crate::sim::{Cluster, Coverage, Observer, Setup, SetupError, World};
 use crate::stream::{self, Stream};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -43,7 +43,7 @@ pub struct TargetInfo {
 }
 
 /// Creates a simulated cluster with its clients.
-type Simulate = fn(Seed, Setup, Policy) -> Result<Box<dyn Cluster>, SetupError>;
+type Simulate = fn(Seed, Setup, Policy) -> Result<Cluster, SetupError>;
 
 /// A bundled database.
 #[derive(Clone, Copy)]
@@ -240,8 +240,8 @@ impl Target {
     /// simulated event.
     const fn new<N, O>(info: TargetInfo) -> Target
     where
-        N: Node<Request: TryFrom<Request>, Response: Into<Response>> + Send + 'static,
-        O: Observer<N> + Coverage + Default + Send + 'static,
+        N: Node<Request: TryFrom<Request>, Response: Into<Response>>,
+        O: Observer<N> + Coverage + Default,
     {
         Target {
             info,
@@ -250,7 +250,7 @@ impl Target {
             boot: |config| N::boot(config, Vec::new()).map(|_| ()),
             simulate: |seed, setup, policy| {
                 let world: World<N, O> = World::observed(seed, setup, O::default())?;
-                Ok(Box::new(Clients::new(world, policy)))
+                Ok(Cluster::new(world, policy))
             },
             #[cfg(feature = "host")]
             host: crate::host::run_node::<N>,
@@ -280,7 +280,7 @@ impl Target {
         seed: Seed,
         setup: Setup,
         policy: Policy,
-    ) -> Result<Box<dyn Cluster>, SetupError> {
+    ) -> Result<Cluster, SetupError> {
         (self.simulate)(seed, setup, policy)
     }
 

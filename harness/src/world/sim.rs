@@ -51,7 +51,7 @@ struct PendingAction {
 /// A simulated cluster with its clients.
 pub struct Simulated {
     /// The simulator, with its trace and its counters.
-    pub cluster: Box<dyn Cluster>,
+    pub cluster: Cluster,
     members: Vec<NodeId>,
     /// The properties of every link when no fault is active.
     link: sim::Link,

@@ -9,7 +9,7 @@
 //!
 //! Whether replicas converge after healing and removed elements stay removed shows only at the
 //! end of a run; soak tests and checkers verify that. The module also counts how often
-//! interesting states were reached ([`Invariants::counters`]).
+//! interesting states were reached.
 
 use super::{AcknowledgedUpdate, Cell, Eventual, Key, Message, Record};
 use crate::node::{Effect, Input, NodeId};
@@ -50,11 +50,6 @@ impl Default for Invariants {
 }
 
 impl Invariants {
-    /// Returns how often the interesting states were reached.
-    pub fn counters(&self) -> &CoverageCounters {
-        &self.counters
-    }
-
     /// Checks that enough nodes have each update that this step acknowledged.
     fn check_acknowledged(
         &mut self,

@@ -3,10 +3,12 @@
 //! It serves `POST /{api}` for each API of the target, `GET /status`, and `GET /` with a help
 //! text. `POST /clock` injects a clock fault; only the test harness uses it.
 
-use super::clock::Clock;
+use super::clock::SharedClock;
+use super::database::{Database, Parser};
 use super::inbox::{InboxItem, REQUESTS_MAX};
 use crate::clock_fault::ClockFault;
-use crate::node::{Node, NodeId};
+use crate::erased::Payload;
+use crate::node::NodeId;
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
@@ -15,7 +17,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::serve::ListenerExt;
 use axum::{Router, middleware};
-use serde::Serialize;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,10 +27,11 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 /// messages and journal records add some of their own.
 const NESTING_MAX: usize = 96;
 
-struct ServerState<N: Node> {
-    inbox: mpsc::Sender<InboxItem<N>>,
+struct ServerState {
+    inbox: mpsc::Sender<InboxItem>,
     waiting: Semaphore,
-    clock: Clock,
+    clock: SharedClock,
+    parse: Parser,
     help: String,
 }
 
@@ -47,31 +49,26 @@ async fn authorize(State(access): State<Access>, request: Request, next: Next) -
     next.run(request).await
 }
 
+pub(super) fn router(
+    database: &Database,
+    help: String,
+    access: Access,
+    inbox: mpsc::Sender<InboxItem>,
+    clock: SharedClock,
+) -> Router {
+    let (waiting, parse) = (Semaphore::new(REQUESTS_MAX), database.request);
+    let apis = database.apis.iter();
+    apis.fold(Router::new(), |router, api| router.route(&format!("/{api}"), post(request)))
+        .route("/status", get(status))
+        .route("/clock", post(clock_fault))
+        .route("/", get(help.clone()))
+        .fallback((StatusCode::NOT_FOUND, help.clone()))
+        .with_state(Arc::new(ServerState { inbox, waiting, clock, parse, help }))
+        .layer(middleware::from_fn_with_state(access, authorize))
+}
+
 /// Serves clients. Returns only if the listener itself fails.
-pub(super) async fn serve<N: Node + 'static>(
-    listener: TcpListener,
-    (id, access): (NodeId, Access),
-    inbox: mpsc::Sender<InboxItem<N>>,
-    clock: Clock,
-) -> io::Result<()> {
-    let apis: Vec<&str> = [N::API].iter().chain(N::MORE_APIS).copied().collect();
-    let help = help(id, &apis, listener.local_addr()?);
-    let server = ServerState { inbox, waiting: Semaphore::new(REQUESTS_MAX), clock, help };
-    let served = apis
-        .iter()
-        .fold(Router::new(), |router, api| router.route(&format!("/{api}"), post(request::<N>)));
-    let router = served
-        .route("/status", get(status::<N>))
-        .route("/clock", post(clock_fault::<N>))
-        .route(
-            "/",
-            get(|State(server): State<Arc<ServerState<N>>>| async move { server.help.clone() }),
-        )
-        .fallback(|State(server): State<Arc<ServerState<N>>>| async move {
-            (StatusCode::NOT_FOUND, server.help.clone())
-        })
-        .with_state(Arc::new(server))
-        .layer(middleware::from_fn_with_state(access, authorize));
+pub(super) async fn serve(listener: TcpListener, router: Router) -> io::Result<()> {
     let listener = listener.tap_io(|stream| {
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!("cannot set TCP_NODELAY on a client's connection: {error}");
@@ -81,12 +78,12 @@ pub(super) async fn serve<N: Node + 'static>(
 }
 
 /// Passes a request to the node and waits for the response, as long as the client does.
-async fn request<N: Node>(State(server): State<Arc<ServerState<N>>>, body: Bytes) -> Response {
+async fn request(State(server): State<Arc<ServerState>>, body: Bytes) -> Response {
     if nesting(&body) > NESTING_MAX {
         let text = format!("invalid request: more than {NESTING_MAX} levels of nesting\n");
         return (StatusCode::BAD_REQUEST, text).into_response();
     }
-    let request = match serde_json::from_slice(&body) {
+    let request = match (server.parse)(&body) {
         Ok(request) => request,
         Err(error) => {
             let text = format!("invalid request: {error}\n\n{}", server.help);
@@ -120,12 +117,12 @@ fn nesting(json: &[u8]) -> usize {
     deepest
 }
 
-async fn status<N: Node>(State(server): State<Arc<ServerState<N>>>) -> Response {
+async fn status(State(server): State<Arc<ServerState>>) -> Response {
     let (reply, answer) = oneshot::channel();
     pass_to_node(&server, InboxItem::Status(reply), answer).await
 }
 
-async fn clock_fault<N: Node>(State(server): State<Arc<ServerState<N>>>, body: Bytes) -> Response {
+async fn clock_fault(State(server): State<Arc<ServerState>>, body: Bytes) -> Response {
     match serde_json::from_slice::<ClockFault>(&body) {
         Ok(fault) => {
             tracing::info!("clock fault: {fault:?}");
@@ -138,10 +135,10 @@ async fn clock_fault<N: Node>(State(server): State<Arc<ServerState<N>>>, body: B
     }
 }
 
-async fn pass_to_node<N: Node, T: Serialize>(
-    server: &ServerState<N>,
-    item: InboxItem<N>,
-    answer: oneshot::Receiver<T>,
+async fn pass_to_node(
+    server: &ServerState,
+    item: InboxItem,
+    answer: oneshot::Receiver<Payload>,
 ) -> Response {
     // If the node stops, the outcome of the request is unknown.
     const STOPPED: (StatusCode, &str) =
@@ -150,13 +147,13 @@ async fn pass_to_node<N: Node, T: Serialize>(
         return STOPPED.into_response();
     }
     let Ok(answer) = answer.await else { return STOPPED.into_response() };
-    match serde_json::to_vec(&answer) {
+    match answer.to_json() {
         Ok(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
     }
 }
 
-fn help(id: NodeId, apis: &[&str], addr: SocketAddr) -> String {
+pub(super) fn help(id: NodeId, apis: &[&str], addr: SocketAddr) -> String {
     let example = |api: &str| match api {
         "kv" => r#"{"op":"write","key":"k1","value":1}"#,
         "orders" => r#"{"op":"read","order":"o1"}"#,

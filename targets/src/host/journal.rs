@@ -17,6 +17,7 @@ mod tests;
 pub use file::lose_unsynced;
 pub(super) use file::{Barrier, JournalFile, Storage, open};
 
+use crate::erased::{Data, Payload};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::PathBuf;
@@ -127,7 +128,7 @@ impl<S: Storage> Journal<S> {
     }
 
     /// Appends a record. It is not on disk before the next [`Journal::sync`].
-    pub(super) fn append<R: Serialize>(&mut self, record: &R) -> Result<(), JournalError> {
+    pub(super) fn append(&mut self, record: &dyn Data) -> Result<(), JournalError> {
         put(&mut self.buffer, record)
     }
 
@@ -142,14 +143,11 @@ impl<S: Storage> Journal<S> {
     }
 
     /// Atomically replaces all records by these, and makes them durable.
-    pub(super) async fn rewrite<R: Serialize>(
-        &mut self,
-        records: &[R],
-    ) -> Result<(), JournalError> {
+    pub(super) async fn rewrite(&mut self, records: Vec<Payload>) -> Result<(), JournalError> {
         self.buffer.clear();
         let mut bytes = Vec::new();
         for record in records {
-            put(&mut bytes, record)?;
+            put(&mut bytes, &*record)?;
         }
         let replaced = self.storage.replace(&bytes, self.disk);
         let barrier = replaced.map_err(|source| self.io_error(source))?;
@@ -184,8 +182,8 @@ impl<S: Storage> Journal<S> {
     }
 }
 
-fn put<R: Serialize>(bytes: &mut Vec<u8>, record: &R) -> Result<(), JournalError> {
-    let payload = serde_json::to_vec(record)?;
+fn put(bytes: &mut Vec<u8>, record: &dyn Data) -> Result<(), JournalError> {
+    let payload = record.to_json()?;
     if payload.len() > format::RECORD_BYTES_MAX {
         return Err(JournalError::TooLarge(payload.len()));
     }

@@ -1,75 +1,84 @@
 //! The event loop of a hosted node: passes inputs to the node and carries out its effects.
 //!
-//! Inputs are handled in batches: the node steps through all waiting inputs, up to a limit, and
-//! then their effects are carried out together with one sync (see [`group_commit`]). While the
-//! device syncs, the node does not step, and the next batch accumulates. Timers start at the end of
-//! the step that sets them, without waiting for its sync, because they have no effect outside the
-//! node.
+//! A sync takes as long as hundreds of steps, so steps share one (*group commit*). The node steps
+//! through a batch of waiting inputs. Once it asks for a sync, its messages and replies are held
+//! back. At the end of the batch, one sync makes all records durable, and everything leaves in
+//! order. Meanwhile, the next batch accumulates: the slower the disk, the larger the batches.
+//!
+//! So a record may reach the disk before an earlier message has left. That is safe: after a crash,
+//! it looks as if the network had lost the message. Timers do not wait for the sync, because they
+//! have no effect outside the node.
 
 use super::HostError;
-use super::batch::group_commit;
-use super::clock::Clock;
+use super::clock::SharedClock;
+use super::database::AnyNode;
 use super::inbox::{InboxItem, REQUESTS_MAX};
 use super::journal::{Journal, Storage};
 use super::outbox::Outbox;
-use super::peers::{self, Checksum};
-use super::timers::Timers;
-use crate::node::{Context, Effect, Input, Node, NodeId, RequestId, Status};
+use super::peers::{Checksum, FRAME_BYTES_MAX};
+use crate::erased::{AnyEffect, AnyInput, AnyTimer, Outgoing, Payload, erase};
+use crate::node::{NodeId, RequestId, Status};
+use crate::sim::timers::{TimerCheck, Timers};
+use crate::sim::{Nanos, queue::Queue};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
-use std::future::pending;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, timeout_at};
 
 #[cfg(test)]
 mod tests;
 
 /// The maximum number of inbox items in a batch, and of timers that fire in it.
 const BATCH_MAX: usize = 256;
+
 /// A node with everything that its effects act on.
-pub(super) struct NodeLoop<N: Node, S> {
-    pub(super) id: NodeId,
-    checksum: Checksum,
-    pub(super) node: N,
+pub(super) struct NodeLoop<S> {
+    id: NodeId,
+    node: Box<dyn AnyNode>,
+    clock: SharedClock,
+    rng: ChaCha8Rng,
     pub(super) journal: Journal<S>,
-    pub(super) clock: Clock,
-    pub(super) rng: ChaCha8Rng,
-    pub(super) outboxes: BTreeMap<NodeId, Arc<Outbox>>,
-    timers: Timers<N::Timer>,
-    waiting: BTreeMap<RequestId, oneshot::Sender<N::Response>>,
+    /// The messages and replies that wait for the sync of this batch; absent if it needs none.
+    held: Option<Vec<Outgoing>>,
+    /// The frames for each peer, which other tasks send.
+    outboxes: BTreeMap<NodeId, Arc<Outbox>>,
+    checksum: Checksum,
+    /// The clients that wait for a reply.
+    waiting: BTreeMap<RequestId, oneshot::Sender<Payload>>,
+    /// The number of requests so far.
     requests: u64,
-    /// The effects of the current batch, without those on timers.
-    effects: Vec<Effect<N>>,
-    /// The role and term that were logged last.
-    logged_status: (String, u64),
+    /// The deadlines of the timers, since `started`.
+    timers: Timers<AnyTimer>,
+    /// The times at which to look at each timer. It may have been restarted or cancelled by then.
+    alarms: Queue<(AnyTimer, u64)>,
+    started: Instant,
 }
 
-impl<N: Node, S: Storage> NodeLoop<N, S> {
+impl<S: Storage> NodeLoop<S> {
     pub(super) fn new(
         (id, checksum): (NodeId, Checksum),
-        node: N,
+        node: Box<dyn AnyNode>,
         journal: Journal<S>,
-        clock: Clock,
+        clock: SharedClock,
         rng: ChaCha8Rng,
         outboxes: BTreeMap<NodeId, Arc<Outbox>>,
     ) -> Self {
-        let timers = Timers::new();
-        let (waiting, effects) = (BTreeMap::new(), Vec::new());
-        let logged_status = (String::new(), 0);
         NodeLoop {
             id,
-            checksum,
             node,
-            journal,
             clock,
             rng,
+            journal,
+            held: None,
             outboxes,
-            timers,
-            waiting,
+            checksum,
+            waiting: BTreeMap::new(),
             requests: 0,
-            effects,
-            logged_status,
+            timers: Timers::new(),
+            alarms: Queue::new(),
+            started: Instant::now(),
         }
     }
 
@@ -77,40 +86,36 @@ impl<N: Node, S: Storage> NodeLoop<N, S> {
     /// failure, no output that depends on unsynced records has left the node.
     pub(super) async fn run(
         &mut self,
-        mut inbox: mpsc::Receiver<InboxItem<N>>,
+        mut inbox: mpsc::Receiver<InboxItem>,
     ) -> Result<(), HostError> {
-        self.step(Input::Start);
+        let mut logged = Status::default();
+        self.step(AnyInput::Start).await?;
         loop {
-            self.carry_out().await?;
-            let first = tokio::select! {
-                biased;
-                item = inbox.recv() => match item {
-                    Some(item) => Some(item),
-                    None => return Ok(()),
-                },
-                () = sleep_until_timer(self.timers.next()) => None,
-            };
-            let rest = std::iter::from_fn(|| inbox.try_recv().ok());
-            for item in first.into_iter().chain(rest).take(BATCH_MAX) {
-                self.handle(item);
+            self.end_batch().await?;
+            let mut batch = Vec::new();
+            let alarm = Duration::from_nanos(self.alarms.next_time().unwrap_or(Nanos::NEVER).0);
+            let received = timeout_at(self.started + alarm, inbox.recv_many(&mut batch, BATCH_MAX));
+            if received.await == Ok(0) {
+                return Ok(());
             }
-            self.fire_timers();
-            self.log_status();
+            for item in batch {
+                self.handle(item).await?;
+            }
+            self.fire_timers().await?;
+            // A change of role or term is the first thing to look for in the logs of a run.
+            let status = self.node.status();
+            if (&status.role, status.term) != (&logged.role, logged.term) {
+                tracing::info!("{} in term {}", status.role, status.term);
+                logged = status;
+            }
         }
     }
 
-    /// Logs a change of role or term, which is the first thing to look for in the logs of a run.
-    fn log_status(&mut self) {
-        let Status { role, term, .. } = self.node.status();
-        if (&role, term) != (&self.logged_status.0, self.logged_status.1) {
-            tracing::info!("{role} in term {term}");
-            self.logged_status = (role, term);
-        }
-    }
-
-    fn handle(&mut self, item: InboxItem<N>) {
+    async fn handle(&mut self, item: InboxItem) -> Result<(), HostError> {
         match item {
-            InboxItem::Message { from, message } => self.step(Input::Message { from, message }),
+            InboxItem::Message { from, message } => {
+                self.step(AnyInput::Message(from, message)).await?
+            }
             InboxItem::Request { request, reply } => {
                 self.requests += 1;
                 let id = RequestId(self.requests);
@@ -118,78 +123,75 @@ impl<N: Node, S: Storage> NodeLoop<N, S> {
                 if self.waiting.len() > 2 * REQUESTS_MAX {
                     self.waiting.retain(|_, reply| !reply.is_closed());
                 }
-                self.step(Input::Request { id, request });
+                self.step(AnyInput::Request(id, request)).await?;
             }
             // The requester may be gone.
-            InboxItem::Status(reply) => drop(reply.send(self.node.status())),
-        }
-    }
-
-    fn fire_timers(&mut self) {
-        let now = Instant::now();
-        for _ in 0..BATCH_MAX {
-            let Some(timer) = self.timers.pop(now) else { return };
-            self.step(Input::Timer(timer));
-        }
-    }
-
-    fn step(&mut self, input: Input<N>) {
-        let done = self.effects.len();
-        Context::run(self.clock.now(), &mut self.rng, &mut self.effects, |cx| {
-            self.node.step(input, cx)
-        });
-        let now = Instant::now();
-        for effect in self.effects.split_off(done) {
-            match effect {
-                Effect::SetTimer { timer, after } => self.timers.set(timer, now + after),
-                Effect::CancelTimer(timer) => self.timers.cancel(&timer),
-                other => self.effects.push(other),
-            }
-        }
-    }
-
-    /// Carries out the effects of the batch, in an order that satisfies the rules of
-    /// [`crate::node`].
-    async fn carry_out(&mut self) -> Result<(), HostError> {
-        for effect in group_commit(std::mem::take(&mut self.effects)) {
-            match effect {
-                Effect::Append(record) => self.journal.append(&record)?,
-                Effect::Sync => self.journal.sync().await?,
-                Effect::Rewrite(records) => self.journal.rewrite(&records).await?,
-                Effect::Send { to, message } => self.send(to, &message)?,
-                Effect::Reply { id, response } => {
-                    if let Some(reply) = self.waiting.remove(&id) {
-                        // The client may be gone.
-                        drop(reply.send(response));
-                    }
-                }
-                Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}
-            }
-        }
-        Ok(self.journal.write()?)
-    }
-
-    fn send(&self, to: NodeId, message: &N::Message) -> Result<(), HostError> {
-        let Some(outbox) = self.outboxes.get(&to) else {
-            tracing::warn!("dropped a message to {to}, which is not a peer");
-            return Ok(());
-        };
-        let frame = self.checksum.encode(self.id, message).map_err(HostError::Encode)?;
-        if frame.len() > peers::FRAME_BYTES_MAX {
-            tracing::warn!(
-                "dropped a message to {to}, because its {} bytes exceed the limit",
-                frame.len()
-            );
-        } else {
-            outbox.push(frame);
+            InboxItem::Status(reply) => drop(reply.send(erase(self.node.status()))),
         }
         Ok(())
     }
-}
 
-async fn sleep_until_timer(at: Option<Instant>) {
-    match at {
-        Some(at) => sleep_until(at).await,
-        None => pending().await,
+    async fn fire_timers(&mut self) -> Result<(), HostError> {
+        let now = self.started.elapsed().into();
+        for _ in 0..BATCH_MAX {
+            let Some((_, (timer, ticket))) = self.alarms.pop(now) else { break };
+            match self.timers.check(&timer, ticket, now, |deadline| deadline) {
+                TimerCheck::Fire => self.step(AnyInput::Timer(timer)).await?,
+                TimerCheck::Later(at) => self.alarms.push(at, (timer, ticket)),
+                TimerCheck::Stale => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes an input to the node, and carries out the effects that need not wait for a sync.
+    async fn step(&mut self, input: AnyInput) -> Result<(), HostError> {
+        for effect in self.node.step(input, self.clock.now(), &mut self.rng) {
+            match effect {
+                AnyEffect::Append(record) => self.journal.append(&*record)?,
+                AnyEffect::Rewrite(records) => self.journal.rewrite(records).await?,
+                AnyEffect::Sync => _ = self.held.get_or_insert_default(),
+                AnyEffect::Send(outgoing) => match &mut self.held {
+                    Some(held) => held.push(outgoing),
+                    None => self.send(outgoing)?,
+                },
+                AnyEffect::SetTimer(timer, after) => {
+                    let at = (self.started.elapsed() + after).into();
+                    if let Some(ticket) = self.timers.set(&timer, at, at) {
+                        self.alarms.push(at, (timer, ticket));
+                    }
+                }
+                AnyEffect::CancelTimer(timer) => self.timers.cancel(&timer),
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the records of the batch, syncs them if necessary, and sends what was held back.
+    async fn end_batch(&mut self) -> Result<(), HostError> {
+        self.journal.write()?;
+        let Some(held) = self.held.take() else { return Ok(()) };
+        self.journal.sync().await?;
+        held.into_iter().try_for_each(|outgoing| self.send(outgoing))
+    }
+
+    fn send(&mut self, outgoing: Outgoing) -> Result<(), HostError> {
+        match outgoing {
+            Outgoing::Reply(id, response) => {
+                if let Some(reply) = self.waiting.remove(&id) {
+                    // The client may be gone.
+                    drop(reply.send(response));
+                }
+            }
+            Outgoing::Message(to, message) => {
+                let frame = self.checksum.encode(self.id, &*message).map_err(HostError::Encode)?;
+                match self.outboxes.get(&to) {
+                    Some(outbox) if frame.len() <= FRAME_BYTES_MAX => outbox.push(frame),
+                    Some(_) => tracing::warn!("dropped {} bytes to {to}: too large", frame.len()),
+                    None => tracing::warn!("dropped a message to {to}, which is not a peer"),
+                }
+            }
+        }
+        Ok(())
     }
 }

@@ -9,12 +9,13 @@
 //! *direction* has its own connection, which a proxy can cut or slow down separately. Messages may
 //! get lost at any time; those that arrive are complete, and those of one connection are in order.
 
+use super::database::Parser;
 use super::inbox::InboxItem;
 use super::outbox::Outbox;
-use crate::node::{Node, NodeId};
+use crate::erased::{Data, Payload};
+use crate::node::NodeId;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt, stream};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
@@ -37,12 +38,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const BACK_OFF_MIN: Duration = Duration::from_millis(25);
 const BACK_OFF_MAX: Duration = Duration::from_millis(200);
 
-#[derive(Serialize, Deserialize)]
-struct Frame<M> {
-    from: NodeId,
-    message: M,
-}
-
 /// The size of the checksum.
 const CHECKSUM_BYTES: usize = 4;
 
@@ -62,13 +57,10 @@ impl Checksum {
     }
 
     /// Encodes a message as a frame without its length field, for an [`Outbox`].
-    pub(super) fn encode<M: Serialize>(
-        self,
-        from: NodeId,
-        message: &M,
-    ) -> serde_json::Result<Bytes> {
-        let mut frame = vec![0; CHECKSUM_BYTES];
-        serde_json::to_writer(&mut frame, &Frame { from, message })?;
+    pub(super) fn encode(self, from: NodeId, message: &dyn Data) -> serde_json::Result<Bytes> {
+        let head = format!(r#"{{"from":{},"message":"#, from.0);
+        let mut frame =
+            [&[0; CHECKSUM_BYTES][..], head.as_bytes(), &message.to_json()?, b"}"].concat();
         let (sum, body) = frame.split_at_mut(CHECKSUM_BYTES);
         sum.copy_from_slice(&self.sum(body));
         Ok(Bytes::from(frame))
@@ -150,11 +142,12 @@ async fn closed(reader: &mut (impl AsyncRead + Unpin)) -> io::Error {
 }
 
 /// Accepts connections from peers. Never returns.
-pub(super) async fn listen<N: Node + 'static>(
+pub(super) async fn listen(
     listener: TcpListener,
     peers: Arc<BTreeSet<NodeId>>,
     checksum: Checksum,
-    inbox: mpsc::Sender<InboxItem<N>>,
+    parse: Parser<(NodeId, Payload)>,
+    inbox: mpsc::Sender<InboxItem>,
 ) {
     let mut connections = JoinSet::new();
     loop {
@@ -166,7 +159,7 @@ pub(super) async fn listen<N: Node + 'static>(
             Ok((stream, from)) => {
                 let (peers, inbox) = (Arc::clone(&peers), inbox.clone());
                 connections.spawn(async move {
-                    if let Err(why) = receive::<N>(stream, &peers, checksum, &inbox).await {
+                    if let Err(why) = receive(stream, &peers, checksum, parse, &inbox).await {
                         tracing::warn!("closed the peer connection from {from}: {why}");
                     }
                 });
@@ -180,11 +173,12 @@ pub(super) async fn listen<N: Node + 'static>(
 }
 
 /// Reads frames until the peer closes the connection; an error is a message for the log.
-async fn receive<N: Node>(
+async fn receive(
     stream: impl AsyncRead + Unpin,
     peers: &BTreeSet<NodeId>,
     checksum: Checksum,
-    inbox: &mpsc::Sender<InboxItem<N>>,
+    parse: Parser<(NodeId, Payload)>,
+    inbox: &mpsc::Sender<InboxItem>,
 ) -> Result<(), String> {
     let mut frames = FramedRead::new(stream, codec());
     while let Some(frame) = frames.next().await {
@@ -203,8 +197,7 @@ async fn receive<N: Node>(
             tracing::debug!("dropped a damaged frame of {} bytes", frame.len());
             continue;
         };
-        let Frame { from, message } = serde_json::from_slice::<Frame<N::Message>>(body)
-            .map_err(|error| format!("malformed frame: {error}"))?;
+        let (from, message) = parse(body).map_err(|error| format!("malformed frame: {error}"))?;
         if !peers.contains(&from) {
             return Err(format!("a frame claims to come from {from}, which is not a peer"));
         }
@@ -218,17 +211,18 @@ async fn receive<N: Node>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::toy::Toy;
+    use crate::host::{database::Database, toy::Toy};
 
     async fn check(bytes: &[u8]) -> (Result<(), String>, Vec<(NodeId, u64)>) {
         let (sender, mut inbox) = mpsc::channel(16);
         let peers = BTreeSet::from([NodeId(2), NodeId(3)]);
-        let result = receive::<Toy>(bytes, &peers, Checksum::of(None), &sender).await;
+        let parse = Database::of::<Toy>().frame;
+        let result = receive(bytes, &peers, Checksum::of(None), parse, &sender).await;
         drop(sender);
         let mut messages = Vec::new();
         while let Some(item) = inbox.recv().await {
             let InboxItem::Message { from, message } = item else { panic!("not a message") };
-            messages.push((from, message));
+            messages.push((from, crate::erased::downcast(message)));
         }
         (result, messages)
     }

@@ -6,16 +6,16 @@
 //! time.
 
 use super::event::{Output, Stop, Token};
-use super::fault::{Fault, Injected};
-use super::message_log::{MessageLog, RoleChange};
 use super::observe::{CoverageCounters, Observer};
 use super::time::Nanos;
-use super::trace::Trace;
-use super::world::{Counts, World};
+use super::typed::World;
+use super::world::Simulation;
 use crate::api::{Outcome, Request, Response};
 use crate::caller::{ClientOperation, Event, NextAction, Policy};
-use crate::node::{Node, NodeId, Status};
+use crate::erased::{Payload, downcast, erase};
+use crate::node::{Node, NodeId};
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 /// The maximum number of client threads.
@@ -38,44 +38,6 @@ pub enum ClusterEvent {
         /// The reason, as text.
         why: String,
     },
-}
-
-/// A simulated cluster with its clients, independent of the type of its nodes.
-pub trait Cluster: Send {
-    /// Returns the virtual time.
-    fn now(&self) -> Nanos;
-
-    /// Returns the IDs of all nodes, running or not.
-    fn members(&self) -> Vec<NodeId>;
-
-    /// Begins an operation on a thread, as a client of `node`. If the thread is busy, the new
-    /// operation replaces the old one.
-    fn begin(&mut self, thread: usize, node: NodeId, request: Request);
-
-    /// Applies a fault now.
-    fn inject(&mut self, fault: &Fault) -> Injected;
-
-    /// Runs the simulation until something happens or until the time `until`, whichever is first.
-    /// Returns `None` if nothing has happened by `until`.
-    fn poll(&mut self, until: Nanos) -> Result<Option<ClusterEvent>, Stop>;
-
-    /// Returns the status of a node; `None` if it is down or paused.
-    fn status(&self, node: NodeId) -> Option<Status>;
-
-    /// Returns the trace of the run.
-    fn trace(&self) -> &Trace;
-
-    /// Returns the messages of the run, if the setup enables recording them.
-    fn message_log(&self) -> &MessageLog;
-
-    /// Returns the changes of role or term since the last call, if messages are recorded.
-    fn take_role_changes(&mut self) -> Vec<RoleChange>;
-
-    /// Returns the event counters.
-    fn counts(&self) -> Counts;
-
-    /// Returns how often interesting states were reached.
-    fn coverage(&self) -> CoverageCounters;
 }
 
 /// An observer that counts how often interesting states were reached.
@@ -101,10 +63,14 @@ struct Call {
     until: Nanos,
 }
 
-/// A world with clients.
-#[derive(Debug)]
-pub struct Clients<N: Node, O = ()> {
-    world: World<N, O>,
+/// A [`Simulation`] with clients.
+pub struct Cluster {
+    world: Simulation,
+    /// Converts a request to the type of the nodes, if they support its API.
+    request: fn(Request) -> Option<Payload>,
+    /// Converts a response from the type of the nodes.
+    response: fn(Payload) -> Response,
+    coverage: fn(&Simulation) -> CoverageCounters,
     policy: Policy,
     calls: Vec<Option<Call>>,
     /// The time of the pending alarm of each thread. A later timeout sets no alarm of its own: if
@@ -114,21 +80,30 @@ pub struct Clients<N: Node, O = ()> {
     ready: VecDeque<ClusterEvent>,
 }
 
-impl<N, O> Clients<N, O>
-where
-    N: Node<Request: TryFrom<Request>, Response: Into<Response>>,
-    O: Observer<N>,
-{
+impl Cluster {
     /// Creates clients with this retry policy. All requests and alarms of `world` must come from
     /// these clients.
-    pub fn new(world: World<N, O>, policy: Policy) -> Self {
-        let (calls, alarms) = (Vec::new(), Vec::new());
-        Clients { world, policy, calls, alarms, threads: BTreeMap::new(), ready: VecDeque::new() }
+    pub fn new<N, O>(world: World<N, O>, policy: Policy) -> Cluster
+    where
+        N: Node<Request: TryFrom<Request>, Response: Into<Response>>,
+        O: Observer<N> + Coverage,
+    {
+        Cluster {
+            world: world.0,
+            request: |request| N::Request::try_from(request).ok().map(erase),
+            response: |response| downcast::<N::Response>(response).into(),
+            coverage: |world| world.typed::<N, O>().observer.coverage(),
+            policy,
+            calls: Vec::new(),
+            alarms: Vec::new(),
+            threads: BTreeMap::new(),
+            ready: VecDeque::new(),
+        }
     }
 
-    /// Returns the simulated world.
-    pub fn world(&self) -> &World<N, O> {
-        &self.world
+    /// Returns how often interesting states were reached.
+    pub fn coverage(&self) -> CoverageCounters {
+        (self.coverage)(&self.world)
     }
 
     fn duration(&self) -> Duration {
@@ -150,11 +125,9 @@ where
     }
 
     fn send(&mut self, thread: usize, to: NodeId, request: Request, until: Nanos) {
-        let Ok(request) = N::Request::try_from(request) else {
-            return self.finish(
-                thread,
-                Outcome::Refused("the target does not support this API".to_owned()),
-            );
+        let Some(request) = (self.request)(request) else {
+            let why = "the target does not support this API".to_owned();
+            return self.finish(thread, Outcome::Refused(why));
         };
         self.abandon(thread);
         let token = self.world.submit(to, request);
@@ -218,22 +191,10 @@ where
             None => {}
         }
     }
-}
 
-impl<N, O> Cluster for Clients<N, O>
-where
-    N: Node<Request: TryFrom<Request>, Response: Into<Response>> + Send,
-    O: Observer<N> + Coverage + Send,
-{
-    fn now(&self) -> Nanos {
-        self.world.now()
-    }
-
-    fn members(&self) -> Vec<NodeId> {
-        self.world.members().collect()
-    }
-
-    fn begin(&mut self, thread: usize, node: NodeId, request: Request) {
+    /// Begins an operation on a thread, as a client of `node`. If the thread is busy, the new
+    /// operation replaces the old one.
+    pub fn begin(&mut self, thread: usize, node: NodeId, request: Request) {
         if thread >= THREADS_MAX {
             let outcome =
                 Outcome::Refused(format!("too many client threads: the maximum is {THREADS_MAX}"));
@@ -250,11 +211,9 @@ where
         self.carry_out(thread, next);
     }
 
-    fn inject(&mut self, fault: &Fault) -> Injected {
-        self.world.inject(fault)
-    }
-
-    fn poll(&mut self, until: Nanos) -> Result<Option<ClusterEvent>, Stop> {
+    /// Runs the simulation until something happens or until the time `until`, whichever is first.
+    /// Returns `None` if nothing has happened by `until`.
+    pub fn poll(&mut self, until: Nanos) -> Result<Option<ClusterEvent>, Stop> {
         loop {
             if let Some(event) = self.ready.pop_front() {
                 return Ok(Some(event));
@@ -262,7 +221,7 @@ where
             match self.world.poll(until)? {
                 None => return Ok(None),
                 Some(Output::Response { token, response, .. }) => {
-                    self.end_attempt(token, Event::Answered(response.into()));
+                    self.end_attempt(token, Event::Answered((self.response)(response)));
                 }
                 Some(Output::Refused { token, .. }) => {
                     self.end_attempt(token, Event::Refused("connection refused".to_owned()));
@@ -277,28 +236,18 @@ where
             }
         }
     }
+}
 
-    fn status(&self, node: NodeId) -> Option<Status> {
-        self.world.status(node).filter(|_| !self.world.is_paused(node))
+impl Deref for Cluster {
+    type Target = Simulation;
+
+    fn deref(&self) -> &Simulation {
+        &self.world
     }
+}
 
-    fn trace(&self) -> &Trace {
-        self.world.trace()
-    }
-
-    fn message_log(&self) -> &MessageLog {
-        self.world.message_log()
-    }
-
-    fn take_role_changes(&mut self) -> Vec<RoleChange> {
-        self.world.take_role_changes()
-    }
-
-    fn counts(&self) -> Counts {
-        self.world.counts()
-    }
-
-    fn coverage(&self) -> CoverageCounters {
-        self.world.observer().coverage()
+impl DerefMut for Cluster {
+    fn deref_mut(&mut self) -> &mut Simulation {
+        &mut self.world
     }
 }

@@ -1,11 +1,11 @@
-//! The simulated clock of a node, with drift, jumps and strobes.
+//! The clock of a simulated or hosted node, with drift, jumps and strobes.
 //!
 //! Each node has one oscillator. Drift changes its rate, and so both the time that the node
 //! reads ([`Context::now`](crate::node::Context::now)) and the duration of its timers. An offset
 //! changes only the reading, not the timers, just as in a real operating system.
 
 use super::time::Nanos;
-use crate::clock_fault::{ClockFault, strobed};
+use crate::clock_fault::ClockFault;
 use crate::node::Time;
 
 /// The reading of a correct clock at the start of the simulation: 2026-01-01T00:00:00Z.
@@ -16,7 +16,7 @@ pub const DRIFT_MAX_PPM: i32 = 999_999;
 
 /// The clock of a node.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Clock {
+pub(crate) struct Clock {
     /// The time of the last change of drift, and the oscillator's count at that time.
     changed: Nanos,
     counted: u64,
@@ -37,20 +37,21 @@ struct Strobe {
 
 impl Clock {
     /// Returns the oscillator's count, which is the time base of timers.
-    pub(super) fn count(&self, now: Nanos) -> Nanos {
+    pub(crate) fn count(&self, now: Nanos) -> Nanos {
         Nanos(self.counted + stretch((now - self.changed).0, self.drift_ppm))
     }
 
-    /// Returns the time that the node reads.
-    pub(super) fn read(&self, now: Nanos) -> Time {
-        let strobe =
-            |strobe: Strobe| strobed(strobe.offset, strobe.period.0, (now - strobe.since).0);
+    /// Returns the time that the node reads, `now` after the time `epoch`.
+    pub(crate) fn read(&self, epoch: Time, now: Nanos) -> Time {
+        let strobe = |Strobe { since, offset, period }| {
+            if ((now - since).0 / period.0.max(1)) % 2 == 1 { offset } else { 0 }
+        };
         let offset = self.offset.saturating_add(self.strobe.map_or(0, strobe));
-        Time(EPOCH.0.saturating_add(self.count(now).0).saturating_add_signed(offset))
+        Time(epoch.0.saturating_add(self.count(now).0).saturating_add_signed(offset))
     }
 
     /// Returns the first time at which the oscillator reaches `deadline`, at the current drift.
-    pub(super) fn when(&self, deadline: Nanos) -> Nanos {
+    pub(crate) fn when(&self, deadline: Nanos) -> Nanos {
         let left = deadline.0.saturating_sub(self.counted);
         if self.drift_ppm == 0 {
             return self.changed + Nanos(left);
@@ -61,7 +62,7 @@ impl Clock {
     }
 
     /// Applies a fault. It ends drift and strobing, but the offset that has accumulated remains.
-    pub(super) fn apply(&mut self, now: Nanos, fault: ClockFault) {
+    pub(crate) fn apply(&mut self, now: Nanos, fault: ClockFault) {
         let ns = |ms: i64| ms.saturating_mul(1_000_000);
         self.counted = self.count(now).0;
         (self.changed, self.drift_ppm, self.strobe) = (now, 0, None);
@@ -98,7 +99,8 @@ mod tests {
     #[test]
     fn each_fault_ends_drift_and_strobing() {
         let (mut clock, ms) = (Clock::default(), Nanos::from_millis);
-        let ahead = |clock: Clock, now: Nanos| clock.read(now).0 as i64 - (EPOCH.0 + now.0) as i64;
+        let ahead =
+            |clock: Clock, now: Nanos| clock.read(EPOCH, now).0 as i64 - (EPOCH.0 + now.0) as i64;
         clock.apply(ms(1_000), ClockFault::Drift { ppm: 100_000 });
         assert_eq!((clock.count(ms(2_000)), clock.when(ms(2_100))), (ms(2_100), ms(2_000)));
         for (at, fault, error, after_5_ms, after_15_ms) in [

@@ -2,7 +2,8 @@
 
 use super::time::Nanos;
 use super::trace::EventKind;
-use crate::node::{Node, NodeId};
+use crate::erased::{AnyTimer, Payload};
+use crate::node::NodeId;
 
 /// The ID of a client request, unique within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -58,45 +59,34 @@ impl<R> Output<R> {
     }
 }
 
-/// A scheduled event. Nodes are indexes from 0. An event of an earlier incarnation of its node is
-/// ignored.
+/// A message in transit. Nodes are indexes from 0.
+#[derive(Clone, Debug)]
+pub(super) struct Envelope {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) number: u64,
+    pub(super) message: Payload,
+}
+
+/// A scheduled event.
 #[derive(Debug)]
-pub(super) enum Event<N: Node> {
-    Boot {
-        node: usize,
-        incarnation: u32,
-    },
-    Deliver {
-        from: usize,
-        to: usize,
-        number: u64,
-        message: N::Message,
-    },
-    Timer {
-        node: usize,
-        ticket: u64,
-        timer: N::Timer,
-    },
-    /// A timer that is made to fire, running or not.
-    Fire {
-        node: usize,
-        incarnation: u32,
-        timer: N::Timer,
-    },
-    Request {
-        node: usize,
-        token: Token,
-        request: N::Request,
-    },
-    Synced {
-        node: usize,
-        incarnation: u32,
-    },
-    Resumed {
-        node: usize,
-        incarnation: u32,
-    },
-    Out(Output<N::Response>),
+pub(super) enum Event {
+    Message(Envelope),
+    Request { node: usize, token: Token, request: Payload },
+    Timer { node: usize, ticket: u64, timer: AnyTimer },
+    Process { node: usize, incarnation: u32, event: ProcessEvent },
+    Out(Output<Payload>),
+}
+
+/// An event that is ignored if its node has crashed since it was scheduled.
+#[derive(Debug)]
+pub(super) enum ProcessEvent {
+    Boot,
+    Start,
+    Synced,
+    Resumed,
+    /// A timer is made to fire, running or not.
+    Fire(AnyTimer),
 }
 
 /// The reason why a simulation cannot continue.

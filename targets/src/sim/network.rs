@@ -96,9 +96,6 @@ pub(super) enum SendResult {
     Cut,
 }
 
-/// A message that waits at a held link, with its number.
-pub(super) type Held<M> = (u64, M);
-
 /// The random faults of a message.
 #[derive(Clone, Copy, Debug, Default)]
 struct RandomFaults {
@@ -119,7 +116,7 @@ struct LinkState<M> {
     faults: RandomFaults,
     /// The random number that determined the latency of the last message.
     pace: Option<u64>,
-    held: VecDeque<Held<M>>,
+    held: VecDeque<M>,
 }
 
 /// All links. Nodes are indexes from 0.
@@ -188,7 +185,7 @@ impl<M> Network<M> {
     }
 
     /// Stores a message at a held link. Returns `false` if there is no room.
-    pub(super) fn hold(&mut self, from: usize, to: usize, held: Held<M>) -> bool {
+    pub(super) fn hold(&mut self, from: usize, to: usize, held: M) -> bool {
         let link = self.link_state(from, to);
         let has_room = link.held.len() < HELD_MAX;
         if has_room {
@@ -205,7 +202,7 @@ impl<M> Network<M> {
         to: usize,
         gate: Gate,
         now: Nanos,
-    ) -> Vec<(Nanos, Held<M>)> {
+    ) -> Vec<(Nanos, M)> {
         let link = self.link_state(from, to);
         link.gate = gate;
         match gate {
@@ -354,7 +351,7 @@ mod tests {
 
     #[test]
     fn a_held_link_releases_its_messages_in_order() {
-        let mut network: Network<char> = Network::new(Seed(1), 2, LAN);
+        let mut network: Network<(u64, char)> = Network::new(Seed(1), 2, LAN);
         network.set_gate(0, 1, Gate::Held, Nanos::ZERO);
         for (number, message) in "abc".chars().enumerate() {
             assert!(network.hold(0, 1, (number as u64, message)));

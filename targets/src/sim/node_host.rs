@@ -6,34 +6,58 @@
 
 use super::clock::Clock;
 use super::disk::{Disk, DiskBehaviour};
-use super::event::{Event, Token};
+use super::event::{Event, Token, Violation};
+use super::time::Nanos;
 use super::timers::Timers;
-use crate::node::{Config, Node, NodeId, RequestId};
+use crate::erased::{AnyEffect, AnyInput, AnyTimer, Outgoing, Payload};
+use crate::node::{Config, Status};
 use crate::seed::Seed;
 use rand_chacha::ChaCha8Rng;
+use std::any::Any;
 use std::collections::VecDeque;
 
 /// The maximum number of inputs that wait for a paused node; further ones are lost.
 pub const BACKLOG_MAX: usize = 1 << 16;
 
+/// The nodes of a simulation with their observer: the only part that knows their type.
+pub(super) trait Nodes: Any {
+    /// Restores a node from its journal.
+    fn boot(&mut self, node: usize, config: Config, journal: Vec<Payload>) -> Result<(), String>;
+
+    /// Discards the state of a node.
+    fn kill(&mut self, node: usize);
+
+    /// Shows the observer that a node has just booted or died.
+    fn observe(&mut self, node: usize, now: Nanos, hosts: &[NodeHost]) -> Result<(), Violation>;
+
+    /// Passes an input to a node, shows the step to the observer, and collects the effects.
+    fn step(
+        &mut self,
+        node: usize,
+        now: Nanos,
+        hosts: &mut [NodeHost],
+        input: AnyInput,
+        effects: &mut Vec<AnyEffect>,
+    ) -> Result<(), Violation>;
+
+    /// Returns the status of a node; `None` if it is down.
+    fn status(&self, node: usize) -> Option<Status>;
+}
+
 /// An effect that waits for the disk, or a barrier.
 #[derive(Debug)]
-pub(super) enum Waiting<N: Node> {
-    Send {
-        to: NodeId,
-        message: N::Message,
-    },
-    Reply {
-        id: RequestId,
-        response: N::Response,
-    },
+pub(super) enum Waiting {
+    Send(Outgoing),
     /// Later effects wait until this number of writes is durable.
     Barrier(u64),
 }
 
-/// Whether a node is paused.
+/// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Pause {
+pub(super) enum ProcessState {
+    Down,
+    /// The node is to boot; the event for that is in the queue.
+    Booting,
     Running,
     Paused,
     /// The node is to resume; the event for that is in the queue.
@@ -41,18 +65,14 @@ pub(super) enum Pause {
 }
 
 #[derive(Debug)]
-pub(super) struct NodeHost<N: Node> {
+pub(super) struct NodeHost {
     pub(super) config: Config,
-    /// Absent while the node is down.
-    pub(super) node: Option<N>,
-    /// Whether a boot is scheduled.
-    pub(super) booting: bool,
-    pub(super) pause: Pause,
+    pub(super) state: ProcessState,
     /// Incremented by each crash; events from an earlier incarnation are ignored.
     pub(super) incarnation: u32,
     pub(super) clock: Clock,
-    pub(super) timers: Timers<N::Timer>,
-    pub(super) disk: Disk<N::Record>,
+    pub(super) timers: Timers<AnyTimer>,
+    pub(super) disk: Disk<Payload>,
     pub(super) rng: ChaCha8Rng,
     /// The random streams for the latency from and to clients.
     pub(super) from_clients: ChaCha8Rng,
@@ -60,21 +80,19 @@ pub(super) struct NodeHost<N: Node> {
     /// The random stream for boot times.
     pub(super) boot_rng: ChaCha8Rng,
     /// Effects that wait for a sync, in order.
-    pub(super) waiting: VecDeque<Waiting<N>>,
+    pub(super) waiting: VecDeque<Waiting>,
     /// Inputs that arrived while the node was paused, in order.
-    pub(super) backlog: VecDeque<Event<N>>,
+    pub(super) backlog: VecDeque<Event>,
     /// Unanswered requests in ascending order; most are added and removed at the ends.
     pub(super) open: VecDeque<Token>,
 }
 
-impl<N: Node> NodeHost<N> {
+impl NodeHost {
     pub(super) fn new(seed: Seed, config: Config, disk: DiskBehaviour) -> Self {
         let id = config.id;
         let stream = |role: &str| seed.stream(&format!("{role}{id}"));
         NodeHost {
-            node: None,
-            booting: false,
-            pause: Pause::Running,
+            state: ProcessState::Down,
             incarnation: 0,
             clock: Clock::default(),
             timers: Timers::new(),
@@ -93,14 +111,16 @@ impl<N: Node> NodeHost<N> {
     /// Checks whether the process exists and accepts connections. (For a paused process, the
     /// operating system accepts them.)
     pub(super) fn is_up(&self) -> bool {
-        self.node.is_some()
+        !matches!(self.state, ProcessState::Down | ProcessState::Booting)
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        matches!(self.state, ProcessState::Paused | ProcessState::Resuming)
     }
 
     /// Clears everything that lives in memory; returns the open requests.
     pub(super) fn die(&mut self) -> VecDeque<Token> {
-        self.node = None;
-        self.booting = false;
-        self.pause = Pause::Running;
+        self.state = ProcessState::Down;
         self.incarnation += 1;
         self.timers.clear();
         self.waiting.clear();
@@ -111,10 +131,7 @@ impl<N: Node> NodeHost<N> {
     /// Closes an open request. Returns `false` if it was not open.
     pub(super) fn close(&mut self, token: Token) -> bool {
         let position = self.open.binary_search(&token);
-        position.is_ok_and(|position| {
-            self.open.remove(position);
-            true
-        })
+        position.is_ok_and(|position| self.open.remove(position).is_some())
     }
 
     pub(super) fn open(&mut self, token: Token) {

@@ -2,12 +2,11 @@
 //!
 //! A history shows a violation only if a client happens to see it. An [`Observer`] looks at the
 //! nodes themselves after every step, and so finds a broken invariant where it first breaks.
-//! Without an observer there is no cost: the world is generic over it, and the observer `()` is
-//! empty.
 
 use super::event::Violation;
 use super::node_host::NodeHost;
 use super::time::Nanos;
+use crate::erased::downcast_ref;
 use crate::node::{Effect, Input, Node, NodeId};
 use std::collections::BTreeMap;
 
@@ -15,7 +14,8 @@ use std::collections::BTreeMap;
 #[derive(Debug)]
 pub struct View<'a, N: Node> {
     pub(super) now: Nanos,
-    pub(super) hosts: &'a [NodeHost<N>],
+    pub(super) nodes: &'a [Option<N>],
+    pub(super) hosts: &'a [NodeHost],
 }
 
 impl<'a, N: Node> View<'a, N> {
@@ -31,18 +31,20 @@ impl<'a, N: Node> View<'a, N> {
 
     /// Returns a node if it is running or paused.
     pub fn node(&self, id: NodeId) -> Option<&'a N> {
-        self.hosts.get(usize::from(id.0).checked_sub(1)?)?.node.as_ref()
+        self.nodes.get(usize::from(id.0).checked_sub(1)?)?.as_ref()
     }
 
     /// Returns all running and paused nodes, in ascending order.
     pub fn nodes(&self) -> impl Iterator<Item = (NodeId, &'a N)> {
-        self.hosts.iter().filter_map(|host| Some((host.config.id, host.node.as_ref()?)))
+        (1..).zip(self.nodes).filter_map(|(id, node)| Some((NodeId(id), node.as_ref()?)))
     }
 
     /// Returns the durable records of a node's journal, up to the first damaged one.
     pub fn journal(&self, id: NodeId) -> impl DoubleEndedIterator<Item = &'a N::Record> + Clone {
         let host = usize::from(id.0).checked_sub(1).and_then(|index| self.hosts.get(index));
-        host.map_or(&[][..], |host| host.disk.durable()).iter()
+        host.map_or(&[][..], |host| host.disk.durable())
+            .iter()
+            .map(|record| downcast_ref(&**record))
     }
 }
 
@@ -58,7 +60,7 @@ pub enum NodeEvent<'a, N: Node> {
 }
 
 /// A check that runs before and after every step of a node.
-pub trait Observer<N: Node> {
+pub trait Observer<N: Node>: 'static {
     /// Called before `node` handles `input`.
     fn before(&mut self, view: &View<'_, N>, node: NodeId, input: &Input<N>) {
         let _ = (view, node, input);
@@ -78,24 +80,6 @@ pub trait Observer<N: Node> {
 
 /// An observer that does nothing.
 impl<N: Node> Observer<N> for () {}
-
-/// A pair of observers; the first one is called first.
-impl<N: Node, A: Observer<N>, B: Observer<N>> Observer<N> for (A, B) {
-    fn before(&mut self, view: &View<'_, N>, node: NodeId, input: &Input<N>) {
-        self.0.before(view, node, input);
-        self.1.before(view, node, input);
-    }
-
-    fn after(
-        &mut self,
-        view: &View<'_, N>,
-        node: NodeId,
-        event: &NodeEvent<'_, N>,
-    ) -> Result<(), Violation> {
-        self.0.after(view, node, event)?;
-        self.1.after(view, node, event)
-    }
-}
 
 /// Coverage counters: how often interesting states were reached. An invariant that is never put to
 /// the test proves nothing, so all states that matter are declared, and reported even if their

@@ -14,7 +14,7 @@ pub const QUEUE_MAX: usize = 1 << 22;
 
 /// A queue of events.
 #[derive(Debug)]
-pub(super) struct Queue<E> {
+pub(crate) struct Queue<E> {
     heap: BinaryHeap<Reverse<(Nanos, u64, u32)>>,
     events: Vec<Option<E>>,
     free: Vec<u32>,
@@ -22,12 +22,12 @@ pub(super) struct Queue<E> {
 }
 
 impl<E> Queue<E> {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Queue { heap: BinaryHeap::new(), events: Vec::new(), free: Vec::new(), sequence: 0 }
     }
 
     /// Schedules an event after all others with the same time.
-    pub(super) fn push(&mut self, time: Nanos, event: E) {
+    pub(crate) fn push(&mut self, time: Nanos, event: E) {
         let slot = if let Some(slot) = self.free.pop() {
             self.events[slot as usize] = Some(event);
             slot
@@ -40,7 +40,7 @@ impl<E> Queue<E> {
     }
 
     /// Removes and returns the first event, unless it comes after `until`.
-    pub(super) fn pop(&mut self, until: Nanos) -> Option<(Nanos, E)> {
+    pub(crate) fn pop(&mut self, until: Nanos) -> Option<(Nanos, E)> {
         let next = self.heap.peek_mut()?;
         if next.0.0 > until {
             return None;
@@ -51,11 +51,12 @@ impl<E> Queue<E> {
     }
 
     /// Returns the time of the first event.
-    pub(super) fn next_time(&self) -> Option<Nanos> {
+    #[cfg(any(test, feature = "host"))]
+    pub(crate) fn next_time(&self) -> Option<Nanos> {
         self.heap.peek().map(|next| next.0.0)
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.heap.len()
     }
 }

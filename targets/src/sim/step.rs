@@ -6,44 +6,34 @@
 //! when it began, so all effects that queue up during one sync are released together by the next:
 //! group commit.
 
-use super::disk::DiskError;
-use super::disk::WAITING_MAX;
-use super::event::{Event, Output, Stop, Token};
-use super::message_log::MessageOutcome;
+use super::disk::{DiskError, WAITING_MAX};
+use super::event::{Envelope, Event, Output, ProcessEvent, Stop, Token};
 use super::network::SendResult;
-use super::node_host::{Pause, Waiting};
-use super::observe::{NodeEvent, Observer, View};
+use super::node_host::Waiting;
 use super::time::Nanos;
 use super::trace::EventKind;
-use super::world::World;
-use crate::node::{Context, Effect, Input, Node, NodeId, RequestId};
+use super::world::Simulation;
+use crate::erased::{AnyEffect, AnyInput, AnyTimer, Outgoing, Payload};
+use crate::node::{NodeId, RequestId};
 use std::time::Duration;
 
-impl<N: Node, O: Observer<N>> World<N, O> {
+impl Simulation {
     /// Passes an input to a node, if it is running.
-    pub(super) fn step(&mut self, node: usize, input: Input<N>) -> Result<(), Stop> {
-        let id = self.hosts[node].config.id;
-        let view = View { now: self.now, hosts: &self.hosts };
-        self.observer.before(&view, id, &input);
-        let host = &mut self.hosts[node];
-        let Some(state) = host.node.as_mut() else { return Ok(()) };
+    pub(super) fn step(&mut self, node: usize, input: AnyInput) -> Result<(), Stop> {
+        self.counts.events += 1;
+        self.counts.steps += u64::from(self.hosts[node].is_up());
         let mut effects = std::mem::take(&mut self.effects);
-        let time = host.clock.read(self.now);
         let records_roles = self.trace.keeps_payloads() || self.message_log.is_enabled();
-        let before = records_roles.then(|| state.status());
-        Context::run(time, &mut host.rng, &mut effects, |cx| state.step(input, cx));
-        if let Some(before) = before {
-            let status = state.status();
-            if (&before.role, before.term) != (&status.role, status.term) {
-                if self.trace.keeps_payloads() {
-                    let role = status.role.clone();
-                    self.trace.add_detail(self.now, EventKind::Role, node, status.term, role);
-                }
-                self.message_log.role_change(self.now, id, status);
-            }
+        let before = if records_roles { self.nodes.status(node) } else { None };
+        let checked = self.nodes.step(node, self.now, &mut self.hosts, input, &mut effects);
+        if let Some(before) = before
+            && let Some(status) = self.nodes.status(node)
+            && (&before.role, before.term) != (&status.role, status.term)
+        {
+            let id = self.hosts[node].config.id;
+            self.trace.role_change(self.now, id, &status);
+            self.message_log.role_change(self.now, id, status);
         }
-        self.counts.steps += 1;
-        let checked = self.notify_observer(node, &NodeEvent::Stepped(&effects));
         for effect in effects.drain(..) {
             if let Err(error) = self.carry_out(node, effect) {
                 self.disk_failed(node, &error);
@@ -51,50 +41,35 @@ impl<N: Node, O: Observer<N>> World<N, O> {
             }
         }
         self.effects = effects;
-        checked
+        Ok(checked?)
     }
 
-    fn carry_out(&mut self, node: usize, effect: Effect<N>) -> Result<(), DiskError> {
+    fn carry_out(&mut self, node: usize, effect: AnyEffect) -> Result<(), DiskError> {
         let host = &mut self.hosts[node];
         match effect {
-            Effect::SetTimer { timer, after } => self.set_timer(node, timer, after),
-            Effect::CancelTimer(timer) => host.timers.cancel(&timer),
-            Effect::Append(record) => host.disk.append(record)?,
-            Effect::Rewrite(records) => {
+            AnyEffect::SetTimer(timer, after) => self.set_timer(node, timer, after),
+            AnyEffect::CancelTimer(timer) => host.timers.cancel(&timer),
+            AnyEffect::Append(record) => host.disk.append(record)?,
+            AnyEffect::Rewrite(records) => {
                 host.disk.replace(records)?;
                 self.barrier(node);
             }
-            Effect::Sync => self.barrier(node),
-            Effect::Send { to, message } if host.waiting.is_empty() => {
-                self.send(node, to, message);
+            AnyEffect::Sync => self.barrier(node),
+            AnyEffect::Send(outgoing) if host.waiting.is_empty() => self.transmit(node, outgoing),
+            AnyEffect::Send(_) if host.waiting.len() >= WAITING_MAX => {
+                return Err(DiskError::TooSlow);
             }
-            Effect::Send { to, message } => self.wait(node, Waiting::Send { to, message })?,
-            Effect::Reply { id, response } if host.waiting.is_empty() => {
-                self.reply(node, id, response);
-            }
-            Effect::Reply { id, response } => {
-                self.wait(node, Waiting::Reply { id, response })?;
-            }
+            AnyEffect::Send(outgoing) => host.waiting.push_back(Waiting::Send(outgoing)),
         }
         Ok(())
     }
 
-    /// Queues an effect that has to wait for the disk.
-    fn wait(&mut self, node: usize, effect: Waiting<N>) -> Result<(), DiskError> {
-        let waiting = &mut self.hosts[node].waiting;
-        if waiting.len() >= WAITING_MAX {
-            return Err(DiskError::TooSlow);
-        }
-        waiting.push_back(effect);
-        Ok(())
-    }
-
-    fn set_timer(&mut self, node: usize, timer: N::Timer, after: Duration) {
+    fn set_timer(&mut self, node: usize, timer: AnyTimer, after: Duration) {
         let host = &mut self.hosts[node];
         let deadline = host.clock.count(self.now) + Nanos::from(after);
         let when = host.clock.when(deadline).max(self.now);
         if let Some(ticket) = host.timers.set(&timer, deadline, when)
-            && self.timers
+            && self.setup.timers
         {
             self.queue.push(when, Event::Timer { node, ticket, timer });
         }
@@ -108,40 +83,32 @@ impl<N: Node, O: Observer<N>> World<N, O> {
             return;
         }
         host.waiting.push_back(Waiting::Barrier(written));
-        if !host.disk.is_syncing() {
-            self.begin_sync(node);
-        }
+        self.begin_sync(node);
     }
 
+    /// Begins a sync, unless one is running.
     fn begin_sync(&mut self, node: usize) {
-        let host = &mut self.hosts[node];
-        let duration = host.disk.begin_sync();
-        let (written, incarnation) = (host.disk.written(), host.incarnation);
-        self.trace.record(self.now, EventKind::Sync, Some(node), None, written, None);
-        self.queue.push(self.now + duration, Event::Synced { node, incarnation });
+        let disk = &mut self.hosts[node].disk;
+        if !disk.is_syncing() {
+            let (duration, written) = (disk.begin_sync(), disk.written());
+            self.record(EventKind::Sync, node, written, None);
+            self.schedule(node, duration, ProcessEvent::Synced);
+        }
     }
 
     /// Handles the end of a node's running sync.
-    pub(super) fn synced(&mut self, node: usize, incarnation: u32) -> Result<(), Stop> {
-        let host = &mut self.hosts[node];
-        if host.incarnation != incarnation {
-            return Ok(());
-        }
-        match host.disk.end_sync() {
-            Ok(false) => return Ok(()),
+    pub(super) fn synced(&mut self, node: usize) {
+        match self.hosts[node].disk.end_sync() {
+            Ok(false) => return,
             Ok(true) => {}
-            Err(error) => {
-                self.disk_failed(node, &error);
-                return self.stop.take().map_or(Ok(()), Err);
-            }
+            Err(error) => return self.disk_failed(node, &error),
         }
         self.counts.events += 1;
         self.counts.syncs += 1;
-        self.trace.record(self.now, EventKind::Synced, Some(node), None, 0, None);
-        if self.hosts[node].pause == Pause::Running {
+        self.record(EventKind::Synced, node, 0, None);
+        if !self.hosts[node].is_paused() {
             self.release(node);
         }
-        Ok(())
     }
 
     /// Carries out the effects that no longer have to wait, and begins the next sync if
@@ -149,26 +116,29 @@ impl<N: Node, O: Observer<N>> World<N, O> {
     pub(super) fn release(&mut self, node: usize) {
         while let Some(waiting) = self.hosts[node].waiting.pop_front() {
             match waiting {
-                Waiting::Send { to, message } => self.send(node, to, message),
-                Waiting::Reply { id, response } => self.reply(node, id, response),
+                Waiting::Send(outgoing) => self.transmit(node, outgoing),
                 Waiting::Barrier(written) if self.hosts[node].disk.is_synced(written) => {}
                 Waiting::Barrier(written) => {
                     self.hosts[node].waiting.push_front(Waiting::Barrier(written));
-                    if !self.hosts[node].disk.is_syncing() {
-                        self.begin_sync(node);
-                    }
-                    break;
+                    return self.begin_sync(node);
                 }
             }
         }
     }
 
-    pub(super) fn send(&mut self, from: usize, to: NodeId, message: N::Message) {
+    fn transmit(&mut self, node: usize, outgoing: Outgoing) {
+        match outgoing {
+            Outgoing::Message(to, message) => self.send(node, to, message),
+            Outgoing::Reply(id, response) => self.reply(node, id, response),
+        }
+    }
+
+    fn send(&mut self, from: usize, to: NodeId, message: Payload) {
         let number = self.counts.sent;
         self.counts.sent += 1;
         let Some(to) = self.index(to) else {
             self.counts.lost += 1;
-            self.trace.record(self.now, EventKind::Drop, Some(from), None, number, Some(&message));
+            self.record(EventKind::Drop, from, number, Some(&message));
             return;
         };
         self.trace.record(self.now, EventKind::Send, Some(from), Some(to), number, Some(&message));
@@ -176,40 +146,26 @@ impl<N: Node, O: Observer<N>> World<N, O> {
         self.message_log.send(number, ids.0, ids.1, self.now, &message);
         match self.network.send(from, to, self.now) {
             SendResult::Arrives { at, again } => {
+                let (now, envelope) = (self.now, Envelope { from, to, number, message });
                 if let Some(again) = again {
-                    self.trace.record(
-                        self.now,
-                        EventKind::Double,
-                        Some(from),
-                        Some(to),
-                        number,
-                        None,
-                    );
-                    let message = message.clone();
-                    self.queue.push(again, Event::Deliver { from, to, number, message });
+                    self.trace.record(now, EventKind::Double, Some(from), Some(to), number, None);
+                    self.queue.push(again, Event::Message(envelope.clone()));
                 }
-                self.queue.push(at, Event::Deliver { from, to, number, message });
+                self.queue.push(at, Event::Message(envelope));
             }
-            lost => {
-                let (kind, outcome) = match lost {
-                    SendResult::Cut => (EventKind::Cut, MessageOutcome::Cut),
-                    _ => (EventKind::Lose, MessageOutcome::Lost),
-                };
-                self.counts.lost += 1;
-                self.message_log.end(number, self.now, outcome);
-                self.trace.record(self.now, kind, Some(from), Some(to), number, None);
-            }
+            SendResult::Cut => self.lose(EventKind::Cut, from, to, number),
+            SendResult::Lost => self.lose(EventKind::Lose, from, to, number),
         }
     }
 
-    fn reply(&mut self, node: usize, id: RequestId, response: N::Response) {
+    fn reply(&mut self, node: usize, id: RequestId, response: Payload) {
         let token = Token(id.0);
         if !self.hosts[node].close(token) {
             self.counts.strays += 1;
-            self.trace.record(self.now, EventKind::Stray, Some(node), None, id.0, Some(&response));
+            self.record(EventKind::Stray, node, id.0, Some(&response));
             return;
         }
-        self.trace.record(self.now, EventKind::Reply, Some(node), None, id.0, Some(&response));
+        self.record(EventKind::Reply, node, id.0, Some(&response));
         let node_id = self.hosts[node].config.id;
         self.answer(node, Output::Response { token, node: node_id, response });
     }
@@ -228,13 +184,14 @@ impl<N: Node, O: Observer<N>> World<N, O> {
     /// Handles the death of a node, which also ends its open requests.
     pub(super) fn die(&mut self, node: usize, lost: usize) {
         self.counts.deaths += 1;
-        self.trace.record(self.now, EventKind::Crash, Some(node), None, lost as u64, None);
+        self.record(EventKind::Crash, node, lost as u64, None);
         let id = self.hosts[node].config.id;
         for token in self.hosts[node].die() {
             self.answer(node, Output::Lost { token, node: id });
         }
-        if let Err(stop) = self.notify_observer(node, &NodeEvent::Died) {
-            self.stop = Some(stop);
+        self.nodes.kill(node);
+        if let Err(violation) = self.nodes.observe(node, self.now, &self.hosts) {
+            self.stop = Some(violation.into());
         }
     }
 }

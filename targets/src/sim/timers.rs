@@ -1,4 +1,4 @@
-//! The timers of a simulated node.
+//! The timers of a node, simulated or hosted.
 //!
 //! Deadlines are stored as counts of the node's own oscillator, so drift affects them, and a
 //! change of drift also applies to running timers. Most timers are restarted long before they
@@ -22,7 +22,7 @@ struct Entry {
 
 /// The result of checking a timer event.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum TimerCheck {
+pub(crate) enum TimerCheck {
     /// The timer expires.
     Fire,
     /// The timer was restarted: reschedule the event for this virtual time, with its ticket.
@@ -33,19 +33,19 @@ pub(super) enum TimerCheck {
 
 /// The timers of a node.
 #[derive(Debug)]
-pub(super) struct Timers<T> {
+pub(crate) struct Timers<T> {
     entries: BTreeMap<T, Entry>,
     tickets: u64,
 }
 
 impl<T: Ord + Clone> Timers<T> {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Timers { entries: BTreeMap::new(), tickets: 0 }
     }
 
     /// Starts `timer` with a `deadline` (an oscillator count) that is reached at the time `when`.
     /// Returns a ticket if an event must be scheduled for `when`.
-    pub(super) fn set(&mut self, timer: &T, deadline: Nanos, when: Nanos) -> Option<u64> {
+    pub(crate) fn set(&mut self, timer: &T, deadline: Nanos, when: Nanos) -> Option<u64> {
         if let Some(entry) = self.entries.get_mut(timer) {
             entry.deadline = Some(deadline);
             if entry.planned <= when {
@@ -62,7 +62,7 @@ impl<T: Ord + Clone> Timers<T> {
     }
 
     /// Cancels `timer`; its event will be ignored.
-    pub(super) fn cancel(&mut self, timer: &T) {
+    pub(crate) fn cancel(&mut self, timer: &T) {
         if let Some(entry) = self.entries.get_mut(timer) {
             entry.deadline = None;
         }
@@ -70,7 +70,7 @@ impl<T: Ord + Clone> Timers<T> {
 
     /// Checks an event of `timer` at the oscillator count `count`. `when` converts a count to the
     /// time at which it is reached.
-    pub(super) fn check(
+    pub(crate) fn check(
         &mut self,
         timer: &T,
         ticket: u64,
@@ -99,7 +99,7 @@ impl<T: Ord + Clone> Timers<T> {
 
     /// Reschedules all running timers after a change of the clock rate. Returns the new events
     /// with their times and tickets; those in the queue become invalid.
-    pub(super) fn reschedule(&mut self, when: impl Fn(Nanos) -> Nanos) -> Vec<(T, Nanos, u64)> {
+    pub(crate) fn reschedule(&mut self, when: impl Fn(Nanos) -> Nanos) -> Vec<(T, Nanos, u64)> {
         self.entries.retain(|_, entry| entry.deadline.is_some());
         let mut plans = Vec::with_capacity(self.entries.len());
         for (timer, entry) in &mut self.entries {
@@ -112,12 +112,12 @@ impl<T: Ord + Clone> Timers<T> {
     }
 
     /// Removes all timers after a crash. Tickets continue, so that old events stay invalid.
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.entries.clear();
     }
 
     /// Returns the running timers.
-    pub(super) fn running(&self) -> impl Iterator<Item = &T> {
+    pub(crate) fn running(&self) -> impl Iterator<Item = &T> {
         self.entries.iter().filter(|(_, entry)| entry.deadline.is_some()).map(|(timer, _)| timer)
     }
 }

@@ -6,7 +6,7 @@
 //! the same events.
 
 use super::time::Nanos;
-use crate::node::NodeId;
+use crate::node::{NodeId, Status};
 use std::collections::VecDeque;
 use std::fmt::{self, Debug, Write as _};
 
@@ -145,17 +145,19 @@ impl Trace {
         self.detail == Detail::Payloads
     }
 
-    /// Adds an entry that is only informative and not part of the digest.
-    pub(super) fn add_detail(
-        &mut self,
-        time: Nanos,
-        kind: EventKind,
-        node: usize,
-        number: u64,
-        text: String,
-    ) {
-        let node = Some(NodeId(node as u16 + 1));
-        self.push(Entry { time, kind, node, peer: None, number, text: Some(text.into()) });
+    /// Records a node's new role if texts are kept. The entry is not part of the digest.
+    pub(super) fn role_change(&mut self, time: Nanos, node: NodeId, status: &Status) {
+        if self.keeps_payloads() {
+            let (kind, text) = (EventKind::Role, Some(status.role.as_str().into()));
+            self.push(Entry {
+                time,
+                kind,
+                node: Some(node),
+                peer: None,
+                number: status.term,
+                text,
+            });
+        }
     }
 
     fn push(&mut self, entry: Entry) {

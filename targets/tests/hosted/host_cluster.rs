@@ -24,7 +24,7 @@ struct Running {
 
 impl Running {
     fn start(options: &HostOptions, sockets: Sockets) -> Self {
-        let host = Host::<Toy>::start(options, sockets).unwrap();
+        let host = Host::start::<Toy>(options, sockets).unwrap();
         let client = host.client_addr();
         let (stop, stopped) = oneshot::channel();
         let task = tokio::spawn(host.run_until(async { drop(stopped.await) }));
@@ -207,7 +207,7 @@ async fn invalid_options_are_errors() {
         let mut options = good.clone();
         change(&mut options);
         let error = match Sockets::bind(&options).await {
-            Ok(sockets) => Host::<Toy>::start(&options, sockets).err().unwrap(),
+            Ok(sockets) => Host::start::<Toy>(&options, sockets).err().unwrap(),
             Err(error) => error,
         };
         assert!(error.to_string().contains(part), "{error}");

@@ -42,7 +42,7 @@ async fn clients_use_the_same_call_at_every_isolation_level() {
         let mut options = HostOptions::new("raft-kv", NodeId(1), dir.path());
         options.options.insert("isolation".into(), name.into());
         let sockets = Sockets::bind(&options).await.unwrap();
-        let host = Host::<RaftKv>::start(&options, sockets).unwrap();
+        let host = Host::start::<RaftKv>(&options, sockets).unwrap();
         let book = AddressBook::default();
         book.set(NodeId(1), Some(host.client_addr()));
         let (stop, stopped) = oneshot::channel::<()>();

@@ -11,7 +11,7 @@ use quorate_targets::sim::{Cluster, ClusterEvent, Fault, Nanos, Setup, THREADS_M
 const N1: NodeId = NodeId(1);
 
 /// Returns a cluster of five nodes that have had two seconds to elect a leader.
-fn cluster_of_five(seed: u64) -> Box<dyn Cluster> {
+fn cluster_of_five(seed: u64) -> Cluster {
     let target = registry::find("raft-kv").unwrap();
     let mut cluster = target.simulate(Seed(seed), Setup::new(5), Policy::default()).unwrap();
     assert_eq!(cluster.poll(Nanos::from_secs(2)), Ok(None));
@@ -31,7 +31,7 @@ fn read() -> Request {
 }
 
 /// Runs an operation on thread 0, and returns its outcome and its duration.
-fn outcome(cluster: &mut dyn Cluster, node: NodeId, request: Request) -> (Outcome, Nanos) {
+fn outcome(cluster: &mut Cluster, node: NodeId, request: Request) -> (Outcome, Nanos) {
     let begin = cluster.now();
     cluster.begin(0, node, request);
     match cluster.poll(Nanos::NEVER).unwrap() {
@@ -44,10 +44,10 @@ fn outcome(cluster: &mut dyn Cluster, node: NodeId, request: Request) -> (Outcom
 fn every_node_answers_requests() {
     let mut cluster = cluster_of_five(1);
     for (value, node) in (1..).zip(cluster.members()) {
-        let (done, took) = outcome(&mut *cluster, node, write(value));
+        let (done, took) = outcome(&mut cluster, node, write(value));
         assert_eq!(done, Outcome::Answered(Response::Kv(kv::Response::Done)));
         assert!(took < Nanos::from_millis(20), "{took}");
-        let (seen, _) = outcome(&mut *cluster, node, read());
+        let (seen, _) = outcome(&mut cluster, node, read());
         let value = value.into();
         assert_eq!(seen, Outcome::Answered(Response::Kv(kv::Response::Value { value })));
     }
@@ -59,7 +59,7 @@ fn requests_to_a_dead_node_are_refused() {
     let mut cluster = cluster_of_five(1);
     cluster.inject(&Fault::Kill { node: N1 });
     assert_eq!(cluster.status(N1), None);
-    let (refused, took) = outcome(&mut *cluster, N1, write(1));
+    let (refused, took) = outcome(&mut cluster, N1, write(1));
     assert_eq!(refused, Outcome::Refused("connection refused".into()));
     let total = Nanos::from(Policy::default().total);
     assert!(took <= total && took > total - Nanos::from_millis(200), "{took}");
@@ -70,13 +70,13 @@ fn requests_to_a_paused_node_have_unknown_outcomes() {
     let mut cluster = cluster_of_five(1);
     cluster.inject(&Fault::Pause { node: N1 });
     assert_eq!(cluster.status(N1), None);
-    let (unknown, took) = outcome(&mut *cluster, N1, write(1));
+    let (unknown, took) = outcome(&mut cluster, N1, write(1));
     assert!(matches!(unknown, Outcome::Unknown(_)), "{unknown:?}");
     assert!(took <= Nanos::from(Policy::default().total), "{took}");
     // An operation that its client abandoned may still take effect, but only once.
     cluster.inject(&Fault::Resume { node: N1 });
     assert_eq!(cluster.poll(cluster.now() + Nanos::from_secs(2)), Ok(None));
-    let (seen, _) = outcome(&mut *cluster, NodeId(2), read());
+    let (seen, _) = outcome(&mut cluster, NodeId(2), read());
     let value = 1.into();
     assert_eq!(seen, Outcome::Answered(Response::Kv(kv::Response::Value { value })));
 }
@@ -117,7 +117,7 @@ fn runs_through_the_trait_are_deterministic() {
     let digest = |seed| {
         let mut cluster = cluster_of_five(seed);
         for value in 1..50 {
-            outcome(&mut *cluster, NodeId((value % 5) as u16 + 1), write(value));
+            outcome(&mut cluster, NodeId((value % 5) as u16 + 1), write(value));
         }
         (cluster.trace().digest(), cluster.counts())
     };

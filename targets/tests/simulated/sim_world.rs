@@ -42,7 +42,8 @@ fn random_run(seed: u64, change: impl FnOnce(&mut World<Toy>)) -> World<Toy> {
             _ => Injected::Installed,
         };
         world.submit(other, Request::Write(round));
-        world.wake_at(world.now() + Nanos::from_millis(3), round);
+        let alarm = world.now() + Nanos::from_millis(3);
+        world.wake_at(alarm, round);
         while !matches!(world.poll(Nanos::NEVER).unwrap(), Some(Output::Wake(_))) {}
     }
     world
@@ -265,4 +266,22 @@ fn a_violated_invariant_ends_the_run() {
     let Some(Stop::Violation(violation)) = stop else { panic!("{stop:?}") };
     assert_eq!(violation.detail, "n1 has [0, 1, 2] after a step of n1");
     assert_eq!((world.observer().deaths, world.observer().boots), (1, 2));
+}
+
+#[test]
+fn nodes_continue_if_the_caller_ignores_violations() {
+    let setup = Setup { timers: false, ..Setup::scripted(1) };
+    let mut world = World::observed(Seed(1), setup, AtMostTwo::default()).unwrap();
+    let run = |world: &mut World<Toy, AtMostTwo>| while world.poll(Nanos::NEVER) != Ok(None) {};
+    run(&mut world);
+    world.inject(&Fault::Pause { node: N1 });
+    for value in 0..5 {
+        world.submit(N1, Request::Write(value));
+    }
+    for fault in [Fault::Resume { node: N1 }, Fault::Kill { node: N1 }, Fault::Start { node: N1 }] {
+        world.inject(&fault);
+        run(&mut world);
+    }
+    assert_eq!(world.node(N1).unwrap().values.len(), 5, "it has handled its whole backlog");
+    assert_eq!(world.running_timers(N1).count(), 1, "it has started");
 }

@@ -14,8 +14,7 @@ use quorate_targets::eventual::Eventual;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
-    Clients, Cluster, ClusterEvent, Delay, Detail, DiskBehaviour, Fault, Gate, Setup, Survival,
-    World,
+    Cluster, ClusterEvent, Delay, Detail, DiskBehaviour, Fault, Gate, Setup, Survival, World,
 };
 use quorate_workloads::generator::{Context, Generator, Invocation, Next, Thread};
 use quorate_workloads::options::Options;
@@ -41,7 +40,7 @@ struct Run<'a> {
 }
 
 struct Driver {
-    cluster: Box<dyn Cluster>,
+    cluster: Cluster,
     workload: Box<dyn Workload>,
     history: Builder,
     threads: Vec<Thread>,
@@ -60,9 +59,9 @@ impl Driver {
         let setup = run.bugs.iter().fold(setup, |setup, bug| setup.with_bug(*bug));
         // Here only clients detect violations; the soak test checks the protocol's invariants.
         let world: World<Eventual> = World::new(seed, setup).unwrap();
-        let cluster = Box::new(Clients::new(world, Policy::default()));
+        let cluster = Cluster::new(world, Policy::default());
         let options = Options::parse(run.options).unwrap();
-        let nodes = cluster.members();
+        let nodes: Vec<_> = cluster.members().collect();
         let construct = registry::find(run.workload).unwrap().construct;
         let workload = construct(&options, seed, &nodes).unwrap();
         let thread = |n| Thread { process: Process::Client(n), free: true };
@@ -159,9 +158,9 @@ impl Driver {
 }
 
 /// Heals the last fault. Then partitions the cluster or cuts the power of some nodes.
-fn strike(cluster: &mut dyn Cluster, rng: &mut ChaCha8Rng) {
+fn strike(cluster: &mut Cluster, rng: &mut ChaCha8Rng) {
     heal(cluster);
-    let mut nodes = cluster.members();
+    let mut nodes: Vec<_> = cluster.members().collect();
     nodes.shuffle(rng);
     let some = &nodes[..rng.random_range(1..=2)];
     if rng.random_bool(0.75) {
@@ -177,7 +176,7 @@ fn strike(cluster: &mut dyn Cluster, rng: &mut ChaCha8Rng) {
     }
 }
 
-fn heal(cluster: &mut dyn Cluster) {
+fn heal(cluster: &mut Cluster) {
     cluster.inject(&Fault::OpenAll);
     for node in cluster.members() {
         cluster.inject(&Fault::Start { node });
@@ -193,7 +192,7 @@ fn carry_out(run: &Run<'_>, seed: u64) -> History {
     let mut fault = Nanos(1_000_000_000);
     while driver.now().0 < MAIN {
         if driver.now() >= fault {
-            strike(driver.cluster.as_mut(), &mut rng);
+            strike(&mut driver.cluster, &mut rng);
             fault = Nanos(fault.0 + rng.random_range(500_000_000..3_000_000_000));
         }
         let thread = rng.random_range(0..THREADS);
@@ -203,7 +202,7 @@ fn carry_out(run: &Run<'_>, seed: u64) -> History {
         let next = Nanos(driver.now().0 + rng.random_range(0..2 * step));
         driver.go(main.as_mut(), next);
     }
-    heal(driver.cluster.as_mut());
+    heal(&mut driver.cluster);
     let drained = Nanos(driver.now().0 + 4_000_000_000);
     driver.go(main.as_mut(), drained);
     let mark = Invocation::new(FINAL_PHASE);

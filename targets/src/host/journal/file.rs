@@ -1,8 +1,8 @@
 //! The file and directory of a journal.
 
 use super::{Disk, Journal, JournalError, format};
+use crate::host::database::Parser;
 use crate::node::NodeId;
-use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, MetadataExt};
@@ -108,11 +108,12 @@ pub fn lose_unsynced(dir: &Path) -> io::Result<()> {
 
 /// Opens the journal of node `id` of `target` in `dir`, which is created if necessary, and
 /// returns the surviving records. A torn tail is cut off and logged.
-pub(crate) fn open<R: DeserializeOwned>(
+pub(crate) fn open<R>(
     dir: &Path,
     target: &str,
     id: NodeId,
     disk: Disk,
+    parse: Parser<R>,
 ) -> Result<(Journal<JournalFile>, Vec<R>), JournalError> {
     let unusable = |source| JournalError::Dir { dir: dir.to_owned(), source };
     fs::create_dir_all(dir).map_err(unusable)?;
@@ -131,7 +132,13 @@ pub(crate) fn open<R: DeserializeOwned>(
             JournalError::Damaged { file: path.clone(), record, offset }
         }
     })?;
-    let records = decode(&bytes, &scan, &path)?;
+    let mut records = Vec::new();
+    for (record, range) in scan.payloads.into_iter().enumerate() {
+        let offset = range.start;
+        let unreadable =
+            |source| JournalError::Record { file: path.clone(), record, offset, source };
+        records.push(parse(&bytes[range]).map_err(unreadable)?);
+    }
     let file = OpenOptions::new().create(true).append(true).open(&path).map_err(io_error)?;
     let header = format::header(&owner);
     let sync_marker = create(dir.join(JournalFile::SYNC_MARKER)).map_err(unusable)?;
@@ -148,22 +155,6 @@ pub(crate) fn open<R: DeserializeOwned>(
     // The node will rely on the records that it has read, but it may have died before their sync.
     storage.barrier(disk)().map_err(io_error)?;
     Ok((Journal::new(storage, path, disk), records))
-}
-
-fn decode<R: DeserializeOwned>(
-    bytes: &[u8],
-    scan: &format::Scan,
-    path: &Path,
-) -> Result<Vec<R>, JournalError> {
-    let parse = |(record, range): (usize, &std::ops::Range<usize>)| {
-        serde_json::from_slice(&bytes[range.clone()]).map_err(|source| JournalError::Record {
-            file: path.to_owned(),
-            record,
-            offset: range.start,
-            source,
-        })
-    };
-    scan.payloads.iter().enumerate().map(parse).collect()
 }
 
 /// Opens a file for writing; creates it if necessary.

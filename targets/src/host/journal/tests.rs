@@ -1,13 +1,17 @@
 //! Tests of the journal in a real directory and on failing storage.
 
 use super::*;
+use crate::erased::erase;
+use crate::host::database::Parser;
 use crate::node::NodeId;
 use std::fs;
 use std::path::Path;
 use tempfile::tempdir;
 
+const NUMBER: Parser<u64> = |json| serde_json::from_slice(json);
+
 fn reopen(dir: &Path, disk: Disk) -> (Journal<JournalFile>, Vec<u64>) {
-    open(dir, "toy", NodeId(1), disk).unwrap()
+    open(dir, "toy", NodeId(1), disk, NUMBER).unwrap()
 }
 
 fn records(dir: &Path) -> Vec<u64> {
@@ -45,7 +49,7 @@ async fn a_power_failure_loses_unsynced_records() {
     assert_eq!(records(dir.path()), [1]);
     // The records that a node has read at startup count as synced.
     let (mut journal, _) = reopen(dir.path(), Disk::Simulated);
-    journal.rewrite(&[7, 8, 9]).await.unwrap();
+    journal.rewrite([7, 8, 9].map(erase).into()).await.unwrap();
     journal.append(&3).unwrap();
     journal.write().unwrap();
     drop(journal);
@@ -58,7 +62,7 @@ async fn a_power_failure_right_after_a_rewrite_loses_nothing() {
     let dir = tempdir().unwrap();
     let (mut journal, _) = reopen(dir.path(), Disk::Simulated);
     let noted = fs::read(dir.path().join("synced")).unwrap();
-    journal.rewrite(&[1, 2]).await.unwrap();
+    journal.rewrite([1, 2].map(erase).into()).await.unwrap();
     drop(journal);
     // The process dies after replacing the journal and before recording that it is synced.
     fs::write(dir.path().join("synced"), noted).unwrap();
@@ -74,7 +78,7 @@ async fn a_rewrite_replaces_all_records() {
         journal.append(&1).unwrap();
         journal.sync().await.unwrap();
         journal.append(&2).unwrap();
-        journal.rewrite(&[7, 8]).await.unwrap();
+        journal.rewrite([7, 8].map(erase).into()).await.unwrap();
         journal.append(&9).unwrap();
         journal.sync().await.unwrap();
         drop(journal);
@@ -125,7 +129,7 @@ fn a_torn_tail_is_truncated_on_disk() {
 fn a_directory_can_be_opened_only_once() {
     let dir = tempdir().unwrap();
     let held = reopen(dir.path(), Disk::Sync);
-    let error = open::<u64>(dir.path(), "toy", NodeId(1), Disk::Sync).unwrap_err();
+    let error = open(dir.path(), "toy", NodeId(1), Disk::Sync, NUMBER).unwrap_err();
     assert!(matches!(error, JournalError::Locked { .. }), "{error}");
     drop(held);
     records(dir.path());
@@ -144,7 +148,7 @@ fn open_error(change: impl FnOnce(&mut Vec<u8>)) -> String {
     let mut bytes = fs::read(&path).unwrap();
     change(&mut bytes);
     fs::write(&path, &bytes).unwrap();
-    let error = open::<u64>(dir.path(), "toy", NodeId(1), Disk::Sync).unwrap_err();
+    let error = open(dir.path(), "toy", NodeId(1), Disk::Sync, NUMBER).unwrap_err();
     assert_eq!(fs::read(&path).unwrap(), bytes, "a rejected journal is not changed");
     error.to_string()
 }
@@ -171,7 +175,7 @@ fn a_file_in_place_of_the_directory_is_an_error() {
     let dir = tempdir().unwrap();
     let file = dir.path().join("taken");
     fs::write(&file, "").unwrap();
-    let error = open::<u64>(&file, "toy", NodeId(1), Disk::Sync).unwrap_err();
+    let error = open(&file, "toy", NodeId(1), Disk::Sync, NUMBER).unwrap_err();
     assert!(error.to_string().contains("taken cannot be used"), "{error}");
 }
 
@@ -205,6 +209,6 @@ async fn sync_and_rewrite_fail_on_a_full_disk() {
         assert!(matches!(&error, JournalError::Io { source, .. }
             if source.kind() == io::ErrorKind::StorageFull));
         let mut journal = Journal::new(LimitedStorage(5), "journal".into(), disk);
-        journal.rewrite(&[1]).await.unwrap_err();
+        journal.rewrite([1].map(erase).into()).await.unwrap_err();
     }
 }

@@ -1,6 +1,7 @@
 //! Tests that nothing leaves a node before the records that it depends on are on disk.
 
 use super::*;
+use crate::erased::downcast;
 use crate::host::inbox::INBOX_MAX;
 use crate::host::journal::{Barrier, Disk};
 use crate::host::toy::{Action, Toy};
@@ -12,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 #[derive(Default)]
 struct World {
     outbox: Arc<Outbox>,
-    replies: Mutex<Vec<oneshot::Receiver<u64>>>,
+    replies: Mutex<Vec<oneshot::Receiver<Payload>>>,
     /// The number of bytes written to the journal.
     written: Mutex<usize>,
     /// The outputs at the beginning of each sync: replies, number of messages, and bytes covered.
@@ -28,7 +29,10 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 impl World {
     /// Returns the replies that have arrived since the last call.
     fn replied(&self) -> Vec<u64> {
-        lock(&self.replies).iter_mut().filter_map(|reply| reply.try_recv().ok()).collect()
+        lock(&self.replies)
+            .iter_mut()
+            .filter_map(|reply| Some(downcast(reply.try_recv().ok()?)))
+            .collect()
     }
 }
 
@@ -68,7 +72,7 @@ async fn run(
 ) -> (Result<(), HostError>, Arc<World>) {
     let world = Arc::new(World { healthy, ..World::default() });
     let (sender, inbox) = mpsc::channel(INBOX_MAX);
-    for request in requests {
+    for request in requests.into_iter().map(erase) {
         let (reply, answer) = oneshot::channel();
         lock(&world.replies).push(answer);
         assert!(sender.send(InboxItem::Request { request, reply }).await.is_ok());
@@ -77,9 +81,9 @@ async fn run(
     let journal = Journal::new(Probe(Arc::clone(&world)), "journal".into(), disk);
     let outboxes = BTreeMap::from([(NodeId(2), Arc::clone(&world.outbox))]);
     let rng = Seed(1).stream("node/n1");
-    let clock = Clock::default();
+    let (node, clock) = (Box::new(Toy), SharedClock::default());
     let mut node_loop =
-        NodeLoop::new((NodeId(1), Checksum::of(None)), Toy, journal, clock, rng, outboxes);
+        NodeLoop::new((NodeId(1), Checksum::of(None)), node, journal, clock, rng, outboxes);
     let result = node_loop.run(inbox).await;
     (result, world)
 }
@@ -103,6 +107,31 @@ async fn one_sync_covers_a_batch_and_precedes_its_messages() {
     assert_eq!(*lock(&world.syncs), [(vec![], 1, 2 * RECORD_BYTES)]);
     assert_eq!(world.replied(), [1, 2]);
     assert_eq!(world.outbox.len(), 3);
+}
+
+#[tokio::test]
+async fn in_any_order_of_effects_messages_wait_for_the_syncs_before_them() {
+    use Action::{Append, Rewrite, Send, Sync};
+    let kinds = [Append(1), Sync, Rewrite(vec![1]), Send(NodeId(2), 1)];
+    for order in 0..1 << 12 {
+        let actions: Vec<_> = (0..6).map(|at| kinds[order >> (2 * at) & 3].clone()).collect();
+        let (_, world) = run(Disk::Simulated, usize::MAX, vec![actions.clone()]).await;
+        let syncs = lock(&world.syncs);
+        let (mut sent, mut rewrites, mut is_dirty) = (0, 0, false);
+        for action in &actions {
+            if matches!(action, Rewrite(_)) || matches!(action, Sync) && is_dirty {
+                // The next rewrite, or else the last sync, precedes all later messages.
+                assert!(syncs[rewrites].1 <= sent, "{actions:?}");
+            }
+            match action {
+                Append(_) => is_dirty = true,
+                Rewrite(_) => (rewrites, is_dirty) = (rewrites + 1, false),
+                Send(..) => sent += 1,
+                _ => {}
+            }
+        }
+        assert!(world.outbox.len() == sent && syncs.len() <= rewrites + 1, "{actions:?}");
+    }
 }
 
 #[tokio::test]

@@ -26,8 +26,8 @@ impl Faults {
     }
 
     /// Injects a random fault, or heals one.
-    pub(crate) fn inject_random(&mut self, cluster: &mut dyn Cluster) {
-        let mut nodes = cluster.members();
+    pub(crate) fn inject_random(&mut self, cluster: &mut Cluster) {
+        let mut nodes: Vec<_> = cluster.members().collect();
         nodes.shuffle(&mut self.rng);
         let some = nodes[..self.rng.random_range(1..nodes.len())].to_vec();
         match self.rng.random_range(0..8) {
@@ -46,15 +46,15 @@ impl Faults {
     }
 
     /// Heals all faults.
-    pub(crate) fn heal(cluster: &mut dyn Cluster) {
+    pub(crate) fn heal(cluster: &mut Cluster) {
         links(cluster, Link::delayed(delay(100, 400)));
         cluster.inject(&Fault::OpenAll);
-        let nodes = cluster.members();
+        let nodes: Vec<_> = cluster.members().collect();
         each(cluster, &nodes, |node| Fault::Start { node });
         each(cluster, &nodes, |node| Fault::Resume { node });
     }
 
-    fn halves(&mut self, cluster: &mut dyn Cluster, some: &[NodeId]) {
+    fn halves(&mut self, cluster: &mut Cluster, some: &[NodeId]) {
         let gate = if self.rng.random_bool(0.2) { Gate::Held } else { Gate::Cut };
         cluster.inject(&Fault::OpenAll);
         for (from, to) in pairs(cluster) {
@@ -65,7 +65,7 @@ impl Faults {
     }
 
     /// Cuts links so that the first node can only send, or only receive.
-    fn one_way(&mut self, cluster: &mut dyn Cluster, nodes: &[NodeId]) {
+    fn one_way(&mut self, cluster: &mut Cluster, nodes: &[NodeId]) {
         let sends = self.rng.random_bool(0.5);
         for (from, to) in pairs(cluster) {
             if (if sends { to } else { from }) == nodes[0] {
@@ -74,7 +74,7 @@ impl Faults {
         }
     }
 
-    fn lossy(&mut self, cluster: &mut dyn Cluster) {
+    fn lossy(&mut self, cluster: &mut Cluster) {
         let chance = |rng: &mut ChaCha8Rng| Ppm([0, 20_000, 200_000][rng.random_range(0..3)]);
         let link = Link {
             loss: chance(&mut self.rng),
@@ -86,13 +86,13 @@ impl Faults {
     }
 }
 
-fn each(cluster: &mut dyn Cluster, nodes: &[NodeId], fault: fn(NodeId) -> Fault) {
+fn each(cluster: &mut Cluster, nodes: &[NodeId], fault: fn(NodeId) -> Fault) {
     for node in nodes {
         cluster.inject(&fault(*node));
     }
 }
 
-fn links(cluster: &mut dyn Cluster, link: Link) {
+fn links(cluster: &mut Cluster, link: Link) {
     for (from, to) in pairs(cluster) {
         cluster.inject(&Fault::Link { from, to, link });
     }
@@ -102,8 +102,8 @@ fn delay(base: u64, jitter: u64) -> Delay {
     Delay::Uniform { base: Nanos::from_micros(base), jitter: Nanos::from_micros(jitter) }
 }
 
-fn pairs(cluster: &dyn Cluster) -> Vec<(NodeId, NodeId)> {
-    let nodes = cluster.members();
+fn pairs(cluster: &Cluster) -> Vec<(NodeId, NodeId)> {
+    let nodes: Vec<_> = cluster.members().collect();
     let all = |from: &NodeId| nodes.iter().map(|to| (*from, *to)).collect::<Vec<_>>();
     nodes.iter().flat_map(all).filter(|(from, to)| from != to).collect()
 }

@@ -61,15 +61,15 @@ impl Load {
     }
 
     /// Starts a random operation on a thread.
-    pub(crate) fn start_random(&mut self, thread: usize, cluster: &mut dyn Cluster) {
+    pub(crate) fn start_random(&mut self, thread: usize, cluster: &mut Cluster) {
         let op = self.random_op();
         self.start(thread, op, cluster);
     }
 
     /// Starts this operation on a thread.
-    pub(crate) fn start(&mut self, thread: usize, op: Op, cluster: &mut dyn Cluster) {
+    pub(crate) fn start(&mut self, thread: usize, op: Op, cluster: &mut Cluster) {
         let now = cluster.now();
-        let node = NodeId((thread % cluster.members().len()) as u16 + 1);
+        let node = NodeId((thread % cluster.members().count()) as u16 + 1);
         let client = &mut self.clients[thread];
         client.seq += 1;
         client.current = Some(self.operations.len());

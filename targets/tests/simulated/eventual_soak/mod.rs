@@ -16,17 +16,14 @@ use quorate_targets::bugs::Bug;
 use quorate_targets::caller::Policy;
 use quorate_targets::eventual::Eventual;
 use quorate_targets::eventual::invariants::Invariants;
-use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
-    Clients, Cluster, ClusterEvent, CoverageCounters, Delay, Detail, DiskBehaviour, Nanos, Setup,
-    Survival, World,
+    Cluster, ClusterEvent, CoverageCounters, Delay, Detail, DiskBehaviour, Nanos, Setup, Survival,
+    World,
 };
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
-
-type TestCluster = Clients<Eventual, Invariants>;
 
 /// The virtual time during which faults are injected.
 const FAULT_PHASE: Nanos = Nanos::from_secs(8);
@@ -71,14 +68,15 @@ fn soak(
     options.extend(fixed.iter().copied());
     let setup = setup(&mut rng, &options, bugs);
     let world = World::observed(seed, setup, Invariants::default()).map_err(|e| e.to_string())?;
-    let mut cluster = TestCluster::new(world, Policy::default());
+    let mut cluster = Cluster::new(world, Policy::default());
     let mut load = Load::new(seed);
     let mut faults = Faults::new(seed);
     run_with_faults(&mut cluster, &mut load, &mut faults)?;
     Faults::heal(&mut cluster);
     run_until(&mut cluster, &mut load, RECOVERY)?;
     let healed = cluster.now();
-    let nodes: Vec<&Eventual> = (1..=5).filter_map(|id| cluster.world().node(NodeId(id))).collect();
+    let view = cluster.view_as::<Eventual, Invariants>();
+    let nodes: Vec<&Eventual> = view.nodes().map(|(_, node)| node).collect();
     checks::converged(&nodes)?;
     read_all(&mut cluster, &mut load)?;
     let finals = checks::finals(&load.operations, healed);
@@ -91,11 +89,11 @@ fn soak(
     if strict {
         checks::reads(&load.operations)?;
     }
-    Ok(cluster.world().observer().counters().clone())
+    Ok(cluster.coverage())
 }
 
 fn run_with_faults(
-    cluster: &mut TestCluster,
+    cluster: &mut Cluster,
     load: &mut Load,
     faults: &mut Faults,
 ) -> Result<(), String> {
@@ -128,7 +126,7 @@ fn run_with_faults(
     }
 }
 
-fn run_until(cluster: &mut TestCluster, load: &mut Load, until: Nanos) -> Result<(), String> {
+fn run_until(cluster: &mut Cluster, load: &mut Load, until: Nanos) -> Result<(), String> {
     while let Some(event) = cluster.poll(until).map_err(|stop| stop.to_string())? {
         match event {
             ClusterEvent::Completed { thread, outcome } => {
@@ -141,7 +139,7 @@ fn run_until(cluster: &mut TestCluster, load: &mut Load, until: Nanos) -> Result
 }
 
 /// Reads every set and counter from one node.
-fn read_all(cluster: &mut TestCluster, load: &mut Load) -> Result<(), String> {
+fn read_all(cluster: &mut Cluster, load: &mut Load) -> Result<(), String> {
     let sets = [SetKind::GSet, SetKind::OrSet];
     for number in 0..3 {
         let key = format!("k{number}");
