@@ -57,7 +57,6 @@ mod coordinator;
 pub mod crdt;
 mod gossip;
 mod handoff;
-mod hash;
 pub mod invariants;
 mod journal;
 pub mod lww;
@@ -72,7 +71,6 @@ pub mod token;
 mod update;
 
 pub use coordinator::AcknowledgedUpdate;
-pub(crate) use hash::hash;
 pub use message::{Key, Kind, Message, Record, Timer};
 pub use options::{Options, Resolve};
 pub use ring::Ring;
@@ -212,8 +210,8 @@ impl Eventual {
         cx.send(to, message);
     }
 
-    /// Returns the homes of a key.
-    fn homes(&self, key: &Key) -> Vec<NodeId> {
+    /// Returns the homes of a key in the order of the ring.
+    pub fn homes(&self, key: &Key) -> Vec<NodeId> {
         let mut walk = self.ring.walk(key);
         walk.truncate(self.options.replicas);
         walk
@@ -249,28 +247,8 @@ impl Eventual {
         self.store.iter()
     }
 
-    /// Returns everything that it stores under a key, including hints.
-    pub fn cell(&self, key: &Key) -> Option<Cell> {
-        self.local(key)
-    }
-
-    /// Returns the homes of a key in the order of the ring.
-    pub fn homes_of(&self, key: &Key) -> Vec<NodeId> {
-        self.homes(key)
-    }
-
     /// Returns the number of hints that it stores.
     pub fn hints(&self) -> usize {
         self.hints.values().map(BTreeMap::len).sum()
-    }
-
-    /// Returns the updates that it acknowledged to clients in its latest step.
-    pub fn acknowledged(&self) -> &[AcknowledgedUpdate] {
-        &self.acknowledged
-    }
-
-    /// Returns the interesting states that its latest step reached; see [`invariants`].
-    pub fn reached_states(&self) -> &[&'static str] {
-        &self.reached_states
     }
 }

@@ -36,3 +36,15 @@ fn fnv1a(bytes: &[u8]) -> u64 {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     })
 }
+
+/// The FNV-1a hash with its bits mixed once more, so that similar names have distant hashes.
+pub(crate) fn hash(bytes: &[u8]) -> u64 {
+    mix(fnv1a(bytes))
+}
+
+/// The finalizer of `SplitMix64` (Steele, Lea and Flood, 2014).
+pub(crate) fn mix(word: u64) -> u64 {
+    let word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    word ^ (word >> 31)
+}

@@ -81,11 +81,21 @@ impl Transport {
         request: &A,
         error: impl FnOnce(String) -> B,
     ) -> Event {
-        match self.post(server, api, request).await {
-            Ok(response) => Event::Answered(B::into(response)),
-            Err(Failure::Refused(why)) => Event::Refused(why),
-            Err(Failure::Lost(why)) => Event::Lost(why),
-            Err(Failure::Malformed(reason)) => Event::Answered(error(reason).into()),
+        let (status, body) = match exchange(self.http.post(server.url(api)).json(request)).await {
+            Ok(answer) => answer,
+            Err(event) => return event,
+        };
+        let text = || String::from_utf8_lossy(&body).lines().next().unwrap_or("").to_owned();
+        match status {
+            StatusCode::OK => match serde_json::from_slice::<B>(&body) {
+                Ok(response) => Event::Answered(response.into()),
+                Err(error) => Event::Lost(format!("the answer is malformed: {error}")),
+            },
+            StatusCode::BAD_REQUEST => Event::Answered(error(text()).into()),
+            _ if REFUSED.contains(&status.as_u16()) => {
+                Event::Refused(format!("{status}: {}", text()))
+            }
+            _ => Event::Lost(format!("{status}: {}", text())),
         }
     }
 
@@ -100,45 +110,18 @@ impl Transport {
         let response = self.http.get(server.url("status")).send().await.ok()?;
         response.error_for_status().ok()?.json().await.ok()
     }
-
-    async fn post<A: Serialize, B: DeserializeOwned>(
-        &self,
-        server: &Server,
-        api: &str,
-        body: &A,
-    ) -> Result<B, Failure> {
-        let sent = self.http.post(server.url(api)).json(body).send().await;
-        let response = sent.map_err(|error| {
-            // If no connection was established, nothing was sent.
-            if error.is_connect() || error.is_builder() {
-                Failure::Refused(chain(&error))
-            } else {
-                Failure::Lost(chain(&error))
-            }
-        })?;
-        let status = response.status();
-        let body = response.bytes().await.map_err(|error| Failure::Lost(chain(&error)))?;
-        let text = || String::from_utf8_lossy(&body).lines().next().unwrap_or("").to_owned();
-        match status {
-            StatusCode::OK => serde_json::from_slice(&body)
-                .map_err(|error| Failure::Lost(format!("the answer is malformed: {error}"))),
-            StatusCode::BAD_REQUEST => Err(Failure::Malformed(text())),
-            other if REFUSED.contains(&other.as_u16()) => {
-                Err(Failure::Refused(format!("{other}: {}", text())))
-            }
-            other => Err(Failure::Lost(format!("{other}: {}", text()))),
-        }
-    }
 }
 
-/// The reason why there is no answer.
-enum Failure {
-    /// The request certainly did not reach the node.
-    Refused(String),
-    /// The request may have reached the node.
-    Lost(String),
-    /// The host could not parse the request, so the node will never see it.
-    Malformed(String),
+/// Returns the status and the body of the answer, or the reason why there is none.
+async fn exchange(request: reqwest::RequestBuilder) -> Result<(StatusCode, Vec<u8>), Event> {
+    let response = request.send().await.map_err(|error| {
+        // If no connection was established, nothing was sent.
+        let is_unsent = error.is_connect() || error.is_builder();
+        if is_unsent { Event::Refused(chain(&error)) } else { Event::Lost(chain(&error)) }
+    })?;
+    let status = response.status();
+    let body = response.bytes().await.map_err(|error| Event::Lost(chain(&error)))?;
+    Ok((status, body.into()))
 }
 
 /// Formats an error and its sources in one line.

@@ -7,12 +7,13 @@
 //! of cell has its own file: [`super::lww`], [`super::siblings`], [`super::crdt`].
 
 use super::crdt::{Counter, OrSet};
-use super::hash::hash;
 use super::lww::Lww;
 use super::siblings::Siblings;
 use super::token::Version;
+use crate::seed::hash;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The value under a key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -22,8 +23,8 @@ pub enum Cell {
     Lww(Lww),
     /// All values that were not replaced by another write.
     Siblings(Siblings),
-    /// A grow-only set, with its elements as canonical JSON.
-    GSet(BTreeSet<String>),
+    /// A grow-only set, with its elements as canonical JSON. Copies are frequent, and share them.
+    GSet(Arc<BTreeSet<Arc<str>>>),
     /// A set that supports removal.
     OrSet(OrSet),
     /// A counter.
@@ -36,13 +37,23 @@ impl Cell {
         match (&mut *self, other) {
             (Cell::Lww(mine), Cell::Lww(theirs)) => mine.merge(theirs),
             (Cell::Siblings(mine), Cell::Siblings(theirs)) => mine.merge(theirs),
-            (Cell::GSet(mine), Cell::GSet(theirs)) => mine.extend(theirs.iter().cloned()),
+            (Cell::GSet(mine), Cell::GSet(theirs)) if !theirs.is_subset(mine) => {
+                Arc::make_mut(mine).extend(theirs.iter().cloned());
+            }
             (Cell::OrSet(mine), Cell::OrSet(theirs)) => mine.merge(theirs),
             (Cell::Counter(mine), Cell::Counter(theirs)) => mine.merge(theirs),
             // Nodes with different `resolve` options issue different kinds. By rank, all keep the
             // same one.
             (mine, theirs) if theirs.rank() > mine.rank() => *self = theirs.clone(),
             _ => {}
+        }
+    }
+
+    /// Merges this cell into the one under a key, or inserts it.
+    pub(super) fn merge_into<K: Clone + Ord>(&self, cells: &mut BTreeMap<K, Cell>, key: &K) {
+        match cells.get_mut(key) {
+            Some(known) => known.merge(self),
+            None => _ = cells.insert(key.clone(), self.clone()),
         }
     }
 

@@ -70,13 +70,9 @@ impl Detector {
 }
 
 impl Eventual {
-    fn peers(&self) -> Vec<NodeId> {
-        self.config.peers().collect()
-    }
-
     /// Returns a random other node; `None` if there is none.
     pub(super) fn random_peer(&self, cx: &mut Context<'_, Eventual>) -> Option<NodeId> {
-        let peers = self.peers();
+        let peers: Vec<NodeId> = self.config.peers().collect();
         (!peers.is_empty()).then(|| peers[cx.rng().random_range(0..peers.len())])
     }
 

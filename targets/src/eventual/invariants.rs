@@ -57,7 +57,7 @@ impl Invariants {
         id: NodeId,
         node: &Eventual,
     ) -> Result<(), String> {
-        for AcknowledgedUpdate { key, cell: update, quorum, acknowledged_by } in node.acknowledged()
+        for AcknowledgedUpdate { key, cell: update, quorum, acknowledged_by } in &node.acknowledged
         {
             // All homes may purge a delete as soon as all have it.
             if update.has_tombstones(u64::MAX) {
@@ -73,15 +73,9 @@ impl Invariants {
                 ));
             }
             // The coordinator's own write may still be in progress; the answer waits for it.
-            let homes = node.homes_of(key).into_iter();
+            let homes = node.homes(key).into_iter();
             for home in homes.filter(|home| acknowledged_by.contains(home) && *home != id) {
-                let held = self.held.entry(home).or_default();
-                match held.get_mut(key) {
-                    Some(known) => known.merge(update),
-                    None => {
-                        held.insert(key.clone(), update.clone());
-                    }
-                }
+                update.merge_into(self.held.entry(home).or_default(), key);
             }
         }
         Ok(())
@@ -145,7 +139,7 @@ impl Observer<Eventual> for Invariants {
                 self.check_restart(id, node).map_err(violation("restarts lose nothing"))
             }
             NodeEvent::Stepped(effects) => {
-                node.reached_states().iter().for_each(|state| self.counters.hit(state));
+                node.reached_states.iter().for_each(|state| self.counters.hit(state));
                 self.drop_purged(effects);
                 self.check_merge(id, node).map_err(violation("merges lose nothing"))?;
                 self.check_acknowledged(view, id, node)

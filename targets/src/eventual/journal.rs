@@ -26,12 +26,7 @@ pub(super) struct IssuedUpdates {
 impl IssuedUpdates {
     fn add(&mut self, session: Option<Session>, key: &Key, cell: &Cell, sessions: usize) {
         if matches!(cell, Cell::Counter(_) | Cell::Siblings(_)) {
-            match self.own.get_mut(key) {
-                Some(own) => own.merge(cell),
-                None => {
-                    self.own.insert(key.clone(), cell.clone());
-                }
-            }
+            cell.merge_into(&mut self.own, key);
         }
         if let Some(session) = session {
             self.sessions.record(session, cell.clone(), sessions);
@@ -95,13 +90,7 @@ impl Eventual {
             }
             Record::Hint { home, key, cell } => {
                 self.clock.observe(cell.latest());
-                let hints = self.hints.entry(home).or_default();
-                match hints.get_mut(&key) {
-                    Some(known) => known.merge(&cell),
-                    None => {
-                        hints.insert(key, cell);
-                    }
-                }
+                cell.merge_into(self.hints.entry(home).or_default(), &key);
             }
             Record::Delivered { home, key } => self.forget_hint(home, &key),
             Record::Issued { session, key, cell } => {

@@ -4,8 +4,8 @@
 //! replicas; otherwise, only the branches and leaves that differ need to be compared. The hash of a
 //! leaf is the sum of the hashes of its entries, so the order of keys does not matter.
 
-use super::hash::mix;
 use super::message::Key;
+use crate::seed::mix;
 
 /// The number of branches of the root, and of leaves of a branch.
 pub(super) const WIDTH: usize = 16;

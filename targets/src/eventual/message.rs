@@ -1,9 +1,9 @@
 //! Messages between nodes, journal records, and timers.
 
 use super::cell::Cell;
-use super::hash::hash;
 use crate::api::kv::Session;
 use crate::node::NodeId;
+use crate::seed::hash;
 use crate::sessions::Sessions;
 use serde::{Deserialize, Serialize};
 

@@ -11,7 +11,7 @@ use crate::node::{Context, NodeId};
 
 impl Eventual {
     /// Returns everything that this node stores under a key, including hints.
-    pub(super) fn local(&self, key: &Key) -> Option<Cell> {
+    pub fn cell(&self, key: &Key) -> Option<Cell> {
         let stored = self.hints.values().filter_map(|hints| hints.get(key));
         let mut all = self.store.get(key).into_iter().chain(stored);
         let mut cell = all.next()?.clone();
@@ -26,7 +26,7 @@ impl Eventual {
         key: &Key,
         cx: &mut Context<'_, Eventual>,
     ) {
-        let cell = self.local(key);
+        let cell = self.cell(key);
         self.send(from, Message::GetReply { id, cell }, cx);
     }
 
@@ -81,13 +81,7 @@ impl Eventual {
             return;
         }
         self.record_state("a hint was stored");
-        let hints = self.hints.entry(home).or_default();
-        match hints.get_mut(&key) {
-            Some(known) => known.merge(cell),
-            None => {
-                hints.insert(key.clone(), cell.clone());
-            }
-        }
+        cell.merge_into(self.hints.entry(home).or_default(), &key);
         self.persist(Record::Hint { home, key, cell: cell.clone() }, cx);
     }
 }

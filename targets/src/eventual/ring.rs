@@ -4,9 +4,9 @@
 //! *different* nodes after its own position. The nodes after them stand in for homes that do not
 //! answer. All nodes compute the same ring from the list of members.
 
-use super::hash::hash;
 use super::message::Key;
 use crate::node::NodeId;
+use crate::seed::hash;
 
 /// The positions of the nodes on the ring.
 #[derive(Clone, Debug)]

@@ -129,7 +129,9 @@ impl UpdateContext<'_> {
 
     fn add(&self, element: &Value, set: SetKind) -> Result<Cell, String> {
         match (self.resolve, set) {
-            (Resolve::Crdt, SetKind::GSet) => Ok(Cell::GSet(BTreeSet::from([element.to_string()]))),
+            (Resolve::Crdt, SetKind::GSet) => {
+                Ok(Cell::GSet(BTreeSet::from([element.to_string().into()]).into()))
+            }
             (Resolve::Crdt, SetKind::OrSet) => {
                 Ok(Cell::OrSet(OrSet::add(element.to_string(), self.stamp)))
             }
@@ -187,7 +189,7 @@ fn elements(cell: Option<&Cell>) -> BTreeSet<String> {
         value.as_array().into_iter().flatten().map(Value::to_string).collect()
     };
     match cell {
-        Some(Cell::GSet(elements)) => elements.clone(),
+        Some(Cell::GSet(elements)) => elements.iter().map(ToString::to_string).collect(),
         Some(Cell::OrSet(set)) => set.elements().cloned().collect(),
         Some(Cell::Siblings(siblings)) => siblings.values().flat_map(listed).collect(),
         Some(Cell::Lww(lww)) => lww.value.iter().flat_map(listed).collect(),

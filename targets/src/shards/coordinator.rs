@@ -11,9 +11,9 @@ use super::{Protocol, Shards};
 use crate::api::kv::Session;
 use crate::api::txn::{Kind, MicroOp, Op, Request, Response};
 use crate::bugs::Bug;
-use crate::eventual::hash;
 use crate::node::{Context, NodeId, RequestId};
 use crate::paxos::Ballot;
+use crate::seed::hash;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -158,13 +158,9 @@ fn normal(word: u64) -> f64 {
     }
 }
 
-/// The finalizer of `SplitMix64` (Steele, Lea, Flood 2014). Derives further random numbers from
-/// one, for code that must make a fixed number of calls to the generator.
+/// Derives a further random number, for code that must call its generator a fixed number of times.
 pub(super) fn mix(word: u64) -> u64 {
-    let word = word.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    word ^ (word >> 31)
+    crate::seed::mix(word.wrapping_add(0x9e37_79b9_7f4a_7c15))
 }
 
 /// Maps a random number to the range (0, 1].

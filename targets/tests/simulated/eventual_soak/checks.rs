@@ -17,7 +17,7 @@ pub(crate) fn converged(nodes: &[&Eventual]) -> CheckResult {
             return Err(format!("{} hints were never delivered", node.hints()));
         }
         for (key, cell) in node.cells() {
-            for home in node.homes_of(key) {
+            for home in node.homes(key) {
                 let other = nodes[usize::from(home.0) - 1];
                 if other.cell(key).as_ref() != Some(cell) {
                     return Err(format!("diverged: {home} differs in {key:?}"));
