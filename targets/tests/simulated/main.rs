@@ -8,6 +8,7 @@ mod eventual_soak;
 mod kv_scenarios;
 mod raft_soak;
 mod saga_scenarios;
+mod scenario;
 mod sim_clients;
 mod sim_contract;
 mod sim_faults;

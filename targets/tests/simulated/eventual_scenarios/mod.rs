@@ -7,14 +7,15 @@
 mod commands;
 mod words;
 
-use commands::Clusters;
+use commands::Commands;
+use quorate_targets::eventual::Eventual;
 
 macro_rules! scenarios {
     ($($name:ident),* $(,)?) => {
         $(#[test]
         fn $name() {
             let path = concat!("tests/scenarios/eventual_", stringify!($name));
-            goldenscript::run(&mut Clusters::default(), path).expect("the output must match the scenario file");
+            crate::scenario::run::<Eventual, Commands>(path);
         })*
 
         const SCENARIOS: &[&str] = &[$(stringify!($name)),*];

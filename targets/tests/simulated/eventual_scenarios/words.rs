@@ -59,7 +59,7 @@ pub(crate) fn show(cell: &Cell) -> String {
             all.join("|")
         }
         Cell::GSet(elements) => {
-            format!("{{{}}}", elements.iter().cloned().collect::<Vec<String>>().join(","))
+            format!("{{{}}}", elements.iter().cloned().collect::<Vec<_>>().join(","))
         }
         Cell::OrSet(set) => {
             format!("{{{}}}", set.elements().cloned().collect::<Vec<_>>().join(","))

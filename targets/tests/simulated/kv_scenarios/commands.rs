@@ -1,30 +1,13 @@
-//! The commands of a scenario, on one cluster or on two side by side, for every target whose
-//! nodes agree on a log.
-//!
-//! Timers fire only by command, so nothing happens except the commands of the script and their
-//! effects. After each command, the cluster runs until it is idle, or with `ms=N` for N
-//! milliseconds.
+//! The commands of scenarios for every target whose nodes agree on a log. With `ms=N`, the cluster
+//! runs for only N milliseconds after a command.
 
 use super::words;
-use goldenscript::{Command, Context, Runner};
+use crate::scenario::{Result, ScenarioCluster, Script, id};
+use goldenscript::Command;
 use quorate_targets::api::kv::{Op, Request, Session};
 use quorate_targets::api::{self, log, queue, txn};
-use quorate_targets::bugs;
-use quorate_targets::node::{Effect, Input, Node, NodeId};
-use quorate_targets::seed::Seed;
-use quorate_targets::sim::{
-    Delay, DiskBehaviour, Fault, Gate, Link, Nanos, NodeEvent, Observer, Output, Ppm, Setup, Token,
-    View, Violation, World,
-};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::error::Error;
-use std::fmt::Write as _;
-use std::rc::Rc;
-
-type Result<T> = std::result::Result<T, Box<dyn Error>>;
+use quorate_targets::node::{Node, NodeId};
+use quorate_targets::sim::{Delay, DiskBehaviour, Fault, Gate, Link, Nanos, Observer, Ppm, Token};
 
 /// A node that can take part in a scenario.
 pub(crate) trait ScenarioNode:
@@ -42,132 +25,35 @@ pub(crate) trait ScenarioNode:
     fn describe(&self) -> String;
 }
 
-/// The clusters that run a script.
-pub(crate) struct Clusters<N: ScenarioNode> {
-    clusters: Vec<ScenarioCluster<N>>,
-}
-
-struct ScenarioCluster<N: ScenarioNode> {
-    label: String,
-    world: World<N, MessageRecorder<N>>,
-    output_text: Rc<RefCell<String>>,
-    /// The requests without a response.
-    open_requests: BTreeMap<Token, String>,
+#[derive(Default)]
+pub(crate) struct Commands {
     /// The tags of the messages that a queue has delivered.
     tags: Vec<queue::DeliveryTag>,
 }
 
-/// Records the delivered messages, and checks that real networks and disks could carry them. Passes
-/// all events on to the invariants.
-struct MessageRecorder<N>(Rc<RefCell<String>>, Box<dyn Observer<N>>);
+impl<N: ScenarioNode> Script<N> for Commands {
+    fn invariants() -> Box<dyn Observer<N>> {
+        N::invariants()
+    }
 
-/// Asserts that a value does not change when it is written as JSON and read again.
-fn assert_round_trip<T: Serialize + DeserializeOwned>(value: &T) {
-    let written = serde_json::to_string(value).expect("the value can be written as JSON");
-    match serde_json::from_str::<T>(&written) {
-        Ok(read) => assert_eq!(serde_json::to_string(&read).ok(), Some(written)),
-        Err(error) => panic!("{error}: {written}"),
+    fn message(message: &N::Message) -> String {
+        N::message(message)
+    }
+
+    fn response(&mut self, _: Token, response: N::Response) -> String {
+        let response: api::Response = response.into();
+        if let api::Response::Queue(queue::Response::Delivered { tag, .. }) = response {
+            self.tags.push(tag);
+        }
+        words::answer(response)
+    }
+
+    fn execute(cluster: &mut ScenarioCluster<N, Self>, command: &Command) -> Result<String> {
+        cluster.execute(command)
     }
 }
 
-impl<N: ScenarioNode> Observer<N> for MessageRecorder<N> {
-    fn before(&mut self, view: &View<'_, N>, node: NodeId, input: &Input<N>) {
-        self.1.before(view, node, input);
-        if let Input::Message { from, message } = input {
-            assert_round_trip(message);
-            let words = N::message(message);
-            if !words.is_empty() {
-                let _ = writeln!(self.0.borrow_mut(), "{from}->{node} {words}");
-            }
-        }
-    }
-
-    fn after(
-        &mut self,
-        view: &View<'_, N>,
-        node: NodeId,
-        event: &NodeEvent<'_, N>,
-    ) -> std::result::Result<(), Violation> {
-        self.1.after(view, node, event)?;
-        let NodeEvent::Stepped(effects) = event else { return Ok(()) };
-        for effect in *effects {
-            match effect {
-                Effect::Append(record) => assert_round_trip(record),
-                Effect::Rewrite(records) => records.iter().for_each(assert_round_trip),
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-}
-
-impl<N: ScenarioNode> Default for Clusters<N> {
-    fn default() -> Clusters<N> {
-        Clusters { clusters: Vec::new() }
-    }
-}
-
-impl<N: ScenarioNode> Runner for Clusters<N> {
-    type Command = Command;
-
-    fn run(&mut self, command: &Command, _: &Context) -> Result<String> {
-        if command.name == "cluster" {
-            return self.build(command);
-        }
-        let mut outputs = Vec::new();
-        for cluster in &mut self.clusters {
-            outputs.push((cluster.label.clone(), cluster.execute(command)?));
-        }
-        let Some((_, first)) = outputs.first() else { return Err("there is no cluster".into()) };
-        if outputs.iter().all(|(_, output)| output == first) {
-            return Ok(first.clone());
-        }
-        let mut both = String::new();
-        for (label, output) in &outputs {
-            writeln!(both, "[{label}]")?;
-            both.push_str(if output.is_empty() { "nothing\n" } else { output });
-        }
-        Ok(both)
-    }
-}
-
-impl<N: ScenarioNode> Clusters<N> {
-    /// Executes `cluster nodes=3 [beside=BUG] [OPTION=VALUE ...]`.
-    fn build(&mut self, command: &Command) -> Result<String> {
-        let mut args = command.consume_args();
-        let nodes = args.take_key("nodes").unwrap_or("3").parse()?;
-        let mut setup = Setup { timers: false, ..Setup::scripted(nodes) };
-        let beside = args.take_key("beside");
-        while let Some((key, value)) = args.next_key() {
-            setup = setup.with_option(key, value);
-        }
-        args.reject_next()?;
-        self.clusters = vec![ScenarioCluster::new("correct", setup.clone())?];
-        if let Some(name) = beside {
-            let entry = bugs::find(name).ok_or("unknown bug")?;
-            self.clusters.push(ScenarioCluster::new(name, setup.with_bug(entry.bug))?);
-        }
-        Ok(String::new())
-    }
-}
-
-impl<N: ScenarioNode> ScenarioCluster<N> {
-    fn new(label: &str, setup: Setup) -> Result<ScenarioCluster<N>> {
-        let output_text = Rc::new(RefCell::new(String::new()));
-        let invariants = if label == "correct" { N::invariants() } else { Box::new(()) };
-        let recorder = MessageRecorder(Rc::clone(&output_text), invariants);
-        let world = World::observed(Seed(0), setup, recorder)?;
-        let mut cluster = ScenarioCluster {
-            label: label.into(),
-            world,
-            output_text,
-            open_requests: BTreeMap::new(),
-            tags: Vec::new(),
-        };
-        cluster.run_until_idle(Nanos::NEVER)?;
-        Ok(cluster)
-    }
-
+impl<N: ScenarioNode> ScenarioCluster<N, Commands> {
     fn execute(&mut self, command: &Command) -> Result<String> {
         let mut args = command.consume_args();
         let session = match (args.take_key("client"), args.take_key("seq")) {
@@ -184,7 +70,7 @@ impl<N: ScenarioNode> ScenarioCluster<N> {
         args.reject_next()?;
         let value = |text: &str| serde_json::from_str(text);
         match (command.name.as_str(), &words[..]) {
-            ("status", []) => return self.status(),
+            ("status", []) => return self.status(N::describe),
             ("read", [node, key]) => self.kv(node, Op::Read { key: (*key).into() }, session)?,
             ("write", [node, key, new]) => {
                 self.kv(node, Op::Write { key: (*key).into(), value: value(new)? }, session)?;
@@ -259,7 +145,8 @@ impl<N: ScenarioNode> ScenarioCluster<N> {
             // The number of the delivered message, beginning with 1.
             ("settle", [node, number]) => {
                 let number: usize = number.parse()?;
-                let tag = self.tags.get(number - 1).ok_or("no such message was delivered")?;
+                let tag =
+                    self.script.tags.get(number - 1).ok_or("no such message was delivered")?;
                 self.queue(node, queue::Request::Settle { tag: *tag })?;
             }
             ("send", [node, key, new]) => {
@@ -354,64 +241,12 @@ impl<N: ScenarioNode> ScenarioCluster<N> {
         }
     }
 
-    fn both_ways(&mut self, a: NodeId, b: NodeId, gate: Gate) {
-        self.gate(a, b, gate);
-        self.gate(b, a, gate);
-    }
-
-    fn gate(&mut self, from: NodeId, to: NodeId, gate: Gate) {
-        self.inject(&Fault::Gate { from, to, gate });
-    }
-
     /// Sets the delay of later messages on a link. With probability `duplicate`, a message
     /// arrives again after another such delay.
     fn link(&mut self, from: NodeId, to: NodeId, ms: u64, duplicate: Ppm) {
         let delay = Delay::Fixed(Nanos::from_millis(ms));
         let link = Link { duplicate, ..Link::delayed(delay) };
         self.inject(&Fault::Link { from, to, link });
-    }
-
-    fn inject(&mut self, fault: &Fault) {
-        self.world.inject(fault);
-    }
-
-    /// Runs until this time, or until the cluster is idle. Returns what was observed.
-    fn run_until_idle(&mut self, until: Nanos) -> Result<String> {
-        while let Some(observed) = self.world.poll(until)? {
-            let line = match observed {
-                Output::Response { token, response, .. } => {
-                    let response: api::Response = response.into();
-                    if let api::Response::Queue(queue::Response::Delivered { tag, .. }) = response {
-                        self.tags.push(tag);
-                    }
-                    self.end(token, &words::answer(response))
-                }
-                Output::Refused { token, .. } => self.end(token, "refused"),
-                Output::Lost { token, .. } => self.end(token, "connection lost"),
-                Output::Stopped { node, why } => format!("{node} stopped: {why}"),
-                Output::Wake(_) => continue,
-            };
-            writeln!(self.output_text.borrow_mut(), "{line}")?;
-        }
-        Ok(self.output_text.take())
-    }
-
-    fn end(&mut self, token: Token, how: &str) -> String {
-        format!("{} => {how}", self.open_requests.remove(&token).unwrap_or_default())
-    }
-
-    fn status(&self) -> Result<String> {
-        let mut text = String::new();
-        for id in self.world.members() {
-            match self.world.node(id) {
-                None => writeln!(text, "{id} down")?,
-                Some(node) => writeln!(text, "{id} {}", node.describe())?,
-            }
-        }
-        for what in self.open_requests.values() {
-            writeln!(text, "open: {what}")?;
-        }
-        Ok(text)
     }
 }
 
@@ -424,9 +259,4 @@ fn slow_disk(node: NodeId) -> Fault {
 fn txn_id(name: &str) -> Result<txn::TxnId> {
     let (boot, number) = name.split_once('.').ok_or("transaction names are 1.1, 1.2, ...")?;
     Ok(txn::TxnId { boot: boot.parse()?, number: number.parse()? })
-}
-
-fn id(name: &str) -> Result<NodeId> {
-    let number = name.strip_prefix('n').ok_or("node names are n1, n2, ...")?;
-    Ok(NodeId(number.parse()?))
 }

@@ -12,7 +12,7 @@ mod shards;
 mod stream;
 mod words;
 
-use commands::Clusters;
+use commands::Commands;
 use quorate_targets::paxos::PaxosKv;
 use quorate_targets::queue::QueueNode;
 use quorate_targets::raft::RaftKv;
@@ -27,8 +27,7 @@ macro_rules! scenarios {
             $(#[test]
             fn $name() {
                 let path = concat!("tests/scenarios/", $prefix, stringify!($name));
-                let mut clusters = Clusters::<$node>::default();
-                goldenscript::run(&mut clusters, path).expect("the output must match the scenario file");
+                crate::scenario::run::<$node, Commands>(path);
             })*
 
             pub(super) const SCENARIOS: &[&str] = &[$(stringify!($name)),*];
