@@ -73,6 +73,17 @@ const WORKLOAD_OPTIONS: &[(&str, &str, &[&str])] = &[
     ("orders", "cancel", &["", "0", "6"]),
 ];
 
+/// Further workload options, each for a quarter of the runs without a bug or an option of the user.
+const RARE_WORKLOAD_OPTIONS: &[(&[&str], &str, &[&str])] = &[
+    (&["append", "wr", "mini-txn", "log"], "key-count", &["2", "20"]),
+    (&["append", "wr"], "max-txn-length", &["1", "10"]),
+    (&["bank"], "accounts", &["2", "20"]),
+    (&["set"], "type", &["or-set"]),
+    (&["set"], "adds-per-key", &["5"]),
+    (&["g-counter", "pn-counter", "session"], "keys", &["1", "20"]),
+    (&["queue"], "queues", &["1", "10"]),
+];
+
 /// The lengths of the main phase in milliseconds.
 const LENGTHS_MS: &[u64] = &[2_000, 3_000, 5_000, 8_000];
 const RATES: &[f64] = &[50.0, 150.0, 300.0, 600.0];
@@ -101,6 +112,10 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
     let of_workload = WORKLOAD_OPTIONS.iter().filter(|(workload, ..)| *workload == fixed.workload);
     let mut workload_options =
         draw_options(rng, of_workload.map(|(_, name, values)| (*name, *values)));
+    if fixed.bugs.is_empty() && fixed.target_options.is_empty() && fixed.workload_options.is_empty()
+    {
+        workload_options.extend(rare_workload_options(fixed.workload, seed));
+    }
     workload_options.extend(target.defaults(fixed.workload));
     workload_options.extend(fixed.workload_options.clone());
     let sizes = [nodes, target.info.nodes].into_iter().chain(SIZES.iter().copied());
@@ -161,6 +176,14 @@ fn draw_options(
         .map(|(name, values)| (name.to_owned(), pick(rng, values).to_owned()))
         .filter(|(_, value)| !value.is_empty())
         .collect()
+}
+
+fn rare_workload_options(workload: &str, seed: Seed) -> BTreeMap<String, String> {
+    let rng = &mut seed.stream("rare workload options");
+    let rows = RARE_WORKLOAD_OPTIONS.iter().filter(|(workloads, ..)| workloads.contains(&workload));
+    let mut options = draw_options(rng, rows.map(|(_, name, values)| (*name, *values)));
+    options.retain(|_, _| rng.random_ratio(1, 4));
+    options
 }
 
 /// Adds wrong clocks and disturbed messages to some runs, unless the user has enabled a bug:
