@@ -51,7 +51,11 @@ fn with_sums(
         Some((at, delta, context.op(calls.ops[at] as usize).output()?.as_int()?))
     };
     let results: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
-    if results.iter().all(|(_, delta, result)| delta.unsigned_abs() == result.unsigned_abs()) {
+    // A number that is always 0 or always 1 is a status, such as the number of changed rows.
+    let is_status = |status: i64| results.iter().all(|(.., result)| *result == status);
+    let repeats =
+        |(_, delta, result): &(usize, i64, i64)| delta.unsigned_abs() == result.unsigned_abs();
+    if is_status(0) || is_status(1) || results.iter().all(repeats) {
         return None;
     }
     let mut check = |is_before: bool| {
