@@ -60,6 +60,7 @@ impl Reasons {
         Reasons(self.0 | other.0)
     }
 
+    #[inline]
     pub(super) const fn contains(self, why: DependencyKind) -> bool {
         self.0 & 1 << why as u8 != 0
     }

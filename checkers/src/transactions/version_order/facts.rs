@@ -237,6 +237,7 @@ impl VersionFacts {
     }
 
     /// Returns the key of an observation, and the places of the versions that it can have seen.
+    #[inline]
     pub(super) fn seen(&self, observation: &Observation) -> (u32, &[u32]) {
         let VersionSet { key, from, to } = self.versions[observation.versions as usize];
         (key, &self.places[from as usize..to as usize])
@@ -270,11 +271,13 @@ impl VersionFacts {
     }
 
     /// Returns the writers of a key in the likeliest order; writer `i - 1` left version `i`.
+    #[inline]
     pub(super) fn writers(&self, key: u32) -> &[u32] {
         &self.writers[key as usize]
     }
 
     /// Returns the writer of the version at a place, or `None` for the initial version.
+    #[inline]
     pub(super) fn writer(&self, key: u32, place: u32) -> Option<u32> {
         let at = place.checked_sub(1)?;
         Some(self.writers[key as usize][at as usize])
