@@ -123,21 +123,18 @@ impl<'a> Execution<'a> {
         } else {
             let session = Arc::new(self.database.session(self.level).await?);
             if step.times == 1 {
-                session.begin().await?;
+                session.run(&session.begin).await?;
             }
             self.sessions.insert(step.session, Arc::clone(&session));
             session
         };
         let (sql, times, running) = (step.sql.clone(), step.times, Arc::clone(&session));
         let answer: Answer = tokio::spawn(async move {
-            if times == 1 {
-                return running.run(&sql).await;
+            let sql = if times == 1 { sql } else { format!("{}; {sql}; commit", running.begin) };
+            for _ in 1..times {
+                running.run(&sql).await?;
             }
-            for _ in 0..times {
-                running.begin().await?;
-                running.run(&format!("{sql}; commit")).await?;
-            }
-            Ok(String::new())
+            running.run(&sql).await
         });
         let sql =
             if times == 1 { step.sql.clone() } else { format!("{times} times: {}", step.sql) };

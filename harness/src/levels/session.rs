@@ -34,8 +34,8 @@ pub struct Database {
 pub(super) struct Session {
     connection: Mutex<Box<dyn Driver>>,
     schema: String,
-    /// The statement that begins a transaction.
-    begin: String,
+    /// The statement that begins a transaction at the level of this session.
+    pub(super) begin: String,
     /// The name under which `PostgreSQL` lists this session.
     name: String,
 }
@@ -49,11 +49,6 @@ impl Session {
             begin: "begin".into(),
             name: random_name(),
         })
-    }
-
-    /// Begins a transaction at the level of this session.
-    pub(super) async fn begin(&self) -> Result<(), SqlError> {
-        self.run(&self.begin).await.map(drop)
     }
 
     /// Runs a statement and returns the first column of its result, with spaces between the rows.

@@ -80,7 +80,7 @@ fn not_started(error: ClusterError) -> Result<WorldEvent, ClusterError> {
         ClusterError::Command { node, key, why } => {
             (*node, format!("it did not answer `{key}` with `{key}_ok`: {why}"))
         }
-        _ => return Err(error),
+        ClusterError::Harness(_) => return Err(error),
     };
     let value = protocol::value(&node.to_string(), &why, None);
     Ok(WorldEvent::Noted { f: protocol::NOT_STARTED, value })

@@ -340,7 +340,7 @@ impl State {
                 self.pass((from, to), number, &envelope, now);
             }
             (from, Endpoint::Node(node)) => {
-                self.deliver(from, node, number, envelope.line(number).into(), now)
+                self.deliver(from, node, number, envelope.line(number).into(), now);
             }
         }
     }
