@@ -5,7 +5,8 @@
 //! The event that begins the final phase contains the number of messages until then, as
 //! `{"messages":{"all":9,"clients":4,"servers":5}}`. Takes O(n log n) time for n operations.
 
-use crate::final_phase::{self, quantiles_ms};
+use crate::figures::{Availability, Figures, Quantiles};
+use crate::final_phase;
 use crate::history::{EventType, History, OpView};
 use crate::linearizable::describe::describe;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -38,21 +39,27 @@ pub fn check(history: &History, least: f64) -> CheckerReport {
     let share = if count == 0 { 1.0 } else { ok as f64 / count as f64 };
     let latencies = spans.into_iter().map(|(f, mut spans)| {
         spans.sort_unstable();
-        (f.to_owned(), quantiles_ms(&spans))
+        (f.to_owned(), Quantiles::of(&spans))
     });
+    let latencies = latencies.collect();
+    let mut measured = Availability { operations: count, share, latencies, messages: None };
     let mut details = Map::new();
     details.insert("operations".into(), count.into());
     details.insert("ok_fraction".into(), share.into());
-    details.insert("latency_ms".into(), latencies.collect::<Map<_, _>>().into());
+    details.insert("latency_ms".into(), json!(measured.latencies));
     if let Some(messages) = begin.and_then(|begin| begin.value.get("messages")) {
         let messages = Json::from(messages);
+        let between_nodes = messages["servers"].as_u64().filter(|_| count > 0);
+        measured.messages = between_nodes.map(|all| (all, all as f64 / count as f64));
         details.insert("messages_per_operation".into(), per_operation(&messages, count));
         details.insert("messages".into(), messages);
     }
     let anomaly = (share < least).then(|| unavailable(&failed, count, least));
     let valid = if anomaly.is_some() { Valid::False } else { Valid::True };
     let why = anomaly.as_ref().map(|anomaly| anomaly.explanation.clone());
-    CheckerReport { details, anomalies: Vec::from_iter(anomaly), ..CheckerReport::new(valid, why) }
+    let figures = Figures { availability: Some(measured), ..Figures::default() };
+    let anomalies = Vec::from_iter(anomaly);
+    CheckerReport { details, figures, anomalies, ..CheckerReport::new(valid, why) }
 }
 
 fn per_operation(messages: &Json, operations: usize) -> Json {

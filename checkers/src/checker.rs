@@ -260,6 +260,7 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
             }),
             [] => serde_json::Value::Null,
         };
+        report.figures.staleness = measured["why"].as_str().map(str::to_owned);
         report.details.insert("staleness".into(), measured);
     }
     report

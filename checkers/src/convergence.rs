@@ -12,7 +12,8 @@
 //! every node that the history names. Otherwise the result is unknown. Takes O(n log n) time for
 //! values with n elements in total.
 
-use crate::final_phase::{self, key_text, quantiles_ms};
+use crate::figures::Quantiles;
+use crate::final_phase::{self, key_text};
 use crate::findings::Findings;
 use crate::history::{History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::describe::counted;
@@ -67,7 +68,7 @@ pub fn check(history: &History) -> CheckerReport {
     latencies.sort_unstable();
     findings.detail("keys", keys);
     findings.detail("diverged", diverged);
-    findings.detail("convergence_ms", quantiles_ms(&latencies));
+    findings.detail("convergence_ms", serde_json::json!(Quantiles::of(&latencies)));
     findings.detail("nodes", json!(nodes));
     findings.report(keys, "no read of the final phase was answered")
 }

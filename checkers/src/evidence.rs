@@ -1,7 +1,7 @@
 //! Typed evidence of anomalies, for reports and for other programs.
 //!
-//! In JSON, all parts are fields of the anomaly itself, under the names used here. Only evidence
-//! that no program reads is in [`Evidence::more`].
+//! In JSON, the parts are fields of the anomaly itself, under the names used here, except those
+//! that repeat its explanation. Only evidence that no program reads is in [`Evidence::more`].
 
 use crate::history::{EventType, OpView};
 use crate::linearizable::describe::main_value;
@@ -30,6 +30,12 @@ pub struct Evidence {
     /// The history of the order concerned, for order services.
     #[serde(flatten)]
     pub order: Option<Saga>,
+    /// The key and the value that the explanation is about, such as a log and its lost message.
+    #[serde(skip)]
+    pub subject: Option<(Json, Json)>,
+    /// The proof alone, if the explanation begins by defining the names that it uses.
+    #[serde(skip)]
+    pub proof: Option<String>,
     /// Any other evidence, by name.
     #[serde(flatten)]
     pub more: Map<String, Json>,
@@ -156,11 +162,6 @@ impl Evidence {
     pub(crate) fn of_operations(key: Option<&crate::value::Value>, ops: &[OpView<'_>]) -> Evidence {
         let operations = ops.iter().map(Operation::from).collect();
         Evidence { key: key.map(Json::from), operations, ..Evidence::default() }
-    }
-
-    /// Returns whether there is no evidence.
-    pub fn is_empty(&self) -> bool {
-        *self == Evidence::default()
     }
 }
 

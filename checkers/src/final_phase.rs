@@ -172,17 +172,6 @@ pub(crate) fn key_text(key: &Value) -> String {
     key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 
-/// Returns quantiles of a sorted list of nanoseconds, in milliseconds.
-pub(crate) fn quantiles_ms(sorted: &[u64]) -> serde_json::Value {
-    let at = |q: f64| {
-        let last = sorted.len().checked_sub(1)?;
-        let place = (q * last as f64).round() as usize;
-        Some(sorted[place.min(last)] as f64 / 1e6)
-    };
-    let names = [("min", 0.0), ("p50", 0.5), ("p95", 0.95), ("p99", 0.99), ("max", 1.0)];
-    names.into_iter().map(|(name, q)| (name.to_owned(), serde_json::json!(at(q)))).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! Collects what a checker finds: counts all anomalies, and explains the first ones of each type.
 
 use crate::evidence::Evidence;
+use crate::figures::Figures;
 use crate::history::{Event, History, OpIndex, OpView};
 use crate::linearizable::describe::{events, is_timed};
 use crate::value::Value;
@@ -15,7 +16,7 @@ const EXPLAINED_MAX: u64 = 8;
 #[derive(Default)]
 pub(crate) struct Findings {
     checker: &'static str,
-    counts: BTreeMap<&'static str, u64>,
+    pub(crate) figures: Figures,
     anomalies: Vec<Anomaly>,
     details: Map<String, Json>,
     /// The first reason why something could not be checked, and the number of such reasons.
@@ -80,7 +81,7 @@ impl Findings {
         kind: &'static str,
         show: impl FnOnce() -> (String, Vec<OpIndex>, Evidence),
     ) {
-        let count = self.counts.entry(kind).or_default();
+        let count = self.figures.found.entry(kind).or_default();
         *count += 1;
         if *count <= EXPLAINED_MAX {
             let (explanation, ops, evidence) = show();
@@ -91,12 +92,12 @@ impl Findings {
 
     /// Returns whether further anomalies of this type are only counted.
     pub(crate) fn is_enough(&self, kind: &str) -> bool {
-        self.counts.get(kind).is_some_and(|count| *count >= EXPLAINED_MAX)
+        self.figures.found.get(kind).is_some_and(|count| *count >= EXPLAINED_MAX)
     }
 
     /// Counts further anomalies of a type without showing them.
     pub(crate) fn count(&mut self, kind: &'static str, more: u64) {
-        *self.counts.entry(kind).or_default() += more;
+        *self.figures.found.entry(kind).or_default() += more;
     }
 
     pub(crate) fn detail(&mut self, name: &str, value: impl Into<Json>) {
@@ -110,8 +111,7 @@ impl Findings {
             return CheckerReport::unknown(why);
         }
         self.detail("looked-at", looked_at);
-        let counts = self.counts.iter().map(|(kind, n)| ((*kind).to_owned(), (*n).into()));
-        self.details.insert("found".into(), counts.collect::<Map<_, _>>().into());
+        self.detail("found", serde_json::json!(self.figures.found));
         let why = self.anomalies.first().map(|anomaly| anomaly.explanation.clone());
         let (valid, why) = match (why, self.open) {
             (Some(why), _) => (Valid::False, Some(why)),
@@ -122,8 +122,8 @@ impl Findings {
             (None, None) if looked_at == 0 => (Valid::Unknown, Some(nothing.to_owned())),
             (None, None) => (Valid::True, None),
         };
-        let (details, anomalies) = (self.details, self.anomalies);
-        CheckerReport { valid, why, details, anomalies, models: BTreeMap::new() }
+        let Findings { details, figures, anomalies, .. } = self;
+        CheckerReport { valid, why, details, figures, anomalies, models: BTreeMap::new() }
     }
 }
 

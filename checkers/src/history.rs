@@ -209,6 +209,14 @@ impl History {
         (position != UNPAIRED).then(|| self.op(position as usize))
     }
 
+    /// Returns the operations that these events belong to, in order and without duplicates.
+    pub fn ops_at(&self, events: &[OpIndex]) -> Vec<OpView<'_>> {
+        let mut ops: Vec<_> = events.iter().filter_map(|index| self.op_at(*index)).collect();
+        ops.sort_unstable_by_key(|op| op.position);
+        ops.dedup_by_key(|op| op.position);
+        ops
+    }
+
     /// Returns the events of the nemesis, in order.
     pub fn nemesis(&self) -> impl DoubleEndedIterator<Item = &Event> {
         // Checking the process of each event would be many times slower.

@@ -82,6 +82,7 @@ pub mod convergence;
 pub mod counter;
 pub mod ddmin;
 pub mod evidence;
+pub mod figures;
 pub mod final_phase;
 mod findings;
 pub mod format;

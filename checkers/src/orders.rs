@@ -104,8 +104,10 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     let mut findings = Findings::new(CHECKER).only(history, &NAMES);
     findings.need_real_time(history);
     findings.detail("orders", facts.orders.len());
-    findings.detail("ended", json!(facts.ends()));
-    findings.detail("compensated", facts.compensated());
+    let counts = isolation.counts(&facts);
+    findings.detail("ended", json!(counts.ended));
+    findings.detail("compensated", counts.compensated);
+    findings.figures.orders = Some(counts);
     findings.detail("isolation", isolation.report());
     if options.isolated {
         violations.extend(isolation.violations());

@@ -49,7 +49,8 @@
 mod element;
 mod fate;
 
-use crate::final_phase::{self, quantiles_ms};
+use crate::figures::Quantiles;
+use crate::final_phase;
 use crate::findings::Findings;
 use crate::history::{History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -295,7 +296,8 @@ impl Tally {
             findings.detail(name, self.fates.get(name).copied().unwrap_or(0));
         }
         findings.detail("duplicated", self.duplicated);
-        findings.detail("stable_latency_ms", quantiles_ms(&self.stable_latencies));
+        findings.figures.spread = Some(Quantiles::of(&self.stable_latencies));
+        findings.detail("stable_latency_ms", serde_json::json!(findings.figures.spread));
         let worst = |(latency, what): &(u64, String)| json!([what, *latency as f64 / 1e6]);
         findings.detail("worst_stale_ms", self.worst.iter().map(worst).collect::<Vec<_>>());
         findings.detail("missing_at", json!(self.missing_at));

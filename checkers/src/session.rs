@@ -40,6 +40,7 @@ mod demand;
 mod sessions;
 
 use crate::consistency::{ConsistencyChecker, ModelResult, Options};
+use crate::figures::Figures;
 use crate::history::History;
 use crate::models::Model;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -92,7 +93,7 @@ pub fn check(history: &History) -> CheckerReport {
     let demands = demand::all(&sessions);
     let mut models = BTreeMap::new();
     let mut anomalies = Vec::new();
-    let mut details = serde_json::Map::new();
+    let (mut details, mut figures) = (serde_json::Map::new(), Figures::default());
     details.insert("sessions".into(), sessions.len().into());
     details.insert("reads".into(), sessions.reads().into());
     details.insert("writes".into(), sessions.writes().into());
@@ -106,6 +107,7 @@ pub fn check(history: &History) -> CheckerReport {
         let valid = if found.is_empty() { Valid::True } else { Valid::False };
         models.insert(name.to_owned(), valid);
         details.insert(name.into(), found.len().into());
+        figures.violating_keys.insert(guarantee, found.len());
         if !found.is_empty() {
             broken.push(name);
         }
@@ -123,7 +125,7 @@ pub fn check(history: &History) -> CheckerReport {
     models.insert(ALL_FOUR.name().to_owned(), valid);
     let first = anomalies.first().map_or("", |anomaly| anomaly.explanation.as_str());
     let why = (valid == Valid::False).then(|| format!("not {}: {first}", broken.join(", not ")));
-    CheckerReport { valid, why, details, anomalies, models }
+    CheckerReport { valid, why, details, figures, anomalies, models }
 }
 
 /// Checks a history whose reads cannot be assigned to writes.
@@ -135,7 +137,7 @@ fn without_versions(history: &History, why: String) -> CheckerReport {
     let guarantees = GUARANTEES.into_iter().chain([ALL_FOUR]);
     let models = guarantees.map(|model| (model.name().to_owned(), valid)).collect();
     let anomalies = anomaly.into_iter().collect();
-    CheckerReport { valid, why, details: serde_json::Map::new(), anomalies, models }
+    CheckerReport { anomalies, models, ..CheckerReport::new(valid, why) }
 }
 
 /// Returns the cycles that these demands form, at most one per key, each as its demands in order.

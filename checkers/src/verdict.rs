@@ -1,6 +1,7 @@
 //! The results of checkers, and how the results of several checkers are merged.
 
 use crate::evidence::Evidence;
+use crate::figures::Figures;
 use crate::history::OpIndex;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -67,6 +68,9 @@ pub struct CheckerReport {
     /// Counts and settings, by name.
     #[serde(flatten)]
     pub details: serde_json::Map<String, serde_json::Value>,
+    /// The details that programs read, with their types.
+    #[serde(skip)]
+    pub figures: Figures,
     /// The violations found.
     #[serde(skip)]
     pub anomalies: Vec<Anomaly>,
@@ -98,9 +102,9 @@ pub struct Verdict {
 
 impl CheckerReport {
     /// Returns a report without details, anomalies and models.
-    pub(crate) fn new(valid: Valid, why: Option<String>) -> CheckerReport {
-        let (details, anomalies, models) = Default::default();
-        CheckerReport { valid, why, details, anomalies, models }
+    pub fn new(valid: Valid, why: Option<String>) -> CheckerReport {
+        let (details, figures, anomalies, models) = Default::default();
+        CheckerReport { valid, why, details, figures, anomalies, models }
     }
 
     /// Returns a report of "unknown", for this reason.
@@ -111,13 +115,18 @@ impl CheckerReport {
 
 impl Anomaly {
     /// Returns an anomaly whose only evidence are these events.
-    pub(crate) fn of(checker: &str, kind: &str, explanation: String, ops: Vec<OpIndex>) -> Anomaly {
+    pub fn of(checker: &str, kind: &str, explanation: String, ops: Vec<OpIndex>) -> Anomaly {
         let (kind, checker) = (kind.to_owned(), checker.to_owned());
         Anomaly { kind, checker, explanation, ops, evidence: Evidence::default() }
     }
 }
 
 impl Verdict {
+    /// Returns the figures of all checkers.
+    pub fn figures(&self) -> impl Iterator<Item = &Figures> {
+        self.checkers.values().map(|report| &report.figures)
+    }
+
     /// Merges the reports of several checkers, given by name.
     pub fn merge(reports: impl IntoIterator<Item = (String, CheckerReport)>) -> Verdict {
         let checkers: BTreeMap<String, CheckerReport> = reports.into_iter().collect();

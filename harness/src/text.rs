@@ -79,12 +79,6 @@ pub(crate) fn count_plain(n: usize, one: &str) -> String {
     format!("{n} {one}{s}")
 }
 
-/// Formats a count that is a JSON number, without a thousands separator; anything else counts as
-/// 0.
-pub(crate) fn count_json(n: &serde_json::Value, one: &str) -> String {
-    count_plain(n.as_u64().unwrap_or(0) as usize, one)
-}
-
 /// Formats `1234567` as `1,234,567`.
 pub(crate) fn thousands(n: u64) -> String {
     let digits = n.to_string();

@@ -4,21 +4,14 @@ use super::{ConsistencyChecker, Options};
 use crate::history::History;
 use crate::models::Model;
 use crate::verdict::{CheckerReport, Valid};
-use serde_json::{Map, json};
-use std::collections::BTreeMap;
+use serde_json::json;
 
 /// The name of this checker in reports.
 pub const CHECKER: &str = "consistency";
 
 /// Checks a history of registers against these models.
 pub fn check(history: &History, models: &[Model], options: Options<'_>) -> CheckerReport {
-    let mut report = CheckerReport {
-        valid: Valid::True,
-        why: None,
-        details: Map::new(),
-        anomalies: Vec::new(),
-        models: BTreeMap::new(),
-    };
+    let mut report = CheckerReport::new(Valid::True, None);
     for result in ConsistencyChecker::new(history, options).all(models) {
         let name = result.model.name();
         report.models.insert(name.into(), result.valid);

@@ -98,7 +98,8 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
         other.with_article()
     );
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
-    CheckerReport { models, details: report.details, ..CheckerReport::unknown(why) }
+    let CheckerReport { details, figures, .. } = report;
+    CheckerReport { models, details, figures, ..CheckerReport::unknown(why) }
 }
 
 /// Returns the objects that reads and writes may be about. A list or text without appends and a

@@ -11,6 +11,7 @@ use super::{
     Outcome, append, container, counter, grow_only_set, in_parallel, lock, objects, register, set,
 };
 use super::{initial, strings, transactional};
+use crate::figures::Figures;
 use crate::history::{History, KeyGroup};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -74,6 +75,7 @@ fn durable(history: &History, kind: ModelKind, options: &Options<'_>) -> Checker
     };
     report.details.insert("clients".into(), json!(options.clients));
     report.details.insert("clients_by".into(), json!(by));
+    report.figures.clients = Some((options.clients, by));
     report
 }
 
@@ -94,7 +96,11 @@ fn for_all(report: CheckerReport, possible: &[u64]) -> CheckerReport {
         counts.join(" or "),
         report.why.as_deref().unwrap_or_default()
     );
-    CheckerReport { details: report.details, ..CheckerReport::unknown(why) }
+    CheckerReport {
+        details: report.details,
+        figures: report.figures,
+        ..CheckerReport::unknown(why)
+    }
 }
 
 /// Checks each key. Crashed operations take effect by their deadlines, if there are any.
@@ -208,7 +214,8 @@ fn assemble(
     details.insert("invalid_keys".into(), bad.iter().map(|key| shown(*key)).collect());
     details.insert("undecided".into(), json!(open));
     let models = BTreeMap::from([(CHECKER.to_string(), valid)]);
-    CheckerReport { valid, why, details, anomalies, models }
+    let figures = Figures { algorithms, ..Figures::default() };
+    CheckerReport { valid, why, details, figures, anomalies, models }
 }
 
 fn shown(key: Option<&Value>) -> serde_json::Value {

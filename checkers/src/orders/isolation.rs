@@ -9,6 +9,7 @@
 
 use super::Violation;
 use super::history::{Audit, Effect, OrderHistory, Stage};
+use crate::figures::OrderCounts;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -101,6 +102,26 @@ fn trace<'h>(
 }
 
 impl Isolation {
+    /// Returns the result together with the ends of the orders.
+    pub(super) fn counts(&self, facts: &OrderHistory<'_>) -> OrderCounts {
+        let read = self.dirty_reads.first().map(|read| &read.explanation);
+        let lost = self.lost_updates.first().map(|lost| &lost.explanation);
+        OrderCounts {
+            ended: facts.ends(),
+            compensated: facts.compensated(),
+            reads: self.reads,
+            dirty_reads: self.dirty_reads.len(),
+            dirty_refusals: self.dirty_refusals.len(),
+            lost_updates: self.lost_updates.len(),
+            examples: read
+                .into_iter()
+                .chain(self.dirty_refusals.first())
+                .chain(lost)
+                .cloned()
+                .collect(),
+        }
+    }
+
     /// Returns the result as details of the report.
     pub(super) fn report(&self) -> Json {
         let example = |read: &Violation| json!({"op": read.ops[0].0, "what": read.explanation});

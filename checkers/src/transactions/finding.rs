@@ -2,6 +2,7 @@
 
 use super::kind::{AnomalyKind, KindSet};
 use super::table::{KeyId, Table, ValueId};
+use crate::evidence::Evidence;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
 
@@ -18,6 +19,15 @@ pub(super) struct Finding {
     pub(super) txns: Vec<u32>,
     /// Further details by name.
     pub(super) evidence: Map<String, Json>,
+}
+
+impl Finding {
+    /// Returns the evidence of its anomaly.
+    pub(super) fn evidence(&self) -> Evidence {
+        let [key, value] = ["key", "value"].map(|name| self.evidence.get(name).cloned());
+        let subject = key.map(|key| (key, value.unwrap_or_default()));
+        Evidence { subject, ..self.evidence.clone().into() }
+    }
 }
 
 /// A value that a read should not have returned.

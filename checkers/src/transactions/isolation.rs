@@ -13,7 +13,7 @@ use crate::consistency::Operations;
 use crate::history::History;
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{CheckerReport, Valid};
-use serde_json::{Map, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 
 pub use super::registers::CHECKER;
@@ -97,13 +97,7 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         );
     };
     let registers = ReadsFrom::new(&table);
-    let mut report = CheckerReport {
-        valid: Valid::True,
-        why: None,
-        details: Map::new(),
-        anomalies: Vec::new(),
-        models: BTreeMap::new(),
-    };
+    let mut report = CheckerReport::new(Valid::True, None);
     report.details.insert("transactions".into(), json!(registers.len() - 1));
     report.details.insert("sessions".into(), json!(registers.sessions() - 1));
     report.details.insert("flaws".into(), json!(registers.flawed()));

@@ -17,6 +17,7 @@ use super::table::Table;
 use super::verdicts::{self, ModelVerdicts};
 use super::version_order::{VersionFacts, VersionOrderSearch, needs_order};
 use crate::evidence::{self, Evidence};
+use crate::figures::Figures;
 use crate::models::{Boundary, Family, Model};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
@@ -144,8 +145,8 @@ impl Report<'_, '_> {
             Valid::False => anomalies.first().map(|anomaly| anomaly.explanation.clone()),
             _ => undecided.clone(),
         };
-        let details = self.details(&holds);
-        CheckerReport { valid, why, details, anomalies, models: holds.by_name() }
+        let (details, figures) = self.details(&holds);
+        CheckerReport { valid, why, details, figures, anomalies, models: holds.by_name() }
     }
 
     /// Returns the anomalies that violate the requested models or are of a forbidden kind.
@@ -157,7 +158,7 @@ impl Report<'_, '_> {
             named.contains(finding.kind) || !forbidden.and(*counts_as).is_empty()
         });
         let mut anomalies: Vec<Anomaly> = findings
-            .map(|(f, _)| self.anomaly(f.kind, f.text.clone(), &f.txns, f.evidence.clone().into()))
+            .map(|(f, _)| self.anomaly(f.kind, f.text.clone(), &f.txns, f.evidence()))
             .collect();
         let breaks = |cycle: &&Cycle| {
             let weaker = self.broken_by(cycle);
@@ -303,8 +304,9 @@ impl Report<'_, '_> {
         }))
     }
 
-    fn details(&self, holds: &ModelVerdicts) -> Map<String, serde_json::Value> {
-        let boundary = Boundary::of(Family::Transactions, |model| holds.of(model) == Valid::False);
+    fn details(&self, holds: &ModelVerdicts) -> (Map<String, serde_json::Value>, Figures) {
+        let mut boundary =
+            Boundary::of(Family::Transactions, |model| holds.of(model) == Valid::False);
         let names = |models: &[Model]| json!(models.iter().map(|m| m.name()).collect::<Vec<_>>());
         let findings = self.inference.findings;
         let mut counts: BTreeMap<&str, u64> =
@@ -324,13 +326,15 @@ impl Report<'_, '_> {
         details.insert("not".into(), names(&boundary.weakest_violated));
         details.insert("also_not".into(), names(&boundary.other_violated));
         // If another checker decides the rest, it may rule out more.
-        if self.options.if_order_unknown != IfOrderUnknown::Leave {
+        if self.options.if_order_unknown == IfOrderUnknown::Leave {
+            boundary.strongest.clear();
+        } else {
             details.insert("strongest".into(), names(&boundary.strongest));
         }
         if !findings.unchecked.is_empty() {
             details.insert("undecided".into(), json!(findings.unchecked));
         }
-        details
+        (details, Figures { found: counts, boundary, ..Figures::default() })
     }
 
     fn anomaly(

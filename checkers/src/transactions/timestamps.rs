@@ -256,6 +256,7 @@ impl<'t> Replay<'t> {
         }
         let why = self.anomalies.first().map(|anomaly| anomaly.explanation.clone());
         let valid = if why.is_some() { Valid::False } else { Valid::True };
-        CheckerReport { valid, why, details, anomalies: self.anomalies, models }
+        let anomalies = self.anomalies;
+        CheckerReport { details, anomalies, models, ..CheckerReport::new(valid, why) }
     }
 }

@@ -4,7 +4,7 @@
 //! an exception: their explanations are proofs. For these, the sentence is made from the evidence.
 
 use crate::text;
-use quorate_checkers::evidence::{Cycle, Evidence};
+use quorate_checkers::evidence::Cycle;
 use quorate_checkers::transactions;
 use quorate_checkers::verdict::Anomaly;
 use serde_json::Value as Json;
@@ -29,13 +29,9 @@ const TRANSACTIONS: &[(&str, &str)] = &[
 pub(super) fn finding(anomaly: &Anomaly) -> String {
     let of_cycle = anomaly.evidence.cycle.as_ref().map(of_cycle);
     let phrase = of_cycle.or_else(|| of_transaction(anomaly));
-    let phrase = phrase.unwrap_or_else(|| {
-        // The definitions of the transactions are left to the explanation.
-        let defined = anomaly.explanation.strip_prefix("Let T1 = ");
-        match defined.and_then(|text| text.split_once(". ")) {
-            Some((_, proof)) => with_noun(first_sentence(proof)),
-            None => first_sentence(&anomaly.explanation),
-        }
+    let phrase = phrase.unwrap_or_else(|| match &anomaly.evidence.proof {
+        Some(proof) => with_noun(first_sentence(proof)),
+        None => first_sentence(&anomaly.explanation),
     });
     let phrase = text::cut(&text::visible(&phrase), LENGTH_MAX);
     // Names such as `n1` stay as they are.
@@ -82,13 +78,12 @@ fn with_noun(text: String) -> String {
 fn of_transaction(anomaly: &Anomaly) -> Option<String> {
     let known = TRANSACTIONS.iter().find(|(kind, _)| *kind == anomaly.kind);
     let (_, phrase) = known.filter(|_| anomaly.checker == transactions::CHECKER)?;
-    let Evidence { key, more, .. } = &anomaly.evidence;
-    let key = match key.as_ref().or_else(|| more.get("key"))? {
+    let (key, value) = anomaly.evidence.subject.as_ref()?;
+    let key = match key {
         Json::String(name) => name.clone(),
         number => format!("key {number}"),
     };
-    let value = more.get("value").map(Json::to_string).unwrap_or_default();
-    Some(phrase.replace("{key}", &key).replace("{value}", &value))
+    Some(phrase.replace("{key}", &key).replace("{value}", &value.to_string()))
 }
 
 /// Returns the first sentence without its full stop, and without the details of operations that

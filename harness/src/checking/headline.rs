@@ -123,13 +123,9 @@ pub fn answer(verdict: &Verdict, requested: &[String]) -> Option<String> {
 /// ones, models that these imply are omitted.
 fn strongest(verdict: &Verdict) -> Vec<String> {
     let kept = |name: &str| verdict.models.get(name) == Some(&Valid::True);
-    let reports = verdict.checkers.values();
-    let reported = reports.filter_map(|report| report.details.get("strongest")?.as_array());
-    let reported: Vec<&str> = reported
-        .flatten()
-        .filter_map(serde_json::Value::as_str)
-        .filter(|name| kept(name))
-        .collect();
+    let reported = verdict.figures().flat_map(|figures| &figures.boundary.strongest);
+    let reported: Vec<&str> =
+        reported.map(|model| model.name()).filter(|name| kept(name)).collect();
     let all = verdict.models.keys().map(String::as_str).filter(|name| kept(name));
     let names = if reported.is_empty() { all.collect() } else { reported };
     names.into_iter().map(text::label).collect()
@@ -262,8 +258,7 @@ fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
         if counts.iter().any(|(known, _)| known == kind) {
             continue;
         }
-        let reports = verdict.checkers.values();
-        let found = reports.filter_map(|report| report.details.get("found")?.get(kind)?.as_u64());
+        let found = verdict.figures().filter_map(|figures| figures.found.get(&**kind).copied());
         let found = found.max().map(|found| found as usize);
         let shown = verdict.anomalies.iter().filter(|anomaly| anomaly.kind == *kind).count();
         let is_cycle = kind.starts_with('G') && !["G1a", "G1b"].contains(&kind.as_str());

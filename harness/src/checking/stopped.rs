@@ -6,11 +6,9 @@
 //! verdict.
 
 use quorate_checkers::checker::Checker;
-use quorate_checkers::evidence::Evidence;
 use quorate_checkers::history::{Event, History, Process};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
-use std::collections::BTreeMap;
 
 /// The name of the nemesis event with the violation.
 pub const EVENT: &str = "simulation-stopped";
@@ -48,21 +46,8 @@ fn report(event: &Event) -> CheckerReport {
     let (what, reason) = (field(event, "what"), field(event, "reason"));
     // The reason begins with the name of the invariant.
     let detail = reason.split_once(": ").map_or(reason, |(_, detail)| detail);
-    let anomaly = Anomaly {
-        kind: what.to_owned(),
-        checker: CHECKER.to_owned(),
-        explanation: format!(
-            "{detail}. This violates an invariant of the protocol: {}.",
-            what.replace('-', " ")
-        ),
-        ops: vec![event.index],
-        evidence: Evidence::default(),
-    };
-    CheckerReport {
-        valid: Valid::False,
-        why: Some(anomaly.explanation.clone()),
-        details: serde_json::Map::new(),
-        anomalies: vec![anomaly],
-        models: BTreeMap::new(),
-    }
+    let invariant = what.replace('-', " ");
+    let why = format!("{detail}. This violates an invariant of the protocol: {invariant}.");
+    let anomalies = vec![Anomaly::of(CHECKER, what, why.clone(), vec![event.index])];
+    CheckerReport { anomalies, ..CheckerReport::new(Valid::False, Some(why)) }
 }

@@ -201,8 +201,7 @@ fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
 
 /// Describes the measured staleness.
 fn staleness(verdict: &Verdict) -> &str {
-    let measured = verdict.checkers.values().find_map(|report| report.details.get("staleness"));
-    let words = measured.and_then(|measured| measured["why"].as_str());
+    let words = verdict.figures().find_map(|figures| figures.staleness.as_deref());
     words.unwrap_or("not measured: it applies to registers checked for linearizability")
 }
 

@@ -105,20 +105,20 @@ pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
 
 /// Shows all the evidence of the checker.
 pub(super) fn whole(anomaly: &Anomaly) -> Markup {
+    // Convert to a value first, which sorts the names.
+    let json = serde_json::to_value(&anomaly.evidence).unwrap_or_default();
     html! {
-        @if !anomaly.evidence.is_empty() {
+        @if json.as_object().is_some_and(|fields| !fields.is_empty()) {
             details {
                 summary { "Evidence as JSON" }
-                pre.json tabindex="0" { (pretty(anomaly)) }
+                pre.json tabindex="0" { (pretty(&json)) }
             }
         }
     }
 }
 
-fn pretty(anomaly: &Anomaly) -> String {
-    // Convert to a value first, which sorts the names.
-    let json = serde_json::to_value(&anomaly.evidence).unwrap_or_default();
-    let text = serde_json::to_string_pretty(&json).unwrap_or_default();
+fn pretty(json: &Json) -> String {
+    let text = serde_json::to_string_pretty(json).unwrap_or_default();
     let text = text::visible(&text);
     if text.len() <= JSON_MAX {
         return text;

@@ -52,7 +52,7 @@ fn checkers(sources: &Sources<'_>) -> Markup {
                         tr {
                             th scope="row" { (text::label(name)) }
                             td { (word(report.valid)) }
-                            td { (algorithms(report)) }
+                            td { (summary::algorithms(&report.figures)) }
                             td { (reason(report)) }
                             td.code { (details(report)) }
                         }
@@ -67,12 +67,6 @@ fn checkers(sources: &Sources<'_>) -> Markup {
             }
         }
     }
-}
-
-/// Describes how many keys each algorithm decided.
-fn algorithms(report: &CheckerReport) -> String {
-    let algorithms = report.details.get("algorithms").map(summary::describe_algorithms);
-    text::visible(&algorithms.unwrap_or_default())
 }
 
 /// Returns the numbers and texts in a checker's details; lists and maps are only in

@@ -45,17 +45,12 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
     }
 }
 
-/// Shows the reason for the verdict, unless an anomaly below has the same explanation.
+/// Shows the reason for the verdict, unless the anomalies of its checker explain it below.
 fn why(sources: &Sources<'_>) -> Markup {
     let verdict = sources.verdict;
-    let is_explained =
-        |why: &String| verdict.anomalies.iter().any(|anomaly| why.contains(&anomaly.explanation));
-    html! {
-        @if let Some(why) = verdict.why.as_ref().filter(|why| !is_explained(why))
-            && verdict.valid != Valid::True {
-            p.why { (text::cut(&text::visible(why), 600)) }
-        }
-    }
+    let source = verdict.checkers.values().find(|report| report.why == verdict.why);
+    let why = verdict.why.as_ref().filter(|_| source.is_none_or(|by| by.anomalies.is_empty()));
+    html! { @if let Some(why) = why { p.why { (text::cut(&text::visible(why), 600)) } } }
 }
 
 /// Shows the number of operations by outcome, the duration, and the number of faults by kind.

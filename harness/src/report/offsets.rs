@@ -5,6 +5,7 @@ use super::axis::{self, BOTTOM, Frame, n};
 use super::{Sources, legend, ops, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
+use quorate_checkers::checker;
 use quorate_checkers::history::{History, OpView, Process};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
@@ -19,8 +20,6 @@ const LOGS_MAX: usize = 4;
 const READERS_MAX: usize = 6;
 /// The maximum number of polls listed that missed a message.
 const MISSED_MAX: usize = 5;
-/// The types of anomaly that are about lost messages.
-const LOSS_KINDS: [&str; 2] = ["lost-write", "unseen"];
 const PANEL: f64 = 96.0;
 const GAP: f64 = 24.0;
 /// The width of a slice of time in percent. Each slice has a single mark, from its lowest to its
@@ -224,19 +223,14 @@ pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> 
 
 /// Returns the lost message of an anomaly, and the operation that sent it.
 fn lost<'a>(history: &'a History, anomaly: &Anomaly) -> Option<(OpView<'a>, LostMessage<'a>)> {
-    if !LOSS_KINDS.contains(&anomaly.kind.as_str()) {
+    if anomaly.checker != checker::LOG.name {
         return None;
     }
     let send = history.op_at(*anomaly.ops.first()?)?;
-    let sent = log::sent(result(&send)?);
-    let mut sent = sent.map(|(key, value, offset)| LostMessage { key, value, offset });
-    // If a transaction sent several messages, the explanation mentions the lost one.
-    let is_explained = |message: &LostMessage<'_>| {
-        let phrase = format!("{} of log {}", message.value, text::plain(message.key));
-        anomaly.explanation.contains(&phrase)
-    };
-    let message = sent.by_ref().find(is_explained)?;
-    (!sent.any(|other| is_explained(&other))).then_some((send, message))
+    let lost = anomaly.evidence.subject.as_ref()?;
+    let mut sent = log::sent(result(&send)?);
+    let (key, value, offset) = sent.find(|sent| (sent.0.into(), sent.1.into()) == *lost)?;
+    Some((send, LostMessage { key, value, offset }))
 }
 
 /// Returns the polls that returned a message, and those that missed it. A poll missed the message

@@ -5,60 +5,33 @@ use super::saga::Sagas;
 use super::{Sources, text};
 use crate::terminal::summary;
 use maud::{Markup, html};
-use quorate_checkers::verdict::CheckerReport;
-use serde_json::Value as Json;
+use quorate_checkers::figures::OrderCounts;
 
 /// Renders the section; returns nothing if neither the verdict nor the history is about orders.
 pub(super) fn section(sources: &Sources<'_>, sagas: Option<&Sagas<'_>>) -> Markup {
-    let mut reports = sources.verdict.checkers.values();
-    let report = reports.find(|report| summary::ends(report).is_some());
-    if report.is_none() && sagas.is_none() {
+    let counts = sources.verdict.figures().find_map(|figures| figures.orders.as_ref());
+    if counts.is_none() && sagas.is_none() {
         return html! {};
     }
     html! {
         section id="orders" aria-labelledby="orders-title" {
             h2 id="orders-title" { "Orders" span.of id="orders-shown" aria-live="polite" {} }
-            @if let Some(report) = report {
-                (ends(report))
-                (interference(report))
-            }
+            @if let Some(counts) = counts { (ends(counts)) }
             @if let Some(sagas) = sagas { (list(sagas)) }
         }
     }
 }
 
-/// Shows how many orders ended in which way, and how many were compensated.
-fn ends(report: &CheckerReport) -> Markup {
-    let ends = report.details.get("ended").and_then(Json::as_object);
-    let counts =
-        ends.into_iter().flatten().filter_map(|(end, n)| Some((end.as_str(), n.as_u64()?)));
-    let compensated = report.details.get("compensated").and_then(Json::as_u64);
-    let counts: Vec<(&str, u64)> =
-        counts.chain(compensated.map(|count| ("compensated", count))).collect();
+/// Shows how orders ended, and what sagas saw of each other, with an example of each kind.
+fn ends(counts: &OrderCounts) -> Markup {
     html! {
         dl.counts {
-            @for (end, count) in counts {
-                div { dt { (text::label(end)) } dd { (text::thousands(count)) } }
+            @for (end, count) in counts.ended.iter().chain([(&"compensated", &counts.compensated)]) {
+                div { dt { (text::label(end)) } dd { (text::thousands(*count as u64)) } }
             }
         }
-    }
-}
-
-/// Shows what sagas saw of each other, with an example of each kind.
-fn interference(report: &CheckerReport) -> Markup {
-    let example = |name: &str| {
-        let example = report.details.get("isolation")?.get(name)?;
-        let words = example.as_str().or_else(|| example.get("what")?.as_str())?;
-        Some(words.to_owned())
-    };
-    let names = ["dirty_read_example", "refused_on_dirty_grounds_example", "lost_update_example"];
-    html! {
-        @if let Some(interference) = summary::interference(report) {
-            p { "Sagas are not isolated from each other. In this run: " (interference) "." }
-        }
-        ul {
-            @for words in names.into_iter().filter_map(example) { li { (text::visible(&words)) } }
-        }
+        p { "Sagas are not isolated from each other. In this run: " (summary::interference(counts)) "." }
+        ul { @for words in &counts.examples { li { (text::visible(words)) } } }
     }
 }
 

@@ -10,12 +10,13 @@ use crate::run::results::file;
 use crate::terminal::out::Style;
 use crate::terminal::timeline;
 use crate::text;
-use quorate_checkers::availability;
 use quorate_checkers::evidence::Saga;
+use quorate_checkers::figures::{Availability, Figures, OrderCounts};
 use quorate_checkers::history::{History, OpIndex, Process};
+use quorate_checkers::models::{Boundary, Model};
 use quorate_checkers::orders::events::EventKind;
 use quorate_checkers::recovery::NODE_DIED;
-use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid, Verdict};
+use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -158,138 +159,77 @@ fn print_checkers(verdict: &Verdict, style: Style) {
             Valid::False => style.bad("invalid"),
             Valid::Unknown => style.unsure("unknown"),
         };
-        let by = report.details.get("algorithms").map_or_else(String::new, algorithms);
-        outln!("  {name:width$}  {word}{by}");
-        print_clients(report, width, style);
-        print_models(report, width, style);
-        print_orders(report, width, style);
-        if name == availability::CHECKER {
-            print_service(verdict, report, width, style);
+        let by = if report.figures.algorithms.is_empty() { "" } else { "  by " };
+        outln!("  {name:width$}  {word}{by}{}", algorithms(&report.figures));
+        let row =
+            |name: &str, words: String| outln!("  {:width$}  {} {words}", "", style.dim(name));
+        print_figures(&report.figures, &row);
+        if let Some(service) = &report.figures.availability {
+            print_service(verdict, service, &|name, words| row(&format!("{name:9}"), words));
         }
     }
 }
 
-/// Prints the availability, the latency and the number of messages of a service.
-fn print_service(verdict: &Verdict, report: &CheckerReport, width: usize, style: Style) {
-    let detail = |name: &str| report.details.get(name).unwrap_or(&serde_json::Value::Null);
-    let ms = |quantiles: &serde_json::Value, name: &str| {
-        let ms = quantiles.get(name).and_then(serde_json::Value::as_f64);
-        ms.map_or_else(|| "—".into(), |ms| text::span((ms * 1e6) as u64))
-    };
-    let mut lines = Vec::new();
-    if let (Some(share), Some(count)) =
-        (detail("ok_fraction").as_f64(), detail("operations").as_u64())
-    {
-        let operations = text::count(count as usize, "operation");
-        lines.push(("available", format!("{:.2} % of {operations} succeeded", 100.0 * share)));
+/// Prints the assumed number of clients, the models that are ruled out, and the ends of orders.
+fn print_figures(figures: &Figures, row: &dyn Fn(&str, String)) {
+    match figures.clients {
+        Some((Some(count), by)) => row("clients", format!("{count} ({by})")),
+        Some((None, by)) => row("clients", format!("unknown number ({by}; set it with --clients)")),
+        None => {}
     }
-    for (f, quantiles) in detail("latency_ms").as_object().into_iter().flatten() {
-        let [median, late, most] = ["p50", "p99", "max"].map(|name| ms(quantiles, name));
-        lines.push(("latency", format!("{f} {median} (median), {late} (p99), {most} (max)")));
-    }
-    let stable = verdict.checkers.get("set").and_then(|set| set.details.get("stable_latency_ms"));
-    if let Some(quantiles) = stable {
-        let [median, most] = ["p50", "max"].map(|name| ms(quantiles, name));
-        lines.push(("spread", format!("on every node after {median} (median), {most} (max)")));
-    }
-    if let Some(each) =
-        detail("messages_per_operation").get("servers").and_then(serde_json::Value::as_f64)
-    {
-        let all =
-            detail("messages").get("servers").and_then(serde_json::Value::as_u64).unwrap_or(0);
-        let all = text::thousands(all);
-        lines.push(("messages", format!("{each:.1} between nodes per operation ({all} in total)")));
-    }
-    let margin = " ".repeat(width + 4);
-    for (name, words) in lines {
-        outln!("{margin}{} {words}", style.dim(&format!("{name:9}")));
-    }
-}
-
-/// Prints the number of clients that the checker assumed, if the verdict depends on which clients
-/// continued after a crash.
-fn print_clients(report: &CheckerReport, width: usize, style: Style) {
-    let Some(by) = report.details.get("clients_by").and_then(serde_json::Value::as_str) else {
-        return;
-    };
-    let count = report.details.get("clients").and_then(serde_json::Value::as_u64);
-    let clients = match count {
-        Some(count) => format!("{count} ({by})"),
-        None => format!("unknown number ({by}; set it with --clients)"),
-    };
-    outln!("{}{} {clients}", " ".repeat(width + 4), style.dim("clients"));
-}
-
-/// Prints the outcomes of orders, and how often sagas saw each other's intermediate states.
-fn print_orders(report: &CheckerReport, width: usize, style: Style) {
-    let rows = [("ended", ends(report)), ("isolation", interference(report))];
-    let margin = " ".repeat(width + 4);
-    for (name, words) in rows.iter().filter_map(|(name, words)| Some((name, words.as_ref()?))) {
-        outln!("{margin}{} {words}", style.dim(name));
-    }
-}
-
-/// Counts the outcomes of orders; `None` if the verdict is not about orders.
-pub fn ends(report: &CheckerReport) -> Option<String> {
-    let ends = report.details.get("ended")?.as_object()?;
-    let ended: Vec<String> = ends.iter().map(|(end, count)| format!("{count} {end}")).collect();
-    let undone = report.details.get("compensated")?;
-    Some(format!(
-        "{}; {undone} {} compensated",
-        ended.join(", "),
-        if undone == 1 { "was" } else { "were" }
-    ))
-}
-
-/// Counts how often a saga saw another's intermediate state, and the consequences.
-pub fn interference(report: &CheckerReport) -> Option<String> {
-    let isolation = report.details.get("isolation")?;
-    let count = |name: &str, one: &str| text::count_json(&isolation[name], one);
-    Some(format!(
-        "{} out of {}, {} refused because of one, {}",
-        count("dirty_reads", "dirty read"),
-        isolation.get("reads").and_then(serde_json::Value::as_u64).unwrap_or(0),
-        count("refused_on_dirty_grounds", "order"),
-        count("lost_updates", "lost update")
-    ))
-}
-
-/// Prints the models that a checker ruled out, and the strongest that are left.
-fn print_models(report: &CheckerReport, width: usize, style: Style) {
-    let names = |field: &str| -> Vec<&str> {
-        let list = report.details.get(field).and_then(serde_json::Value::as_array);
-        list.into_iter().flatten().filter_map(serde_json::Value::as_str).collect()
-    };
-    let (not, also, strongest) = (names("not"), names("also_not"), names("strongest"));
-    if not.is_empty() && strongest.is_empty() {
-        return;
-    }
-    let margin = " ".repeat(width + 4);
-    if !not.is_empty() {
-        let more = match also.len() {
+    let Boundary { weakest_violated, other_violated, strongest } = &figures.boundary;
+    let names = |models: &[Model]| models.iter().map(|m| m.name()).collect::<Vec<_>>().join(", ");
+    if !weakest_violated.is_empty() {
+        let more = match other_violated.len() {
             0 => String::new(),
             more => format!(", or {}", text::count(more, "stronger model")),
         };
-        outln!("{margin}{} {}{more}", style.dim("not"), not.join(", "));
+        row("not", names(weakest_violated) + &more);
     }
     if !strongest.is_empty() {
-        outln!("{margin}{} {}", style.dim("strongest not ruled out:"), strongest.join(", "));
+        row("strongest not ruled out:", names(strongest));
+    }
+    if let Some(orders @ OrderCounts { ended, compensated, .. }) = &figures.orders {
+        let ended: Vec<_> = ended.iter().map(|(end, count)| format!("{count} {end}")).collect();
+        let were = if *compensated == 1 { "was" } else { "were" };
+        row("ended", format!("{}; {compensated} {were} compensated", ended.join(", ")));
+        row("isolation", interference(orders));
     }
 }
 
-/// Lists the algorithms that decided the keys: `  by search (12 keys)`.
-fn algorithms(details: &serde_json::Value) -> String {
-    let description = describe_algorithms(details);
-    if description.is_empty() { description } else { format!("  by {description}") }
+/// Prints the availability, the latency and the number of messages of a service.
+fn print_service(verdict: &Verdict, service: &Availability, row: &dyn Fn(&str, String)) {
+    let ms = |ms: Option<f64>| ms.map_or_else(|| "—".into(), |ms| text::span((ms * 1e6) as u64));
+    let operations = text::count(service.operations, "operation");
+    row("available", format!("{:.2} % of {operations} succeeded", 100.0 * service.share));
+    for (f, latency) in &service.latencies {
+        let [median, late, most] = [latency.p50, latency.p99, latency.max].map(ms);
+        row("latency", format!("{f} {median} (median), {late} (p99), {most} (max)"));
+    }
+    if let Some(spread) = verdict.figures().find_map(|figures| figures.spread) {
+        let [median, most] = [spread.p50, spread.max].map(ms);
+        row("spread", format!("on every node after {median} (median), {most} (max)"));
+    }
+    if let Some((all, each)) = service.messages {
+        let all = text::thousands(all);
+        row("messages", format!("{each:.1} between nodes per operation ({all} in total)"));
+    }
+}
+
+/// Describes how often a saga saw another's intermediate state, and the consequences.
+pub fn interference(orders: &OrderCounts) -> String {
+    let dirty = text::count_plain(orders.dirty_reads, "dirty read");
+    let refused = text::count_plain(orders.dirty_refusals, "order");
+    let lost = text::count_plain(orders.lost_updates, "lost update");
+    format!("{dirty} out of {}, {refused} refused because of one, {lost}", orders.reads)
 }
 
 /// Lists the algorithms that decided the keys: `search (12 keys)`.
-pub fn describe_algorithms(details: &serde_json::Value) -> String {
-    let descriptions = details.as_object().into_iter().flatten().map(|(name, keys)| {
-        let keys = keys.as_u64().unwrap_or(0) as usize;
-        format!("{} ({})", describe_algorithm(name), text::count(keys, "key"))
+pub fn algorithms(figures: &Figures) -> String {
+    let each = figures.algorithms.iter().map(|(name, keys)| {
+        format!("{} ({})", describe_algorithm(name), text::count(*keys as usize, "key"))
     });
-    descriptions.collect::<Vec<String>>().join(", ")
+    each.collect::<Vec<String>>().join(", ")
 }
 
 /// Describes an algorithm in a few words.

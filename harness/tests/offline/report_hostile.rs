@@ -9,6 +9,7 @@ use quorate::run::messages::{Fate, Message};
 use quorate_checkers::evidence::{
     Alternative, Evidence, LinearizedOperation, LongestPrefix, Operation, Saga,
 };
+use quorate_checkers::figures::{Figures, OrderCounts};
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process, jsonl};
 use quorate_checkers::orders;
 use quorate_checkers::orders::events::{EventKind, OrderEvent};
@@ -114,11 +115,9 @@ fn evidence(at: u32, text: &str, more: &serde_json::Map<String, serde_json::Valu
 
 fn verdict(history: &History) -> Verdict {
     let reports = HOSTILE.iter().enumerate().map(|(at, text)| {
-        let details = serde_json::json!({
-            "why": text, (*text): text,
-            "ended": { (*text): 1 }, "compensated": 1,
-            "isolation": { "dirty_read_example": { "op": 1, "what": text } },
-        });
+        let (ended, examples) = ([(*text, 1)].into(), vec![(*text).to_owned()]);
+        let orders = Some(OrderCounts { ended, examples, ..OrderCounts::default() });
+        let details = serde_json::json!({ "why": text, (*text): text });
         let details = details.as_object().unwrap();
         let anomaly = Anomaly {
             kind: (*text).into(),
@@ -131,6 +130,7 @@ fn verdict(history: &History) -> Verdict {
             valid: Valid::False,
             why: Some((*text).into()),
             details: details.clone(),
+            figures: Figures { orders, ..Figures::default() },
             anomalies: vec![anomaly],
             models: BTreeMap::from([((*text).to_owned(), Valid::Unknown)]),
         };

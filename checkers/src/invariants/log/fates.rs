@@ -5,8 +5,10 @@ use super::super::Findings;
 use super::consumers::{NO_READING, Reading, Readings};
 use super::steps::{Step, Steps};
 use super::{describe, name};
+use crate::evidence::Evidence;
 use crate::history::{EventType, OpIndex, OpView};
-use crate::linearizable::describe::counted;
+use crate::linearizable::describe::{counted, events};
+use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The known facts about a log.
@@ -162,7 +164,14 @@ fn find(
         return true;
     };
     let acknowledged = acknowledged(steps, sender);
-    let by = |position: u32| [steps.op(sender), steps.history.op(position as usize)];
+    let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
+        findings.add_with(kind, || {
+            let log: &Value = &steps.keys[message.key as usize];
+            let subject = Some((log.into(), message.value.into()));
+            let ops = events([steps.op(sender), steps.history.op(by as usize)]);
+            (explain(), ops, Evidence { subject, ..Evidence::default() })
+        });
+    };
     let key = || name(&steps.keys[message.key as usize]);
     if let Some(reading) = missed_by
         && acknowledged.is_some_and(|event| event.0 < reading.begin)
@@ -170,7 +179,7 @@ fn find(
         let process = steps.history.op(reading.last as usize).process();
         let acknowledged = || format!("Message {} was acknowledged", describe(steps, number));
         if message.offset.is_some() && message.offset < reading.reached {
-            findings.add("lost-write", by(reading.last), || {
+            report("lost-write", reading.last, &|| {
                 format!(
                     "{}, but lost. Client {process} later read {} from the beginning, and got \
                      later messages but not this one.",
@@ -182,7 +191,7 @@ fn find(
         }
         let is_covered = message.offset.is_some() || reading.from <= 0;
         if is_covered && reading.ended && log.sent_until.0 < reading.begin {
-            findings.add("unseen", by(reading.last), || {
+            report("unseen", reading.last, &|| {
                 format!(
                     "{}, but lost. Client {process} later read {} from beginning to end, and did \
                      not get it.",
@@ -197,9 +206,11 @@ fn find(
         return true;
     }
     if let Some(past) = past.filter(|_| !steps.polls_crashed) {
-        findings.add("lost-write", by(past), || {
+        report("lost-write", past, &|| {
             let (message, key) = (describe(steps, number), key());
-            format!("Message {message} was lost. No poll returned it, but consumers of {key} read past it.")
+            format!(
+                "Message {message} was lost. No poll returned it, but consumers of {key} read past it."
+            )
         });
         return true;
     }

@@ -1,6 +1,7 @@
 //! Explains in words why no order of versions satisfies a model.
 
 use super::facts::Arc;
+use crate::evidence::Evidence;
 use crate::models::Model;
 use crate::transactions::cycles::classify_any;
 use crate::transactions::graph::DependencyKind;
@@ -50,7 +51,7 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ano
         checker: CHECKER.into(),
         explanation: format!("Let {}. {text}", transactions.join("; ")),
         ops,
-        evidence: evidence.into(),
+        evidence: Evidence { proof: Some(text), ..evidence.into() },
     }
 }
 

@@ -229,8 +229,8 @@ fn add_guarantees(
                 _ => report.why.clone(),
             };
             anomalies.extend(own.first().map(|first| (*model, (*first).clone())));
-            let cycles = report.details.get(name).and_then(Value::as_u64);
-            let violations = cycles.unwrap_or(own.len() as u64);
+            let keys = report.figures.violating_keys.get(model).copied();
+            let violations = keys.unwrap_or(own.len()) as u64;
             Cell { violations, unit: "key", ..Cell::new(valid, why) }
         };
         cells.insert(*model, cell);

@@ -163,11 +163,9 @@ impl Service {
 
 /// Counts the anomalies by type; for checkers that do not count, those that they show.
 fn anomalies(run: &FinishedRun) -> BTreeMap<String, u64> {
-    let found = run.verdict.checkers.values().filter_map(|report| report.details.get("found"));
-    let found = found.filter_map(|found| found.as_object()).flatten();
     let mut counts = BTreeMap::new();
-    for (kind, count) in found {
-        *counts.entry(kind.clone()).or_default() += count.as_u64().unwrap_or(0);
+    for (kind, count) in run.verdict.figures().flat_map(|figures| &figures.found) {
+        *counts.entry((*kind).to_owned()).or_default() += count;
     }
     for kind in &run.verdict.anomaly_types {
         let shown = run.verdict.anomalies.iter().filter(|anomaly| anomaly.kind == *kind).count();

@@ -51,25 +51,17 @@ fn smallest(report: &CheckerReport, model: Model) -> Option<Anomaly> {
 }
 
 fn cell(report: &CheckerReport, model: Model, valid: Valid, by: Option<Model>) -> Cell {
-    let counts = report.details.get("found").and_then(|found| found.as_object());
-    let found: Vec<(&String, u64)> = counts
-        .into_iter()
-        .flatten()
-        .filter(|(kind, _)| violates(kind, model))
-        .map(|(kind, count)| (kind, count.as_u64().unwrap_or(0)))
-        .collect();
+    let found = report.figures.found.iter().filter(|(kind, _)| violates(kind, model));
+    let (kinds, counts): (Vec<&str>, Vec<u64>) = found.map(|(kind, n)| (*kind, *n)).unzip();
     let why = match valid {
         Valid::True => None,
         Valid::Unknown => Some(report.why.clone().unwrap_or_else(|| {
             "no anomaly rules it out, but it is not known to be satisfied".into()
         })),
-        Valid::False if found.is_empty() => smallest(report, model).map(|a| a.explanation),
-        Valid::False => {
-            let kinds: Vec<&str> = found.iter().map(|(kind, _)| kind.as_str()).collect();
-            Some(format!("it forbids {}", kinds.join(", ")))
-        }
+        Valid::False if kinds.is_empty() => smallest(report, model).map(|a| a.explanation),
+        Valid::False => Some(format!("it forbids {}", kinds.join(", "))),
     };
-    let violations = found.iter().map(|(_, count)| count).sum();
+    let violations = counts.iter().sum();
     let implied_by = by.filter(|_| violations == 0);
     Cell { violations, unit: "anomaly", implied_by, ..Cell::new(valid, why) }
 }

@@ -160,15 +160,11 @@ impl Goal {
     }
 
     fn measured(&self, verdict: &Verdict) -> Option<f64> {
-        let detail = |checker: &str, name: &str| verdict.checkers.get(checker)?.details.get(name);
-        let latency = |quantile: &str| detail("set", "stable_latency_ms")?.get(quantile)?.as_f64();
-        match self {
-            Goal::Messages(_) => {
-                detail("service", "messages_per_operation")?.get("servers")?.as_f64()
-            }
-            Goal::Median(_) => latency("p50"),
-            Goal::Longest(_) => latency("max"),
-        }
+        verdict.figures().find_map(|figures| match self {
+            Goal::Messages(_) => figures.availability.as_ref()?.messages.map(|(_, each)| each),
+            Goal::Median(_) => figures.spread?.p50,
+            Goal::Longest(_) => figures.spread?.max,
+        })
     }
 
     /// Returns why the goal was missed, if it was.
