@@ -1,5 +1,7 @@
 //! `report.html`: a single file that shows what happened in a run and explains the verdict.
 //!
+//! The report decides nothing: it draws the history, and the typed evidence of the checkers.
+//!
 //! The page is self-contained: styles and scripts are embedded, the content security policy
 //! allows nothing else, and the page makes no network requests. Data from histories, nodes and
 //! checkers is not trusted. Maud escapes text in markup, `embed` escapes embedded data, and
@@ -22,38 +24,42 @@ pub mod dot;
 pub(crate) mod embed;
 mod evidence;
 mod facts;
+mod folder;
 mod headline;
 mod inactivity;
 mod lamport;
-mod lanes;
 mod latency;
-mod legend;
 mod log_lines;
 mod network;
 mod offsets;
 mod ops;
 mod orders;
-mod page;
+mod parts;
 mod picture;
 mod plots;
 mod rate;
 mod saga;
-mod scene;
 mod statuses;
+mod timeline;
 
+pub use folder::{choose_messages, write};
 pub use log_lines::LogLine;
 pub use statuses::StatusLine;
 
 use crate::plan::Plan;
+use crate::plan::nemesis::windows;
 use crate::run::link_traffic::LinkTraffic;
-use crate::run::messages::{self, Message};
-use crate::run::results::{self, Began, file};
+use crate::run::messages::Message;
 use crate::text;
-use anyhow::{Context, Result};
+use document::Document;
+use maud::html;
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Verdict;
-use std::fs;
-use std::path::Path;
+
+const STYLE: &str = concat!(
+    include_str!("../assets/report/colours.css"),
+    include_str!("../assets/report/report.css")
+);
 
 /// The data for a report.
 #[derive(Clone, Copy, Debug)]
@@ -78,25 +84,40 @@ pub struct Sources<'a> {
     pub simulated: bool,
 }
 
-/// Writes `report.html` into a run's folder.
-pub fn write(folder: &Path, plan: &Plan, history: &History, verdict: &Verdict) -> Result<()> {
-    let statuses = results::read_lines(&folder.join(file::STATUS), "a status")?;
-    let logs = node_logs(folder)?;
-    let messages = messages::read(&folder.join(file::MESSAGES))?;
-    let links = results::read_lines(&folder.join(file::LINKS), "a link")?;
-    let log_lines = log_lines::read(folder, &logs, &spans(history, verdict))?;
-    let page = render(&Sources {
-        plan: Some(plan),
-        history,
-        verdict,
-        statuses: &statuses,
-        messages: &messages,
-        links: &links,
-        logs: &logs,
-        log_lines: &log_lines,
-        simulated: Began::read(folder)?.is_none(),
-    });
-    results::write_text(&folder.join(file::REPORT), &page)
+/// Renders the page. Takes time linear in the history's length, about a second for a million
+/// operations.
+pub fn render(sources: &Sources<'_>) -> String {
+    // Nearly every picture shows when faults were active.
+    let windows = &windows::windows(sources.history);
+    let sagas = saga::Sagas::of(sources);
+    // The version of Quorate that made the run.
+    let version = sources.plan.map_or(env!("CARGO_PKG_VERSION"), |plan| plan.version.as_str());
+    let body = html! {
+        a.skip href="#timeline" { "Skip to the timeline" }
+        main {
+            // First the verdict, then its evidence, then the whole run. A section that has nothing
+            // to show renders nothing.
+            (headline::header(sources, windows))
+            (anomalies::section(sources, windows, sagas.as_ref()))
+            (orders::section(sources, sagas.as_ref()))
+            (lamport::section(sources, windows))
+            (timeline::section(windows, sagas.is_some()))
+            (plots::section(sources, windows))
+            (facts::section(sources))
+        }
+        (document::footer(version))
+        // The data for the scripts comes last, so that a browser can show the verdict earlier.
+        (timeline::data(sources, windows))
+        @if let Some(sagas) = &sagas { (sagas.data(sources)) }
+    };
+    let sentence = crate::checking::headline::sentence(sources.verdict, sources.plan);
+    let title = match sources.plan {
+        Some(plan) => format!("{sentence} · {}", plan.workload),
+        None => sentence,
+    };
+    let script = timeline::script();
+    let script = Some(script.as_str());
+    document::render(&Document { title: &title, version, style: STYLE, script, body: &body })
 }
 
 /// Returns the report for a history without a plan.
@@ -112,63 +133,4 @@ pub fn of_history(history: &History, verdict: &Verdict) -> String {
         log_lines: &[],
         simulated: false,
     })
-}
-
-/// Returns the time spans around the anomalies that are shown in detail.
-fn spans(history: &History, verdict: &Verdict) -> Vec<(u64, u64)> {
-    anomalies::spans(history, verdict)
-}
-
-/// Returns the messages worth storing, at most `most`: first those around the anomalies, then
-/// those about orders (if the history has any), then the newest.
-pub fn choose_messages(
-    messages: Vec<Message>,
-    history: &History,
-    verdict: &Verdict,
-    most: usize,
-) -> Vec<Message> {
-    let spans = spans(history, verdict);
-    let is_near = |message: &Message| {
-        spans.iter().any(|(begin, end)| message.sent <= *end && message.end() >= *begin)
-    };
-    let orders = saga::ids(history);
-    messages::choose(messages, most, |message| {
-        if is_near(message) { 0 } else { 1 + saga::rank(message, &orders) }
-    })
-}
-
-/// Renders the page. Takes time linear in the history's length, about a second for a million
-/// operations.
-pub fn render(sources: &Sources<'_>) -> String {
-    page::page(sources)
-}
-
-/// Returns the paths of the logs in `nodes/`, by node and name, or none if the folder does not
-/// exist.
-fn node_logs(folder: &Path) -> Result<Vec<String>> {
-    let nodes = folder.join(file::NODES);
-    let mut logs = Vec::new();
-    for node in names(&nodes)? {
-        let files = names(&nodes.join(&node))?.into_iter();
-        for log in files.filter(|name| Path::new(name).extension() == Some("log".as_ref())) {
-            logs.push(format!("{}/{node}/{log}", file::NODES));
-        }
-    }
-    Ok(logs)
-}
-
-/// Returns the sorted names in a folder, without those that are not UTF-8.
-fn names(folder: &Path) -> Result<Vec<String>> {
-    if !folder.is_dir() {
-        return Ok(Vec::new());
-    }
-    let mut names = Vec::new();
-    let entries =
-        fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))?;
-    for entry in entries {
-        let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
-        names.extend(entry.file_name().into_string().ok());
-    }
-    names.sort();
-    Ok(names)
 }

@@ -114,6 +114,11 @@ pub(crate) fn moment(ns: u64) -> String {
     format!("{:.3} s", ns as f64 / 1e9)
 }
 
+/// Formats the time between two moments, as in `1.000 s to 2.500 s`.
+pub(crate) fn period(begin: u64, end: u64) -> String {
+    format!("{} to {}", moment(begin), moment(end))
+}
+
 /// Percent-encodes a path for use in a link, so that no folder name can change the link's
 /// meaning.
 pub(crate) fn url(path: &str) -> String {

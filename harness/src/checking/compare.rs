@@ -16,7 +16,7 @@ use column::Column;
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::verdict::Valid;
 use serde_json::{Map, Value, json};
-use service::{Figures, IN_DOUBT_LOCK};
+use service::Service;
 use std::collections::BTreeSet;
 use text::LONGEST_IN_DOUBT_LOCK;
 
@@ -89,68 +89,70 @@ impl Comparison {
             })
         });
         let mut rows: Vec<TableRow> = models.collect();
-        if !rows.is_empty() {
-            let none = |column: &Column| column.strongest.is_empty().then(|| "none".to_owned());
-            rows.push(row("strongest", "the strongest models that are satisfied", &|column| {
-                Some(none(column).unwrap_or_else(|| column.describe_strongest()).as_str().into())
-            }));
+        let has_models = !rows.is_empty();
+        let mut add = |name, about, text: &dyn Fn(&Column) -> Option<String>| {
+            let cell = |text: String| if text.is_empty() { "none" } else { &text }.into();
+            rows.push(row(name, about, &|column| text(column).map(cell)));
+        };
+        if has_models {
+            let about = "the strongest models that are satisfied";
+            add("strongest", about, &|column| Some(column.strongest_names().join(", ")));
         }
         if self.columns.iter().any(|column| column.staleness.is_some()) {
             let about = "every read sees one of the k latest writes";
-            rows.push(row("versions behind (k)", about, &|column| {
-                Some(column.describe_staleness()?.0.as_str().into())
-            }));
-            rows.push(row(
-                "time behind",
-                "how old the values were that reads returned",
-                &|column| Some(column.describe_staleness()?.1.as_str().into()),
-            ));
+            add("versions behind (k)", about, &|column| Some(column.describe_staleness()?.0));
+            let about = "how old the values were that reads returned";
+            add("time behind", about, &|column| Some(column.describe_staleness()?.1));
         }
-        for (name, cells) in self.figures() {
-            let about = if name == IN_DOUBT_LOCK { LONGEST_IN_DOUBT_LOCK } else { "" };
-            let cells = cells.iter().map(|cell| cell.as_deref().unwrap_or("·").into()).collect();
-            rows.push(TableRow { name, about, cells });
+        if self.services().next().is_none() {
+            return rows;
         }
+        let mut add = |name, about, text: fn(&Service) -> Option<String>| {
+            add(name, about, &|column| text(column.service.as_ref()?));
+        };
+        add("anomalies", "", |run| {
+            let counts = run.anomalies.iter().map(|(kind, count)| format!("{kind} ×{count}"));
+            Some(counts.collect::<Vec<_>>().join(", "))
+        });
+        if self.has_in_doubt_locks() {
+            add("longest in-doubt lock", LONGEST_IN_DOUBT_LOCK, |run| {
+                let longest = run.longest_in_doubt_lock_ms;
+                Some(longest.map_or_else(String::new, |ms| format!("{:.1} s", ms / 1e3)))
+            });
+        }
+        add("median latency", "", |run| Some(format!("{:.1} ms", run.outside_faults.p50_ms?)));
+        add("messages per operation", "", |run| {
+            Some(format!("{:.1}", run.messages_per_operation?))
+        });
         rows
     }
 
-    /// Returns a row for each figure of the runs; a cell is `None` if the history is not the run
-    /// of a target.
-    fn figures(&self) -> Vec<(&'static str, Vec<Option<String>>)> {
-        let figures = |column: &Column| Some(column.service.as_ref()?.figures());
-        let all: Vec<Option<Figures>> = self.columns.iter().map(figures).collect();
-        let Some(first) = all.iter().flatten().next() else { return Vec::new() };
-        let row = |at: usize| all.iter().map(|own| Some(own.as_ref()?[at].1.clone())).collect();
-        let rows = first.iter().enumerate().map(|(at, (name, _))| (*name, row(at)));
-        let is_none = |cell: &Option<String>| cell.as_deref().is_none_or(|text| text == "none");
-        // Most databases never leave a key locked, so this row would only distract.
-        rows.filter(|(name, row): &(_, Vec<_>)| *name != IN_DOUBT_LOCK || !row.iter().all(is_none))
-            .collect()
+    /// Returns the names of the columns that are runs of targets, with their service.
+    fn services(&self) -> impl Iterator<Item = (&str, &Service)> {
+        self.columns.iter().filter_map(|column| Some((&*column.name, column.service.as_ref()?)))
+    }
+
+    /// Returns the names of the runs that had partitions, with their PACELC letters.
+    fn letters(&self) -> Vec<(&str, &String)> {
+        self.services().filter_map(|(name, run)| Some((name, run.pacelc.as_ref()?))).collect()
+    }
+
+    /// Checks whether any target left a key locked. Most never do, so the row would only distract.
+    fn has_in_doubt_locks(&self) -> bool {
+        self.services().any(|(_, run)| run.longest_in_doubt_lock_ms.is_some())
     }
 
     /// Returns the content of the table as JSON.
     pub fn to_json(&self) -> Value {
-        let models: Vec<Value> = self
-            .rows
-            .iter()
-            .map(|row| {
-                let cells: Map<String, Value> = self
-                    .columns
-                    .iter()
-                    .filter_map(|column| {
-                        Some((column.name.clone(), column.cells.get(row)?.to_json()))
-                    })
-                    .collect();
-                let weaker = row.next().filter(|weaker| self.rows.contains(weaker));
-                let weaker: Vec<&str> = weaker.map(Model::name).collect();
-                json!({
-                    "model": row.name(),
-                    "about": row.about(),
-                    "weaker": weaker,
-                    "columns": cells,
-                })
-            })
-            .collect();
+        let model = |row: &Model| {
+            let cell =
+                |column: &Column| Some((column.name.clone(), column.cells.get(row)?.to_json()));
+            let cells: Map<String, Value> = self.columns.iter().filter_map(cell).collect();
+            let weaker = row.next().filter(|weaker| self.rows.contains(weaker));
+            let weaker: Vec<&str> = weaker.map(Model::name).collect();
+            json!({"model": row.name(), "about": row.about(), "weaker": weaker, "columns": cells})
+        };
+        let models: Vec<Value> = self.rows.iter().map(model).collect();
         let columns: Vec<Value> = self.columns.iter().map(Column::to_json).collect();
         json!({"models": models, "columns": columns})
     }

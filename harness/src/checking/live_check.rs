@@ -4,7 +4,7 @@
 //! works. Keys with short histories, such as those of the bundled workloads, take little time, so
 //! a violation is reported after about a quarter of a second.
 
-use quorate_checkers::history::{Event, EventType, History, OpIndex, Process};
+use quorate_checkers::history::{Event, History, OpIndex, Process};
 use quorate_checkers::linearizable::{self, ModelKind, Options};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
@@ -87,13 +87,12 @@ struct Key {
 
 fn follow(kind: ModelKind, events: &Receiver<Event>, status: &Mutex<LiveStatus>) {
     let mut keys: BTreeMap<Option<Value>, Key> = BTreeMap::new();
-    let mut open: BTreeMap<Process, Option<Value>> = BTreeMap::new();
     let mut pause = CHECK_EVERY;
     loop {
         let next = Instant::now() + pause;
         loop {
             match events.recv_timeout(next.saturating_duration_since(Instant::now())) {
-                Ok(event) => record(event, &mut keys, &mut open),
+                Ok(event) => record(event, &mut keys),
                 Err(RecvTimeoutError::Timeout) => break,
                 Err(RecvTimeoutError::Disconnected) => return,
             }
@@ -115,22 +114,12 @@ fn follow(kind: ModelKind, events: &Receiver<Event>, status: &Mutex<LiveStatus>)
     }
 }
 
-fn record(
-    event: Event,
-    keys: &mut BTreeMap<Option<Value>, Key>,
-    open: &mut BTreeMap<Process, Option<Value>>,
-) {
-    let name = match event.kind {
-        EventType::Invoke => {
-            open.insert(event.process, event.key.clone());
-            event.key.clone()
-        }
-        _ => match open.remove(&event.process) {
-            Some(name) => name,
-            None => return, // A nemesis event.
-        },
-    };
-    let key = keys.entry(name).or_default();
+/// Adds an event to its key. In a run, completions have the key of their invocation.
+fn record(event: Event, keys: &mut BTreeMap<Option<Value>, Key>) {
+    if event.process == Process::Nemesis {
+        return;
+    }
+    let key = keys.entry(event.key.clone()).or_default();
     let index = OpIndex(key.events.len() as u32);
     key.events.push(Event { index, ..event });
     key.changed = true;
@@ -186,9 +175,9 @@ mod tests {
     #[test]
     fn a_stale_read_is_a_violation_and_a_fresh_one_is_not() {
         for (reads, is_violated) in [([2, 2], false), ([2, 1], true)] {
-            let (mut keys, mut open) = (BTreeMap::new(), BTreeMap::new());
+            let mut keys = BTreeMap::new();
             for event in history(reads).events() {
-                record(event.clone(), &mut keys, &mut open);
+                record(event.clone(), &mut keys);
             }
             let key = keys.get_mut(&Some(Value::str("x"))).unwrap();
             assert_eq!((key.is_violated(ModelKind::Register), key.undecided), (is_violated, false));

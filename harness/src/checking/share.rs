@@ -49,7 +49,8 @@ pub(super) fn faults_end(history: &History) -> u64 {
     last.map_or(u64::MAX, |event| event.time.0)
 }
 
-pub(super) fn is_answered(op: &OpView<'_>) -> bool {
+/// Checks whether an operation succeeded, or failed in a way that reveals what the database holds.
+pub(crate) fn is_answered(op: &OpView<'_>) -> bool {
     let refused = || {
         let error = op.complete.and_then(|event| event.error.as_ref());
         let first = error.and_then(Value::as_list).and_then(|items| items.first()).or(error);
@@ -68,14 +69,17 @@ pub(super) fn share<'a>(ops: impl Iterator<Item = OpView<'a>>) -> Share {
         }
     }
     spans.sort_unstable();
-    let quantile = |q: f64| {
-        let at = ((spans.len() as f64 * q).ceil() as usize).checked_sub(1)?;
-        spans.get(at).map(|span| ms(*span))
-    };
+    let quantile = |q| quantile(&spans, q).map(ms);
     Share { operations, answered: spans.len(), p50_ms: quantile(0.5), p99_ms: quantile(0.99) }
 }
 
 /// Converts nanoseconds to milliseconds.
 pub(super) fn ms(ns: u64) -> f64 {
     (ns as f64 / 1e3).round() / 1e3
+}
+
+/// Returns the smallest element that at least a share `q` of the elements does not exceed.
+pub(crate) fn quantile(sorted: &[u64], q: f64) -> Option<u64> {
+    let rank = (q * sorted.len() as f64).ceil() as usize;
+    sorted.get(rank.saturating_sub(1)).copied()
 }

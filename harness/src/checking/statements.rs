@@ -8,7 +8,7 @@ use crate::text;
 use crate::world::external::file::TargetFile;
 use crate::world::external::schemes;
 use crate::world::external::sql::{MYSQL, POSTGRES};
-use quorate_checkers::history::{EventType, History, OpIndex, OpView};
+use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
 use std::path::Path;
@@ -22,11 +22,7 @@ const STATEMENTS_MAX: usize = 40;
 /// statements and their results. Returns nothing if the database does not speak SQL, or if an
 /// operation has no equivalent in SQL.
 pub fn of(plan: Option<&Plan>, history: &History, anomaly: &Anomaly) -> Vec<String> {
-    let known = |index: &&OpIndex| (index.0 as usize) < history.events().len();
-    let mut ops: Vec<OpView<'_>> =
-        anomaly.ops.iter().filter(known).filter_map(|index| history.op_at(*index)).collect();
-    ops.sort_by_key(|op| op.invoke.index);
-    ops.dedup_by_key(|op| op.invoke.index);
+    let ops = history.ops_at(&anomaly.ops);
     if ops.iter().all(|op| op.outcome == EventType::Fail) {
         // The anomaly is that no operation succeeded; the statements do not matter.
         return Vec::new();

@@ -6,7 +6,7 @@
 //! verdict.
 
 use quorate_checkers::checker::Checker;
-use quorate_checkers::history::{Event, History, Process};
+use quorate_checkers::history::{Event, History};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
 
@@ -23,14 +23,7 @@ pub fn value(what: &str, reason: &str) -> Value {
 
 /// Returns the event, if there is one.
 fn event(history: &History) -> Option<&Event> {
-    let is_stop = |event: &&Event| event.process == Process::Nemesis && event.f.as_str() == EVENT;
-    history.events().iter().rev().find(is_stop)
-}
-
-fn field<'a>(event: &'a Event, name: &str) -> &'a str {
-    let Value::Map(pairs) = &event.value else { return "" };
-    let named = pairs.iter().find(|(key, _)| key.as_str() == Some(name));
-    named.and_then(|(_, value)| value.as_str()).unwrap_or("")
+    history.nemesis().rfind(|event| event.f.as_str() == EVENT)
 }
 
 /// Reports a violation if the simulation stopped early. Other histories have no such event, and
@@ -43,7 +36,8 @@ pub(super) static STOPPED: Checker = Checker {
 };
 
 fn report(event: &Event) -> CheckerReport {
-    let (what, reason) = (field(event, "what"), field(event, "reason"));
+    let field = |name| event.value.get(name).and_then(Value::as_str).unwrap_or_default();
+    let (what, reason) = (field("what"), field("reason"));
     // The reason begins with the name of the invariant.
     let detail = reason.split_once(": ").map_or(reason, |(_, detail)| detail);
     let invariant = what.replace('-', " ");

@@ -3,7 +3,7 @@
 
 use super::saga::Sagas;
 use super::{
-    Sources, cycle, evidence, lamport, legend, log_lines, network, offsets, ops, orders, picture,
+    Sources, cycle, evidence, lamport, log_lines, network, offsets, ops, orders, parts, picture,
     text,
 };
 use crate::checking::{headline, statements};
@@ -11,6 +11,7 @@ use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::history::{Event, History, OpView};
 use quorate_checkers::verdict::{Anomaly, Verdict};
+use std::collections::BTreeSet;
 
 /// The number of anomalies of each type that are visible at once.
 const OPEN_MAX: usize = 3;
@@ -85,7 +86,7 @@ fn card(
     let extent = ops::extent(&shown, &marks);
     // Over a longer time, most messages are unrelated. The events of an order include its messages.
     let is_brief = extent.1 - extent.0 <= BRIEF_MAX;
-    let failing_ops = evidence::failing_ops(anomaly);
+    let blamed = anomaly.evidence.operation.as_ref().map(|operation| operation.index);
     let drawn = evidence::neighbours(sources.history, anomaly, &shown);
     let points = evidence::points(anomaly);
     let sql = statements::of(sources.plan, sources.history, anomaly);
@@ -108,7 +109,7 @@ fn card(
             (orders::place(sagas, order))
             @if !drawn.is_empty() {
                 figure {
-                    (picture::picture(&drawn, &failing_ops, &marks, windows, &points))
+                    (picture::picture(&drawn, blamed, &marks, windows, &points))
                     @if drawn.len() > picture::OPS_MAX {
                         figcaption.quiet {
                             "The first " (picture::OPS_MAX) " of " (drawn.len()) " operations."
@@ -145,17 +146,13 @@ pub(super) fn spans(history: &History, verdict: &Verdict) -> Vec<(u64, u64)> {
 
 /// Shows when an anomaly happened, on which keys and nodes, and under which faults.
 fn circumstances(shown: &[OpView<'_>], marks: &[&Event], windows: &[Window]) -> Markup {
-    let begin = shown.iter().map(ops::start).chain(marks.iter().map(|e| e.time.0)).min();
-    let end = shown
-        .iter()
-        .map(|op| ops::end(op).unwrap_or(ops::start(op)))
-        .chain(marks.iter().map(|e| e.time.0))
-        .max();
-    let (Some(begin), Some(end)) = (begin, end) else { return html! {} };
+    let times = shown.iter().flat_map(|op| [Some(op.invoke), op.complete]).flatten();
+    let times = times.chain(marks.iter().copied()).map(|event| event.time.0);
+    let (Some(begin), Some(end)) = (times.clone().min(), times.max()) else { return html! {} };
     let keys = distinct(shown.iter().filter_map(|op| op.key().map(text::plain)));
     let nodes =
         distinct(shown.iter().filter_map(|op| op.invoke.node.as_ref().map(ToString::to_string)));
-    let faults = legend::active(windows, begin, end);
+    let faults = parts::active(windows, begin, end);
     html! {
         dl.circumstances {
             div { dt { "when" } dd { (text::moment(begin)) ", spanning " (text::span(end - begin)) } }
@@ -173,33 +170,20 @@ fn circumstances(shown: &[OpView<'_>], marks: &[&Event], windows: &[Window]) -> 
 }
 
 fn distinct(names: impl Iterator<Item = String>) -> String {
-    let mut names: Vec<String> = names.collect();
-    names.sort();
-    names.dedup();
-    let more = names.len().saturating_sub(8);
-    names.truncate(8);
-    let shown: Vec<String> = names.iter().map(|name| text::label(name)).collect();
+    let names: BTreeSet<String> = names.collect();
+    let shown: Vec<String> = names.iter().take(8).map(|name| text::label(name)).collect();
+    let more = names.len() - shown.len();
     let list = shown.join(", ");
     if more > 0 { format!("{list} and {more} more") } else { list }
 }
 
 fn listing(shown: &[OpView<'_>]) -> Markup {
+    let columns = ["index", "client", "operation", "key", "node", "outcome", "from", "took"];
     html! {
         @if !shown.is_empty() {
             details.operations {
                 summary { "Table of operations" }
-                div.scroll {
-                    table {
-                        thead {
-                            tr {
-                                @for name in ["index", "client", "operation", "key", "node", "outcome", "from", "took"] {
-                                    th scope="col" { (name) }
-                                }
-                            }
-                        }
-                        tbody { @for op in shown.iter().take(LISTED_MAX) { (row(op)) } }
-                    }
-                }
+                div.scroll { (parts::table(&columns, shown.iter().take(LISTED_MAX).map(row))) }
                 @if shown.len() > LISTED_MAX {
                     p.quiet { "The first " (LISTED_MAX) " of " (shown.len()) "." }
                 }
@@ -210,7 +194,7 @@ fn listing(shown: &[OpView<'_>]) -> Markup {
 
 fn row(op: &OpView<'_>) -> Markup {
     let index = op.invoke.index;
-    let took = ops::end(op).map_or_else(|| "—".into(), |end| text::span(end - ops::start(op)));
+    let took = ops::latency(op).map_or_else(|| "—".into(), text::span);
     html! {
         tr {
             td { a href={ "#op=" (index) } { (index) } }

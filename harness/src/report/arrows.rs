@@ -1,22 +1,43 @@
 //! Draws a diagram of messages: lines for nodes with their roles and outages, arrows for
-//! messages, and faults in the background.
+//! messages, the operations of clients above them, and faults in the background.
 
-use super::axis::{head, n};
-use super::compressed_axis::Stretch;
-use super::scene::{LEFT, Scene};
-use super::{lanes, text};
-use crate::plan::nemesis::windows::inactivity;
+use super::axis::{CHARACTER, head, n};
+use super::compressed_axis::{CompressedAxis, Stretch};
+use super::inactivity::Gap;
+use super::parts::Hues;
+use super::statuses::Role;
+use super::{ops, text};
+use crate::plan::nemesis::windows::{Window, inactivity};
 use crate::run::messages::{Fate, Message};
 use maud::{Markup, html};
+use quorate_checkers::history::{OpView, Process};
+use std::collections::BTreeMap;
 
+/// The space for names on the left.
+pub(super) const LEFT: f64 = 74.0;
 const RIGHT: f64 = 20.0;
 const TOP: f64 = 20.0;
 /// The distance between the lines of two nodes.
 const NODE: f64 = 62.0;
 /// The distance between the last line and the lower edge.
 const BELOW: f64 = 40.0;
-/// The width of a character in a label, rounded up.
-const CHARACTER: f64 = 6.8;
+/// The height of a client's lane, and of an operation in it.
+const LANE: f64 = 32.0;
+const BAR: f64 = 9.0;
+
+/// The content of a diagram of messages.
+pub(super) struct Scene<'a> {
+    /// The nodes from top to bottom.
+    pub(super) nodes: Vec<String>,
+    pub(super) messages: Vec<&'a Message>,
+    pub(super) ops: Vec<OpView<'a>>,
+    pub(super) inactive: BTreeMap<String, Vec<Gap>>,
+    pub(super) roles: Vec<Role<'a>>,
+    pub(super) windows: &'a [Window],
+    pub(super) time: CompressedAxis,
+    /// The colours of the kinds of messages. A response has that of its request.
+    pub(super) kinds: Hues<'a>,
+}
 
 /// Formats a time with the precision that messages need: `1.234567 s`.
 pub(super) fn moment(ns: u64) -> String {
@@ -24,7 +45,7 @@ pub(super) fn moment(ns: u64) -> String {
 }
 
 pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
-    let nodes_top = TOP + lanes::clients(&scene.ops).len() as f64 * lanes::LANE + 26.0;
+    let nodes_top = TOP + clients(&scene.ops).len() as f64 * LANE + 26.0;
     let y = |node: &str| {
         let place = scene.nodes.iter().position(|name| name == node)?;
         Some(nodes_top + place as f64 * NODE)
@@ -37,7 +58,7 @@ pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
             role="img" aria-label="Lines of nodes with arrows of messages" {
             (bands(scene, bottom + 16.0))
             @for stretch in scene.time.stretches() { (ticks(stretch, bottom + 16.0)) }
-            (lanes::drawing(scene, TOP))
+            (lanes(scene, TOP))
             @for (at, node) in scene.nodes.iter().enumerate() {
                 (line(scene, node, nodes_top + at as f64 * NODE))
             }
@@ -96,7 +117,7 @@ fn line(scene: &Scene<'_>, node: &str, y: f64) -> Markup {
         @for stretch in scene.time.stretches() {
             line.life x1=(n(stretch.x)) x2=(n(stretch.to)) y1=(n(y)) y2=(n(y)) {}
         }
-        @for (begin, end, role, term) in roles(scene, node) {
+        @for &Role { begin, end, role, term, .. } in scene.roles.iter().filter(|role| role.node == node) {
             @if role == "leader" || role == "candidate" {
                 @let meets = |s: &&Stretch| s.begin < end && s.end > begin;
                 @for stretch in scene.time.stretches().iter().filter(meets) {
@@ -130,27 +151,6 @@ fn line(scene: &Scene<'_>, node: &str, y: f64) -> Markup {
     }
 }
 
-/// Returns the roles of a node over time: begin, end, role and term.
-fn roles<'a>(scene: &Scene<'a>, node: &str) -> Vec<(u64, u64, &'a str, u64)> {
-    let mut roles: Vec<(u64, u64, &str, u64)> = Vec::new();
-    let (_, last) = scene.time.extent();
-    for status in scene.statuses {
-        let now = status.nodes.get(node).map(|status| (status.role.as_str(), status.term));
-        let open = roles.last_mut().filter(|(_, end, ..)| *end == u64::MAX);
-        let same = open.as_ref().map(|(_, _, role, term)| (*role, *term)) == now;
-        if !same {
-            if let Some((_, end, ..)) = open {
-                *end = status.time;
-            }
-            roles.extend(now.map(|(role, term)| (status.time, u64::MAX, role, term)));
-        }
-    }
-    for (_, end, ..) in &mut roles {
-        *end = (*end).min(last.saturating_add(1));
-    }
-    roles
-}
-
 fn cross(x: f64, y: f64) -> Markup {
     let (a, b) = (4.5, -4.5);
     html! {
@@ -171,7 +171,8 @@ fn arrow(
     // A message that was lost immediately still needs some length to be visible.
     let lost = (end.0.max(x + 14.0).min(x + 34.0), from + (to - from) * 0.42);
     let (x2, y2) = if arrives { end } else { lost };
-    let class = format!("msg kind{} {}", scene.kinds.hue(&message.kind), message.fate.as_str());
+    let hue = scene.kinds.class(request_kind(&message.kind));
+    let class = format!("msg {hue} {}", message.fate.as_str());
     let label = label_place(&message.kind, (x + (x2 - x) * 0.5, from + (y2 - from) * 0.5), taken);
     html! {
         g class=(class) {
@@ -219,4 +220,45 @@ pub(super) fn describe(message: &Message) -> String {
     let (from, to) = (text::label(&message.from), text::label(&message.to));
     let (kind, content) = (text::label(&message.kind), text::visible(&message.text));
     format!("{}  {from} → {to}  {kind}, {fate}{twice}: {content}", moment(message.sent))
+}
+
+/// Returns the kind of request that a response belongs to. Other kinds are returned unchanged.
+pub(super) fn request_kind(kind: &str) -> &str {
+    ["-reply", "-response", "-ack", "-ok", "_ok"]
+        .iter()
+        .find_map(|ending| kind.strip_suffix(ending))
+        .unwrap_or(kind)
+}
+
+/// Returns the clients in the order of their first operations.
+fn clients(ops: &[OpView<'_>]) -> Vec<Process> {
+    let mut clients = Vec::new();
+    for op in ops {
+        if !clients.contains(&op.process()) {
+            clients.push(op.process());
+        }
+    }
+    clients
+}
+
+/// Draws the clients' operations from `top` downwards.
+fn lanes(scene: &Scene<'_>, top: f64) -> Markup {
+    let clients = clients(&scene.ops);
+    let right = scene.time.right();
+    html! {
+        @for (at, client) in clients.iter().enumerate() {
+            @let y = top + at as f64 * LANE;
+            text.lane x=(n(LEFT - 10.0)) y=(n(y + 22.0)) text-anchor="end" { "client " (client) }
+            @for op in scene.ops.iter().filter(|op| op.process() == *client) {
+                @let x = scene.time.x(ops::start(op));
+                @let to = ops::end(op).map_or(right, |end| scene.time.x(end)).max(x + 3.0);
+                @let label = ops::label_with_node(op);
+                a href={ "#op=" (op.invoke.index) } aria-label={ "operation " (op.invoke.index) ": " (label) } {
+                    title { (label) }
+                    text.label x=(n(x)) y=(n(y + 11.0)) { (label) }
+                    rect class={ "bar " (op.outcome.as_str()) } x=(n(x)) y=(n(y + 15.0)) width=(n(to - x)) height=(n(BAR)) rx="2" {}
+                }
+            }
+        }
+    }
 }

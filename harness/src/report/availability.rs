@@ -6,12 +6,12 @@
 //! several operations ended in it without an answer, and if it is much longer than the usual time
 //! between two answers.
 
-use super::axis::{self, BOTTOM, Frame, n, percent};
-use super::{ops, text};
+use super::axis::{self, Frame, n, percent};
+use super::{ops, parts, text};
+use crate::checking::share::is_answered;
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
-use quorate_checkers::history::{EventType, History, OpView};
-use quorate_checkers::value::Value;
+use quorate_checkers::history::History;
 use std::collections::BTreeMap;
 
 /// The minimum number of operations that ended without an answer in a window.
@@ -32,50 +32,32 @@ struct Lane {
     gaps: Vec<(u64, u64)>,
 }
 
-impl Lane {
-    fn total(&self) -> u64 {
-        self.gaps.iter().map(|(begin, end)| end - begin).sum()
-    }
-}
-
 /// Draws the plot below a summary.
 pub(super) fn figure(history: &History, windows: &[Window], end: u64) -> Markup {
     let lanes = lanes(history, end);
     let frame = Frame { top: 4.0, height: lanes.len() as f64 * LANE, begin: 0, end };
+    let body = html! {
+        @for (at, lane) in lanes.iter().enumerate() { (drawing(&frame, lane, frame.top + at as f64 * LANE)) }
+    };
     html! {
         figure {
-            figcaption {
-                "Availability"
-                span.key {
-                    span { i.swatch.served {} "answers" } span { i.swatch.unserved {} "no answers" }
-                }
-            }
+            figcaption { "Availability" (parts::key([("served", "answers"), ("unserved", "no answers")])) }
             p.quiet { (sentence(&lanes)) }
-            (axis::plot(
-                frame.bottom() + BOTTOM,
-                "Availability over time, overall and of each node",
-                &html! {
-                    (frame.bands(windows))
-                    (frame.times())
-                    @for (at, lane) in lanes.iter().enumerate() {
-                        (drawing(&frame, lane, frame.top + at as f64 * LANE))
-                    }
-                },
-            ))
+            (frame.plot("Availability over time, overall and of each node", windows, &[], &body))
         }
     }
 }
 
 fn sentence(lanes: &[Lane]) -> String {
     let Some(all) = lanes.first() else { return String::new() };
-    let longest = all.gaps.iter().map(|(begin, end)| end - begin).max().unwrap_or(0);
+    let lengths = || all.gaps.iter().map(|(begin, end)| end - begin);
     match all.gaps.len() {
         0 => "At least one node was answering at all times.".to_owned(),
         many => format!(
             "No node answered in {}, {} in total, the longest {}.",
             text::count(many, "period"),
-            text::span(all.total()),
-            text::span(longest)
+            text::span(lengths().sum()),
+            text::span(lengths().max().unwrap_or(0))
         ),
     }
 }
@@ -87,7 +69,7 @@ fn drawing(frame: &Frame, lane: &Lane, y: f64) -> Markup {
         @for (begin, end) in &lane.gaps {
             rect.unserved x=(percent(frame.x(*begin))) y=(n(y + 3.0)) height=(n(LANE - 6.0))
                 width=(percent(frame.width(*begin, *end))) {
-                title { (lane.name) ": " (text::moment(*begin)) " to " (text::moment(*end)) ", " (text::span(end - begin)) }
+                title { (lane.name) ": " (text::period(*begin, *end)) ", " (text::span(end - begin)) }
             }
         }
     }
@@ -100,7 +82,7 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
     let mut all: Ends = Vec::with_capacity(history.operations().len());
     let mut nodes: BTreeMap<&str, Ends> = BTreeMap::new();
     for op in history.ops() {
-        let ended = (ops::end(&op).unwrap_or(end), is_answer(&op));
+        let ended = (ops::end(&op).unwrap_or(end), is_answered(&op));
         all.push(ended);
         if let Some(node) = op.invoke.node.as_deref() {
             nodes.entry(node).or_default().push(ended);
@@ -114,15 +96,6 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
         .chain(nodes)
         .map(|(name, ends)| Lane { name, gaps: gaps(ends, end) })
         .collect()
-}
-
-fn is_answer(op: &OpView<'_>) -> bool {
-    let error = op.complete.and_then(|event| event.error.as_ref());
-    let reason = error.and_then(|error| match error {
-        Value::List(parts) => parts.first().and_then(Value::as_str),
-        other => other.as_str(),
-    });
-    op.outcome == EventType::Ok || reason == Some("precondition-failed")
 }
 
 fn gaps(mut ends: Ends, end: u64) -> Vec<(u64, u64)> {

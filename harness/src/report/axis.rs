@@ -9,7 +9,10 @@ use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 
 /// The space for the labels of the time axis.
-pub(super) const BOTTOM: f64 = 24.0;
+const BOTTOM: f64 = 24.0;
+
+/// The width of a character in a label, rounded up.
+pub(super) const CHARACTER: f64 = 6.8;
 
 /// The length of an arrow's head.
 const HEAD: f64 = 7.0;
@@ -45,16 +48,25 @@ impl Frame {
         self.top + self.height
     }
 
+    /// Draws a plot with this frame alone: faults, horizontal `levels` and times behind `body`.
+    pub(super) fn plot(
+        &self,
+        title: &str,
+        windows: &[Window],
+        levels: &[Level],
+        body: &Markup,
+    ) -> Markup {
+        let all = html! { (self.bands(windows)) (grid(levels)) (self.times()) (body) };
+        plot(self, title, &all)
+    }
+
     /// Draws active faults as bands in the background.
     pub(super) fn bands(&self, windows: &[Window]) -> Markup {
         html! {
             @for window in windows.iter().filter(|w| w.end >= self.begin && w.begin <= self.end) {
                 rect class={ "band fault" (window.hue) } x=(percent(self.x(window.begin))) y=(n(self.top))
                     width=(percent(self.width(window.begin, window.end))) height=(n(self.height)) {
-                    title {
-                        (window.kind) " " (window.label) ", " (text::moment(window.begin)) " to "
-                        (text::moment(window.end))
-                    }
+                    title { (window.kind) " " (window.label) ", " (text::period(window.begin, window.end)) }
                 }
             }
         }
@@ -78,11 +90,20 @@ impl Frame {
     }
 }
 
-/// Draws a labelled horizontal line.
-pub(super) fn level(y: f64, label: &str) -> Markup {
+/// The height and the label of a horizontal line.
+pub(super) type Level = (f64, String);
+
+/// Draws labelled horizontal lines.
+pub(super) fn grid(levels: &[Level]) -> Markup {
     html! {
-        line x1="0" x2="100%" y1=(n(y)) y2=(n(y)) {}
-        text dx="-6" y=(n(y + 3.5)) text-anchor="end" { (label) }
+        @if !levels.is_empty() {
+            g.grid aria-hidden="true" {
+                @for (y, label) in levels {
+                    line x1="0" x2="100%" y1=(n(*y)) y2=(n(*y)) {}
+                    text dx="-6" y=(n(y + 3.5)) text-anchor="end" { (label) }
+                }
+            }
+        }
     }
 }
 
@@ -106,13 +127,9 @@ pub(super) fn stretched(frame: &Frame, paths: &Markup) -> Markup {
     }
 }
 
-/// Wraps the content of a plot in an SVG element.
-pub(super) fn plot(height: f64, title: &str, body: &Markup) -> Markup {
-    html! {
-        svg.plot height=(n(height)) role="img" aria-label=(title) {
-            (body)
-        }
-    }
+/// Wraps the content of a plot in an SVG element, which ends below its `last` frame.
+pub(super) fn plot(last: &Frame, title: &str, body: &Markup) -> Markup {
+    html! { svg.plot height=(n(last.bottom() + BOTTOM)) role="img" aria-label=(title) { (body) } }
 }
 
 /// Formats a coordinate with at most two decimals.
@@ -143,16 +160,7 @@ fn round_step(span: u64, most: u64) -> u64 {
 
 /// Formats a time with as many decimals as the step between labels requires.
 fn tick_label(ns: u64, step: u64) -> String {
-    let decimals = match step {
-        1_000_000_000.. => 0,
-        100_000_000.. => 1,
-        10_000_000.. => 2,
-        1_000_000.. => 3,
-        100_000.. => 4,
-        10_000.. => 5,
-        1_000.. => 6,
-        _ => 9,
-    };
+    let decimals = if step < 1_000 { 9 } else { 9_usize.saturating_sub(step.ilog10() as usize) };
     format!("{:.decimals$} s", ns as f64 / 1e9)
 }
 

@@ -4,11 +4,12 @@
 //! Offsets range from milliseconds to minutes in both directions, so the scale is logarithmic on
 //! both sides and linear below a millisecond.
 
-use super::axis::{self, BOTTOM, Frame, n, percent};
+use super::axis::{self, Frame, n, percent};
+use super::parts::Hues;
 use super::{Sources, text};
-use crate::plan::nemesis::windows::{self, FaultEvent, HUES, Window};
+use crate::plan::nemesis::windows::{self, FaultEvent, Window};
 use maud::{Markup, html};
-use quorate_checkers::history::{Event, Process};
+use quorate_checkers::history::Event;
 use quorate_targets::clock_fault::ClockFault;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -70,9 +71,7 @@ impl Piece {
                 text::span(period)
             );
         }
-        let (begin, end) = (text::moment(self.begin), text::moment(self.end));
-        let _ = write!(words, ", {begin} to {end}");
-        words
+        format!("{words}, {}", text::period(self.begin, self.end))
     }
 }
 
@@ -82,18 +81,12 @@ pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Mar
     if pieces.is_empty() {
         return html! {};
     }
-    let mut nodes: BTreeMap<&str, usize> = BTreeMap::new();
-    for piece in &pieces {
-        let next = nodes.len() % HUES;
-        nodes.entry(&piece.node).or_insert(next);
-    }
+    let nodes = Hues::of(pieces.iter().map(|piece| piece.node.as_str()));
     html! {
         figure {
             figcaption {
                 "Clock offsets from the correct time"
-                span.key {
-                    @for (node, hue) in &nodes { span { i class={ "swatch kind" (hue) } {} (text::label(node)) } }
-                }
+                (nodes.key())
                 span.quiet { "logarithmic scale; clocks without a line were correct" }
             }
             (plot(&pieces, &nodes, windows, end))
@@ -101,7 +94,7 @@ pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Mar
     }
 }
 
-fn plot(pieces: &[Piece], nodes: &BTreeMap<&str, usize>, windows: &[Window], end: u64) -> Markup {
+fn plot(pieces: &[Piece], nodes: &Hues<'_>, windows: &[Window], end: u64) -> Markup {
     let frame = Frame { top: 8.0, height: 170.0, begin: 0, end };
     let all = || pieces.iter().flat_map(Piece::extremes);
     let decades = |offset: Option<i64>| offset.map_or(0.0, |offset| scaled(offset).abs().ceil());
@@ -112,24 +105,14 @@ fn plot(pieces: &[Piece], nodes: &BTreeMap<&str, usize>, windows: &[Window], end
     let y = move |offset: i64| zero - scaled(offset) * unit;
     let shades: Vec<Window> =
         windows.iter().filter(|window| window.kind == "clock").cloned().collect();
-    html! {
-        (axis::plot(frame.bottom() + BOTTOM, "How far each node's clock was ahead, over time", &html! {
-            (frame.bands(&shades))
-            g.grid aria-hidden="true" {
-                @for decade in -(down as i32)..=(up as i32) {
-                    (axis::level(zero - f64::from(decade) * unit, &decade_label(decade)))
-                }
-            }
-            (frame.times())
-            @for piece in pieces {
-                @let hue = nodes.get(piece.node.as_str()).copied().unwrap_or(0);
-                g class={ "clock kind" (hue) } {
-                    title { (piece.describe()) }
-                    (drawn(&frame, piece, &y))
-                }
-            }
-        }))
-    }
+    let level = |decade| (zero - f64::from(decade) * unit, decade_label(decade));
+    let levels: Vec<_> = (-(down as i32)..=(up as i32)).map(level).collect();
+    let lines = html! {
+        @for piece in pieces {
+            g class={ "clock " (nodes.class(&piece.node)) } { title { (piece.describe()) } (drawn(&frame, piece, &y)) }
+        }
+    };
+    frame.plot("How far each node's clock was ahead, over time", &shades, &levels, &lines)
 }
 
 fn drawn(frame: &Frame, piece: &Piece, y: &impl Fn(i64) -> f64) -> Markup {
@@ -204,7 +187,7 @@ fn offset_label(offset: i64) -> String {
 fn pieces(sources: &Sources<'_>, end: u64) -> Vec<Piece> {
     let (mut done, mut open) = (Vec::new(), BTreeMap::<String, Piece>::new());
     let mut announced: Option<&Event> = None;
-    for event in sources.history.events().iter().filter(|event| event.process == Process::Nemesis) {
+    for event in sources.history.nemesis() {
         if done.len() >= PIECES_MAX {
             break;
         }

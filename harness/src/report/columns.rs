@@ -11,7 +11,8 @@
 //! event. Texts longer than [`TEXT_MAX`] are truncated, with a note that refers to the history
 //! file.
 
-use quorate_checkers::history::{Event, EventType, History, OpIndex, OpView, Process};
+use super::ops;
+use quorate_checkers::history::{Event, History, OpView, Process};
 use quorate_checkers::value::Value;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,9 +32,7 @@ pub(super) const COLUMNS: [&str; 13] = [
 
 /// The bits of the column `flags`; the lowest two are the outcome.
 mod flag {
-    pub(super) const OK: u64 = 0;
-    pub(super) const FAIL: u64 = 1;
-    pub(super) const INFO: u64 = 2;
+    /// The outcome of an operation without a completion.
     pub(super) const OPEN: u64 = 3;
     /// The completion repeats the key.
     pub(super) const KEY: u64 = 4;
@@ -91,22 +90,14 @@ pub(super) fn encode(history: &History, threads: u64) -> (Names, Vec<u8>) {
         Process::Nemesis => None,
     };
     let lanes: BTreeSet<u64> = history.ops().filter_map(thread).collect();
-    let mut encoder = Encoder {
-        threads,
-        lanes: lanes.into_iter().collect(),
-        columns: Default::default(),
-        f: Table::default(),
-        keys: Table::default(),
-        nodes: Table::default(),
-        texts: Table::default(),
-        last: (0, 0),
-    };
+    let mut encoder = Encoder { threads, lanes: lanes.into_iter().collect(), ..Encoder::default() };
     for op in history.ops() {
         encoder.push(&op);
     }
     encoder.finish(history.operations().len())
 }
 
+#[derive(Default)]
 struct Encoder {
     threads: u64,
     lanes: Vec<u64>,
@@ -142,9 +133,7 @@ impl Encoder {
             output,
             error,
         ];
-        for (column, number) in self.columns.iter_mut().zip(row) {
-            varint(column, number);
-        }
+        push_row(&mut self.columns, row);
         self.last = (index, time);
     }
 
@@ -157,12 +146,7 @@ impl Encoder {
             let error = extra.map_or(0, |text| self.text(&text));
             return (flag::OPEN | extra_flag, 0, 0, 0, error);
         };
-        let mut flags = extra_flag
-            | match event.kind {
-                EventType::Ok => flag::OK,
-                EventType::Fail => flag::FAIL,
-                EventType::Info | EventType::Invoke => flag::INFO,
-            };
+        let mut flags = extra_flag | ops::outcome(op) as u64;
         let span = event.time.0 - op.invoke.time.0;
         let gap = u64::from(event.index.0 - op.invoke.index.0);
         let error = match (&event.error, extra) {
@@ -279,7 +263,14 @@ pub(super) fn zigzag(n: i64) -> u64 {
     ((n << 1) ^ (n >> 63)) as u64
 }
 
-pub(super) fn varint(out: &mut Vec<u8>, mut number: u64) {
+/// Appends a number to each column.
+pub(super) fn push_row<const N: usize>(columns: &mut [Vec<u8>; N], row: [u64; N]) {
+    for (column, number) in columns.iter_mut().zip(row) {
+        varint(column, number);
+    }
+}
+
+fn varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
         number >>= 7;
@@ -297,10 +288,8 @@ pub(super) struct Mark {
 
 /// Returns the first `max` nemesis events.
 pub(super) fn marks(history: &History, max: usize) -> Vec<Mark> {
-    let mark = |event: &Event| {
-        let OpIndex(index) = event.index;
-        Mark { index, time: event.time.0, text: whole(event) }
-    };
+    let mark =
+        |event: &Event| Mark { index: event.index.0, time: event.time.0, text: whole(event) };
     history.nemesis().take(max).map(mark).collect()
 }
 

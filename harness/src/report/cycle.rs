@@ -76,13 +76,6 @@ impl StepRole<'_> {
     }
 }
 
-/// The reason why one transaction precedes the next.
-struct Edge {
-    kind: String,
-    text: String,
-    key: Option<String>,
-}
-
 /// Renders the cycle; returns nothing if the anomaly has none.
 pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
     let Some((mut members, edges)) = read(history, anomaly) else { return html! {} };
@@ -93,7 +86,7 @@ pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
             @if members.len() <= DRAWN_MAX {
                 div.cycle tabindex="0" role="group"
                     aria-label="The cycle as a graph. The arrow keys follow its edges; the list below describes them in words." {
-                    (drawing(&members, &edges, height))
+                    (drawing(&members, edges, height))
                 }
             }
             ol.cycle-steps {
@@ -134,7 +127,7 @@ fn kind_words(kind: &str) -> String {
     text.to_owned()
 }
 
-fn read<'a>(history: &'a History, anomaly: &Anomaly) -> Option<(Vec<Member<'a>>, Vec<Edge>)> {
+fn read<'a>(history: &'a History, anomaly: &'a Anomaly) -> Option<(Vec<Member<'a>>, &'a [Step])> {
     let Cycle { cycle: events, names, steps } = anomaly.evidence.cycle.as_ref()?;
     if steps.is_empty() || events.len() != steps.len() + 1 {
         return None;
@@ -151,13 +144,7 @@ fn read<'a>(history: &'a History, anomaly: &Anomaly) -> Option<(Vec<Member<'a>>,
         let lines = op.map_or_else(Vec::new, |op| lines(&op, &roles));
         Member { name, event, op, lines, x: 0.0, y: 0.0 }
     });
-    let words = |key: &Json| key.as_str().map_or_else(|| key.to_string(), str::to_owned);
-    let edges = steps.iter().map(|step| Edge {
-        kind: step.kind.clone(),
-        text: step.text.clone(),
-        key: step.key.as_ref().map(words),
-    });
-    Some((members.collect(), edges.collect()))
+    Some((members.collect(), steps))
 }
 
 /// Returns the lines for a transaction, one per micro-operation. Those that matter for the cycle
@@ -240,7 +227,7 @@ fn width(boxes: usize) -> f64 {
     if boxes <= 2 { PAIR_WIDTH } else { WIDTH }
 }
 
-fn drawing(members: &[Member<'_>], edges: &[Edge], height: f64) -> Markup {
+fn drawing(members: &[Member<'_>], edges: &[Step], height: f64) -> Markup {
     let width = width(members.len());
     html! {
         svg.graph viewBox={ "0 0 " (width) " " (n(height)) } width=(width) height=(n(height)) role="group" aria-label="Transactions and the edges between them" {
@@ -275,7 +262,7 @@ fn node(member: &Member<'_>) -> Markup {
 
 /// Draws a curved arrow from one box to another, with its kind and key. The full explanation
 /// appears on hover or focus.
-fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Edge, count: usize, height: f64) -> Markup {
+fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Step, count: usize, height: f64) -> Markup {
     let (mx, my) = (f64::midpoint(from.x, to.x), f64::midpoint(from.y, to.y));
     let (dx, dy) = (to.x - from.x, to.y - from.y);
     let length = dx.hypot(dy).max(1.0);
@@ -287,16 +274,16 @@ fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Edge, count: usize, height: 
     let begin = edge_of_box(from, control);
     let end = edge_of_box(to, control);
     let class = format!("edge why-{}", class_of(&edge.kind));
-    let on = edge
-        .key
-        .as_ref()
-        .map_or_else(String::new, |key| format!(" {}", text::cut(&text::visible(key), 12)));
+    let key = edge.key.clone().map(|key| text::visible(&text::plain(&key.into())));
+    let on = key.map_or_else(String::new, |key| format!(" {}", text::cut(&key, 12)));
+    let point = |(x, y)| format!("{} {}", n(x), n(y));
+    let curve = format!("M{}Q{} {}", point(begin), point(control), point(end));
     let label = (mx + sx * bow * 0.62, my + sy * bow * 0.62 + 4.0);
     html! {
         g class=(class) {
             title { (from.name) " → " (to.name) ": " (text::visible(&text::cut(&edge.text, 600))) }
-            path.hit d={ "M" (n(begin.0)) " " (n(begin.1)) "Q" (n(control.0)) " " (n(control.1)) " " (n(end.0)) " " (n(end.1)) } {}
-            path.way d={ "M" (n(begin.0)) " " (n(begin.1)) "Q" (n(control.0)) " " (n(control.1)) " " (n(end.0)) " " (n(end.1)) } {}
+            path.hit d=(curve) {}
+            path.way d=(curve) {}
             (head(control, end))
             text.edge-label x=(n(label.0)) y=(n(label.1)) text-anchor="middle" { (text::label(&edge.kind)) (on) }
         }

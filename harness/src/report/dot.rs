@@ -1,7 +1,7 @@
 //! Exports histories as Graphviz graphs: the dependencies between transactions, or the order of a
 //! register's values. Cycles are red.
 
-use crate::text;
+use crate::text::{self, plain};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_checkers::graph::{Arc, Graph, components};
@@ -10,7 +10,6 @@ use quorate_checkers::linearizable::{NoOrder, Precedence};
 use quorate_checkers::transactions::{
     Dependency, DependencyKind, KeyRules, dependencies, is_transactional,
 };
-use quorate_checkers::value::Value;
 use std::fmt::Write;
 
 /// The maximum length of a text in characters.
@@ -141,11 +140,6 @@ fn register(
 
 fn describe(op: &OpView<'_>) -> String {
     format!("{} at index {}", op.f(), op.invoke.index)
-}
-
-/// Formats a value; strings have no quotes.
-fn plain(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Returns lines as one quoted string of the DOT language, with special characters escaped.

@@ -9,7 +9,6 @@ use flate2::write::DeflateEncoder;
 use maud::{Markup, PreEscaped, html};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
-use std::fmt::Write as _;
 use std::io::Write;
 
 /// Embeds JSON in a data block that scripts find by its id. The browser never executes it. `<`,
@@ -18,26 +17,9 @@ pub(crate) fn json(id: &str, value: &impl Serialize) -> Markup {
     // The embedded types consist of maps, lists, strings and numbers, which always have a JSON
     // form.
     let text = serde_json::to_string(value).unwrap_or_else(|_| "null".into());
-    html! { script id=(id) type="application/json" { (PreEscaped(escape(&text))) } }
-}
-
-fn escape(json: &str) -> String {
-    let mut out = String::with_capacity(json.len());
-    for c in json.chars() {
-        match c {
-            '<' => out.push_str("\\u003c"),
-            '>' => out.push_str("\\u003e"),
-            '&' => out.push_str("\\u0026"),
-            c if text::is_invisible(c) && c != '\n' => {
-                for unit in c.encode_utf16(&mut [0; 2]) {
-                    // Writing to a string cannot fail.
-                    let _ = write!(out, "\\u{unit:04x}");
-                }
-            }
-            c => out.push(c),
-        }
-    }
-    out
+    let text = text::visible_json(&text);
+    let text = text.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026");
+    html! { script id=(id) type="application/json" { (PreEscaped(text)) } }
 }
 
 /// Embeds bytes in a data block, deflated and in base64.

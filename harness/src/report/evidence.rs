@@ -1,9 +1,9 @@
 //! Shows a checker's evidence: the longest valid order of operations step by step, and the rest
 //! as JSON.
 
-use super::{ops, text};
+use super::{ops, parts, text};
 use maud::{Markup, html};
-use quorate_checkers::evidence::{Alternative, LinearizedOperation, LongestPrefix, Operation};
+use quorate_checkers::evidence::{Alternative, LinearizedOperation, Operation};
 use quorate_checkers::history::{History, OpIndex, OpView};
 use quorate_checkers::verdict::Anomaly;
 use serde_json::Value as Json;
@@ -54,11 +54,6 @@ fn linearized(anomaly: &Anomaly) -> &[LinearizedOperation] {
     anomaly.evidence.longest_prefix.as_ref().map_or(&[], |dead_end| &dead_end.linearized)
 }
 
-/// Returns the invocations that the checker blames.
-pub(super) fn failing_ops(anomaly: &Anomaly) -> Vec<u32> {
-    anomaly.evidence.operation.iter().map(|operation| operation.index).collect()
-}
-
 /// Returns the operations for an anomaly's picture. If it has few of its own, the last ones of
 /// the longest order and those that were still open are added.
 pub(super) fn neighbours<'a>(
@@ -94,15 +89,6 @@ pub(super) fn neighbours<'a>(
     drawn.into_values().collect()
 }
 
-/// Shows the longest valid order step by step, and why it ends, if the evidence contains it.
-pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
-    html! {
-        @if let Some(dead_end) = &anomaly.evidence.longest_prefix {
-            (linearization(history, anomaly, dead_end))
-        }
-    }
-}
-
 /// Shows all the evidence of the checker.
 pub(super) fn whole(anomaly: &Anomaly) -> Markup {
     // Convert to a value first, which sorts the names.
@@ -127,7 +113,9 @@ fn pretty(json: &Json) -> String {
     format!("{kept}\n… {} bytes in all; verdict.json has the rest", text.len())
 }
 
-fn linearization(history: &History, anomaly: &Anomaly, dead_end: &LongestPrefix) -> Markup {
+/// Shows the longest valid order step by step, and why it ends, if the evidence contains it.
+pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
+    let Some(dead_end) = &anomaly.evidence.longest_prefix else { return html! {} };
     let (earlier, steps) = (dead_end.linearized_earlier, &dead_end.linearized);
     let skipped = steps.len().saturating_sub(STEPS_MAX);
     let total = earlier + steps.len();
@@ -144,7 +132,7 @@ fn linearization(history: &History, anomaly: &Anomaly, dead_end: &LongestPrefix)
             }
             div.scroll.steps tabindex="0" role="group" aria-label="the linearization, step by step" {
                 table {
-                    thead { tr { th scope="col" { "step" } th scope="col" { "operation" } th scope="col" { "client" } th scope="col" { "began" } th scope="col" { "ended" } th scope="col" { "state after it" } } }
+                    (parts::head(&["step", "operation", "client", "began", "ended", "state after it"]))
                     tbody {
                         @for (at, step) in steps.iter().enumerate().skip(skipped) {
                             (step_row(history, &step.operation, &(earlier + at + 1).to_string(), Some(&step.state), ""))

@@ -1,7 +1,8 @@
 //! The facts of a run: results of the checkers, statistics of the operations, the plan, and the
 //! files.
 
-use super::{Sources, latency, ops, text};
+use super::{Sources, ops, parts, text};
+use crate::checking::share;
 use crate::plan::Plan;
 use crate::plan::duration;
 use crate::run::results::file;
@@ -34,19 +35,14 @@ pub(super) fn section(sources: &Sources<'_>) -> Markup {
 }
 
 fn word(valid: Valid) -> Markup {
-    let (class, word) = match valid {
-        Valid::True => ("valid", "valid"),
-        Valid::False => ("invalid", "invalid"),
-        Valid::Unknown => ("unknown", "unknown"),
-    };
-    html! { span class={ "tag " (class) } { (word) } }
+    html! { span class={ "tag " (text::verdict(valid)) } { (text::verdict(valid)) } }
 }
 
 fn checkers(sources: &Sources<'_>) -> Markup {
     html! {
         div.scroll {
             table.checkers {
-                thead { tr { th scope="col" { "checker" } th scope="col" { "verdict" } th scope="col" { "decided by" } th scope="col" { "why" } th scope="col" { "details" } } }
+                (parts::head(&["checker", "verdict", "decided by", "why", "details"]))
                 tbody {
                     @for (name, report) in &sources.verdict.checkers {
                         tr {
@@ -90,25 +86,19 @@ fn operations(sources: &Sources<'_>) -> Markup {
     let mut by_f: BTreeMap<&str, ([usize; 3], Vec<u64>)> = BTreeMap::new();
     for op in sources.history.ops() {
         let (counts, spans) = by_f.entry(op.f().as_str()).or_default();
-        match (op.outcome, ops::end(&op)) {
-            (EventType::Ok, Some(end)) => {
-                counts[0] += 1;
-                spans.push(end - ops::start(&op));
-            }
-            (EventType::Fail, _) => counts[1] += 1,
-            _ => counts[2] += 1,
-        }
+        counts[ops::outcome(&op)] += 1;
+        spans.extend(ops::latency(&op).filter(|_| op.outcome == EventType::Ok));
     }
     for (_, spans) in by_f.values_mut() {
         spans.sort_unstable();
     }
-    let quantile = |spans: &[u64], q| latency::quantile(spans, q).map_or("—".into(), text::span);
+    let quantile = |spans: &[u64], q| share::quantile(spans, q).map_or("—".into(), text::span);
     html! {
         @if !by_f.is_empty() {
             h3 { "Operations" }
             div.scroll {
                 table {
-                    thead { tr { @for name in ["operation", "ok", "fail", "info", "median", "99 %", "longest"] { th scope="col" { (name) } } } }
+                    (parts::head(&["operation", "ok", "fail", "info", "median", "99 %", "longest"]))
                     tbody {
                         @for (f, (counts, spans)) in &by_f {
                             tr {
@@ -136,7 +126,7 @@ fn command(command: &str) -> Markup {
 
 fn plan(plan: &Plan) -> Markup {
     let rate = if plan.rate > 0.0 { format!("{}/s", plan.rate) } else { "unlimited".into() };
-    let bugs: Vec<String> = plan.bugs.iter().map(name_of).collect();
+    let bugs: Vec<String> = plan.bugs.iter().map(|bug| bug.name().to_owned()).collect();
     let options: Vec<String> = plan
         .target_options
         .iter()
@@ -164,15 +154,6 @@ fn plan(plan: &Plan) -> Markup {
                 div { dt { (name) } dd { (text::cut(&text::visible(value), 400)) } }
             }
         }
-    }
-}
-
-/// Returns the name of a value as in `plan.json`.
-fn name_of(value: &impl serde::Serialize) -> String {
-    match serde_json::to_value(value) {
-        Ok(Json::String(name)) => name,
-        Ok(other) => other.to_string(),
-        Err(_) => "?".into(),
     }
 }
 

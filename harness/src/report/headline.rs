@@ -1,21 +1,17 @@
 //! The top of the report: the verdict in one sentence, and the most important numbers.
 
-use super::{Sources, ops, text};
+use super::{Sources, text};
 use crate::checking::headline;
-use crate::plan::nemesis::windows::Window;
+use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
 use quorate_checkers::history::EventType;
-use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
 
 /// Renders the top of the page.
 pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
     let plan = sources.plan;
-    let (class, word) = match sources.verdict.valid {
-        Valid::True => ("valid", "Valid"),
-        Valid::False => ("invalid", "Invalid"),
-        Valid::Unknown => ("unknown", "Unknown"),
-    };
+    let class = text::verdict(sources.verdict.valid);
+    let word = class[..1].to_uppercase() + &class[1..];
     html! {
         header class={ "top " (class) } {
             p.eyebrow {
@@ -72,7 +68,7 @@ fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                     dd { (text::thousands(n as u64)) small { (share(n)) } }
                 }
             }
-            div { dt { "duration" } dd { (text::span(ops::end_of(sources.history))) } }
+            div { dt { "duration" } dd { (text::span(windows::end_of(sources.history))) } }
             @if faults.is_empty() { div { dt { "faults" } dd { "none" } } }
             @for (kind, n) in &faults {
                 @let hue = windows.iter().find(|w| w.kind == **kind).map_or(0, |w| w.hue);

@@ -3,7 +3,7 @@
 use crate::plan::nemesis::Inactivity;
 use crate::plan::nemesis::windows::{self, FaultEvent};
 use crate::text;
-use quorate_checkers::history::{History, Process};
+use quorate_checkers::history::History;
 use std::collections::BTreeMap;
 
 /// A period in which a node was down or paused; `end` is `None` if it did not come back.
@@ -17,7 +17,7 @@ pub(super) struct Gap {
 /// Returns for each node the periods in which it was down or paused, in order of time.
 pub(super) fn of(history: &History) -> BTreeMap<String, Vec<Gap>> {
     let mut gaps_by_node: BTreeMap<String, Vec<Gap>> = BTreeMap::new();
-    let nemesis = history.events().iter().filter(|event| event.process == Process::Nemesis);
+    let nemesis = history.nemesis();
     for event in nemesis.filter(|event| windows::outcome(event) == Some("installed")) {
         let (kind, begins) = match windows::fault_event(&event.f) {
             FaultEvent::Begins(kind) => (kind, true),

@@ -5,10 +5,11 @@
 //! message is drawn only if its link has not carried one of the same form since the sender or the
 //! receiver last changed. This rule does not depend on the protocol.
 
+use super::arrows::{LEFT, Scene, request_kind};
 use super::compressed_axis::CompressedAxis;
 use super::inactivity;
-use super::scene::{Kinds, LEFT, Scene};
-use super::{Sources, arrows, lanes, legend, text};
+use super::statuses::Role;
+use super::{Sources, arrows, ops, parts, statuses, text};
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::Window;
 use crate::run::messages::{Fate, Message};
@@ -22,6 +23,8 @@ const AROUND_MAX: usize = 110;
 const AROUND_MIN: usize = 24;
 /// The maximum number of messages drawn for a whole run.
 const WHOLE_MAX: usize = 260;
+/// The maximum number of operations in a diagram.
+const OPS_MAX: usize = 40;
 /// The maximum width of a diagram. The page scrolls diagrams that are wider than itself.
 const WIDTH_MAX: f64 = 5_600.0;
 
@@ -84,14 +87,16 @@ fn figure<'a>(
     let turns = inactive.values().flatten().flat_map(|gap| [Some(gap.begin), gap.end]).flatten();
     let turns = turns.filter(|at| (first..=last).contains(at)).map(|at| (at, at));
     let all: Vec<(u64, u64)> = spans.iter().copied().chain(turns).collect();
+    let is_open =
+        |op: &OpView<'_>| ops::start(op) <= last && ops::end(op).is_none_or(|end| end >= first);
     let scene = Scene {
         nodes: participants(sources, &messages),
-        kinds: Kinds::of(&messages),
-        ops: lanes::within(ops, first, last),
+        kinds: parts::Hues::of(messages.iter().map(|message| request_kind(&message.kind))),
+        ops: ops.into_iter().filter(is_open).take(OPS_MAX).collect(),
         time: CompressedAxis::new(&all, LEFT, WIDTH_MAX),
         messages,
         inactive,
-        statuses: sources.statuses,
+        roles: statuses::roles(sources.statuses, u64::MAX),
         windows,
     };
     html! {
@@ -99,7 +104,7 @@ fn figure<'a>(
             figcaption.quiet {
                 span { "Time runs from left to right, to scale. Gaps in the lines are periods without new messages." }
                 (scene.kinds.key())
-                (legend::fault_key(windows))
+                (parts::fault_key(windows))
             }
             div.lamport tabindex="0" role="group"
                 aria-label="Messages between the nodes. The arrow keys step through them; a table of them follows." {
@@ -181,12 +186,9 @@ fn without_repetitions<'a>(sources: &Sources<'_>, messages: &[&'a Message]) -> V
 fn changes(sources: &Sources<'_>) -> Vec<(u64, String)> {
     let mut changes: Vec<(u64, String)> = Vec::new();
     let mut last: BTreeMap<&str, (&str, u64)> = BTreeMap::new();
-    for line in sources.statuses {
-        for (node, status) in &line.nodes {
-            let now = (status.role.as_str(), status.term);
-            if last.insert(node, now).is_some_and(|before| before != now) {
-                changes.push((line.time, node.clone()));
-            }
+    for Role { node, begin, role, term, .. } in statuses::roles(sources.statuses, u64::MAX) {
+        if last.insert(node, (role, term)).is_some_and(|before| before != (role, term)) {
+            changes.push((begin, node.to_owned()));
         }
     }
     for (node, gaps) in inactivity::of(sources.history) {
@@ -199,21 +201,11 @@ fn changes(sources: &Sources<'_>) -> Vec<(u64, String)> {
 
 /// Renders the messages as a table, for readers who cannot see the drawing.
 fn table(messages: &[&Message]) -> Markup {
+    let columns = ["sent", "from", "to", "kind", "outcome", "latency", "content"];
     html! {
         details {
             summary { "Table of messages" }
-            div.scroll.steps {
-                table {
-                    thead {
-                        tr {
-                            @for name in ["sent", "from", "to", "kind", "outcome", "latency", "content"] {
-                                th scope="col" { (name) }
-                            }
-                        }
-                    }
-                    tbody { @for message in messages { (row(message)) } }
-                }
-            }
+            div.scroll.steps { (parts::table(&columns, messages.iter().copied().map(row))) }
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Plots latencies over time on a logarithmic scale: all operations, and the quantiles of the
 //! successful ones.
 
-use super::axis::{self, BOTTOM, Frame, n};
+use super::axis::{self, Frame, Level, n};
 use super::{ops, text};
+use crate::checking::share::quantile;
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::history::{EventType, History};
@@ -45,31 +46,21 @@ impl Scale {
         frame.bottom() - at.clamp(0.0, 1.0) * frame.height
     }
 
-    fn levels(self, frame: &Frame) -> Markup {
-        html! {
-            g class="grid" aria-hidden="true" {
-                @for decade in self.low..=self.high {
-                    @let ns = 10u64.saturating_pow(decade);
-                    (axis::level(self.y(frame, ns), &text::span(ns)))
-                }
-            }
-        }
+    fn levels(self, frame: &Frame) -> Vec<Level> {
+        let decades = (self.low..=self.high).map(|decade| 10u64.saturating_pow(decade));
+        decades.map(|ns| (self.y(frame, ns), text::span(ns))).collect()
     }
-}
-
-fn spans(history: &History) -> impl Iterator<Item = u64> {
-    history.ops().filter_map(|op| Some(ops::end(&op)? - ops::start(&op)))
 }
 
 /// Plots every operation that ended, with a panel for each kind, coloured by outcome.
 pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Markup {
-    let scale = Scale::of(spans(history));
+    let scale = Scale::of(history.ops().filter_map(|op| ops::latency(&op)));
     let panels = panels(history);
     let last = panels.values().copied().max().unwrap_or(0);
     let frames: Vec<Frame> = (0..=last)
         .map(|at| Frame { top: 18.0 + at as f64 * (PANEL + GAP), height: PANEL, begin: 0, end })
         .collect();
-    let mut cells: BTreeMap<(u8, u32, u32), (u32, usize)> = BTreeMap::new();
+    let mut cells: BTreeMap<(usize, u32, u32), u32> = BTreeMap::new();
     for op in history.ops() {
         let (Some(done), Some(panel)) = (ops::end(&op), panels.get(op.f().as_str())) else {
             continue;
@@ -77,16 +68,16 @@ pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Markup {
         let frame = &frames[*panel];
         let x = frame.x(ops::start(&op)) / CELL.0;
         let y = scale.y(frame, done - ops::start(&op)) / CELL.1;
-        cells.entry((rank(op.outcome), x as u32, y as u32)).or_insert((0, *panel)).0 += 1;
+        *cells.entry((ops::outcome(&op), x as u32, y as u32)).or_default() += 1;
     }
     let titles = titles(&panels, last);
     axis::plot(
-        frames[last].bottom() + BOTTOM,
+        &frames[last],
         "Latency of every operation over time, logarithmic, coloured by outcome",
         &html! {
             @for (frame, title) in frames.iter().zip(&titles) {
                 (frame.bands(windows))
-                (scale.levels(frame))
+                (axis::grid(&scale.levels(frame)))
                 (axis::heading(frame, &text::label(title)))
             }
             (frames[last].times())
@@ -113,28 +104,19 @@ fn titles(panels: &BTreeMap<&str, usize>, last: usize) -> Vec<String> {
     (0..=last).map(|at| text::list(&named(at))).collect()
 }
 
-fn rank(outcome: EventType) -> u8 {
-    match outcome {
-        EventType::Ok | EventType::Invoke => 0,
-        EventType::Fail => 1,
-        EventType::Info => 2,
-    }
-}
-
 /// Draws the marks, as one path for each outcome and shade.
-fn marks(cells: &BTreeMap<(u8, u32, u32), (u32, usize)>) -> Markup {
-    let mut paths: BTreeMap<(u8, u32), String> = BTreeMap::new();
-    for ((outcome, x, y), (count, _)) in cells {
+fn marks(cells: &BTreeMap<(usize, u32, u32), u32>) -> Markup {
+    let mut paths: BTreeMap<(usize, u32), String> = BTreeMap::new();
+    for ((outcome, x, y), count) in cells {
         let dark = count.ilog(4).min(2);
         let path = paths.entry((*outcome, dark)).or_default();
         let (x, y) = (f64::from(*x) * CELL.0, f64::from(*y) * CELL.1);
         // Writing to a string cannot fail.
         let _ = write!(path, "M{} {}h.34v3h-.34z", n(x), n(y));
     }
-    let names = ["ok", "fail", "info"];
     html! {
         @for ((outcome, dark), path) in &paths {
-            path class={ "mark " (names[usize::from(*outcome)]) " dark" (dark) } d=(path) {}
+            path class={ "mark " (ops::OUTCOMES[*outcome]) " dark" (dark) } d=(path) {}
         }
     }
 }
@@ -168,31 +150,18 @@ pub(super) fn quantiles(history: &History, windows: &[Window], end: u64) -> Mark
         }
         path
     };
-    axis::plot(
-        frame.bottom() + BOTTOM,
-        "Quantiles of the latency of successful operations over time, logarithmic",
-        &html! {
-            (frame.bands(windows))
-            (scale.levels(&frame))
-            (frame.times())
-            (axis::stretched(&frame, &html! {
-                @for (at, (q, name)) in QUANTILES.iter().enumerate() {
-                    path class={ "line q" (at) } d=(line(*q)) { title { (name) } }
-                }
-            }))
-        },
-    )
+    let lines = html! {
+        @for (at, (q, name)) in QUANTILES.iter().enumerate() {
+            path class={ "line q" (at) } d=(line(*q)) { title { (name) } }
+        }
+    };
+    let title = "Quantiles of the latency of successful operations over time, logarithmic";
+    frame.plot(title, windows, &scale.levels(&frame), &axis::stretched(&frame, &lines))
 }
 
 /// Returns the CSS classes and names of the quantiles for the legend.
 pub(super) fn quantile_key() -> Vec<(String, String)> {
     QUANTILES.iter().enumerate().map(|(at, (_, name))| (format!("q{at}"), (*name).into())).collect()
-}
-
-/// Returns the smallest element that at least a share `q` of the elements does not exceed.
-pub(super) fn quantile(sorted: &[u64], q: f64) -> Option<u64> {
-    let rank = (q * sorted.len() as f64).ceil() as usize;
-    sorted.get(rank.saturating_sub(1)).copied()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! records when that was. Log lines are stamped with the machine's clock, even if a fault skews
 //! the clock that the node reads. A line without a time belongs to the one before.
 
-use super::text;
+use super::{arrows, parts, text};
 use crate::run::results::{self, Began, file};
 use anyhow::{Context, Result};
 use chrono::DateTime;
@@ -98,11 +98,11 @@ pub(super) fn around(lines: &[LogLine], (begin, end): (u64, u64)) -> Markup {
                 summary { "Node logs at that time (" (text::count(near.len(), "line")) ")" }
                 div.scroll.logs tabindex="0" role="group" aria-label="the nodes' logs, merged by time" {
                     table {
-                        thead { tr { th scope="col" { "time" } th scope="col" { "node" } th scope="col" { "line" } } }
+                        (parts::head(&["time", "node", "line"]))
                         tbody {
                             @for line in shown {
                                 tr class={ @if (begin..=end).contains(&line.time) { "during" } } {
-                                    td { (format!("{:.6} s", line.time as f64 / 1e9)) }
+                                    td { (arrows::moment(line.time)) }
                                     td { (text::label(&line.node)) }
                                     td.code { (text::visible(&line.text)) }
                                 }

@@ -1,7 +1,7 @@
 //! Shows which nodes could reach each other, over the whole run and around an anomaly.
 
-use super::axis::{self, BOTTOM, Frame, n, percent};
-use super::{Sources, text};
+use super::axis::{self, Frame, n, percent};
+use super::{Sources, parts, text};
 use crate::plan::nemesis::windows::Window;
 use crate::run::link_traffic::LinkTraffic;
 use maud::{Markup, html};
@@ -37,31 +37,21 @@ struct Piece {
 pub(super) fn figure(links: &[LinkTraffic], windows: &[Window], end: u64) -> Markup {
     let pairs = pairs(links);
     let frame = Frame { top: 4.0, height: pairs.len() as f64 * LANE, begin: 0, end };
+    let key = [
+        ("served", "messages arrived"),
+        ("info", "some were dropped"),
+        ("unserved", "all were dropped"),
+    ];
     html! {
         @if !pairs.is_empty() {
             figure {
-                figcaption {
-                    "Network: traffic between nodes"
-                    span.key {
-                        span { i.swatch.served {} "messages arrived" }
-                        span { i.swatch.info {} "some were dropped" }
-                        span { i.swatch.unserved {} "all were dropped" }
+                figcaption { "Network: traffic between nodes" (parts::key(key)) }
+                p.quiet { "The upper line of each pair shows traffic from the first node to the second." }
+                (frame.plot("Which nodes could reach which others", windows, &[], &html! {
+                    @for (at, (first, second)) in pairs.iter().enumerate() {
+                        (lane(&frame, frame.top + at as f64 * LANE, links, first, second))
                     }
-                }
-                p.quiet {
-                    "The upper line of each pair shows traffic from the first node to the second."
-                }
-                (axis::plot(
-                    frame.bottom() + BOTTOM,
-                    "Which nodes could reach which others",
-                    &html! {
-                        (frame.bands(windows))
-                        (frame.times())
-                        @for (at, (first, second)) in pairs.iter().enumerate() {
-                            (lane(&frame, frame.top + at as f64 * LANE, links, first, second))
-                        }
-                    },
-                ))
+                }))
             }
         }
     }
@@ -110,7 +100,7 @@ fn bar(frame: &Frame, y: f64, link: &LinkTraffic, piece: &Piece) -> Markup {
             width=(percent(frame.width(piece.begin, piece.end))) {
             title {
                 (text::label(&link.from)) " to " (text::label(&link.to)) ": " (words) ", "
-                (text::moment(piece.begin)) " to " (text::moment(piece.end))
+                (text::period(piece.begin, piece.end))
                 @if piece.stopped > 0 { ", " (text::count(piece.stopped as usize, "message")) " dropped" }
             }
         }
@@ -169,7 +159,7 @@ pub(super) fn around(sources: &Sources<'_>, (begin, end): (u64, u64)) -> Markup 
             div.scroll {
                 table.network {
                     caption {
-                        "Packets between the nodes, " (text::moment(begin)) " to " (text::moment(end))
+                        "Packets between the nodes, " (text::period(begin, end))
                     }
                     thead { tr { th scope="col" { "from" } @for (_, to) in &nodes { th scope="col" { "to " (text::label(to)) } } } }
                     tbody {

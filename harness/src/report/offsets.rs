@@ -1,8 +1,8 @@
 //! Plots how far logs like Kafka's were written and read over time, and describes what happened
 //! to lost messages.
 
-use super::axis::{self, BOTTOM, Frame, n};
-use super::{Sources, legend, ops, text};
+use super::axis::{self, Frame, n};
+use super::{Sources, ops, parts, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::checker;
@@ -61,12 +61,12 @@ pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Mar
     html! {
         @if let Some(last) = shown.len().checked_sub(1) {
             figure {
-                figcaption { "Offsets: how far each log was written and read" (legend::key(&names)) }
+                figcaption { "Offsets: how far each log was written and read" (parts::key(names)) }
                 @if logs.len() > shown.len() {
                     p.quiet { "The longest " (shown.len()) " of " (logs.len()) " logs." }
                 }
                 (axis::plot(
-                    frame(last).bottom() + BOTTOM,
+                    &frame(last),
                     "Offsets of the messages that were sent and polled over time",
                     &html! {
                         @for (at, (key, log)) in shown.iter().enumerate() {
@@ -138,10 +138,7 @@ fn panel(
     };
     html! {
         (frame.bands(windows))
-        g class="grid" aria-hidden="true" {
-            (axis::level(y(0), "0"))
-            (axis::level(y(top), &text::thousands(top.unsigned_abs())))
-        }
+        (axis::grid(&[(y(0), "0".into()), (y(top), text::thousands(top.unsigned_abs()))]))
         (axis::heading(frame, &title))
         (axis::stretched(frame, &html! {
             path class="line ok" d=(line(&log.sent)) { title { "acknowledged" } }
@@ -201,7 +198,7 @@ pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> 
                     @if got.len() > 1 { ", the first of " (text::count(got.len(), "poll")) }
                 }
             }
-            @for fault in legend::active(windows, when(&send), until) { li { (fault) } }
+            @for fault in parts::active(windows, when(&send), until) { li { (fault) } }
             @for Poll { op, first, last, .. } in missed.iter().take(MISSED_MAX) {
                 li {
                     (text::moment(when(op))) ": client " (op.process()) " polls log " (log) " at "

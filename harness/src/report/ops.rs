@@ -3,7 +3,19 @@
 use super::{cycle, text};
 use quorate_checkers::history::{Event, EventType, History, OpIndex, OpView};
 use quorate_checkers::value::Value;
-use std::collections::BTreeMap;
+
+/// The outcomes of operations, in the order of legends and tables.
+pub(super) const OUTCOMES: [&str; 3] = ["ok", "fail", "info"];
+
+/// Returns the position of an operation's outcome in [`OUTCOMES`].
+pub(super) fn outcome(op: &OpView<'_>) -> usize {
+    OUTCOMES.iter().position(|name| *name == op.outcome.as_str()).unwrap_or(2)
+}
+
+/// Returns how long an operation took, in nanoseconds.
+pub(super) fn latency(op: &OpView<'_>) -> Option<u64> {
+    Some(end(op)? - start(op))
+}
 
 /// Returns when an operation began, in nanoseconds.
 pub(super) fn start(op: &OpView<'_>) -> u64 {
@@ -55,26 +67,13 @@ pub(super) fn extent(shown: &[OpView<'_>], marks: &[&Event]) -> (u64, u64) {
     (begin.min(end), end)
 }
 
-/// Returns the time of the last event in nanoseconds, but at least 1.
-pub(super) fn end_of(history: &History) -> u64 {
-    history.events().last().map_or(1, |event| event.time.0.max(1))
-}
-
 /// Returns the operations that these events begin or complete, without duplicates and in order of
 /// time, and the events that belong to no operation (those of the nemesis).
 pub(super) fn around<'a>(
     history: &'a History,
     events: &[OpIndex],
 ) -> (Vec<OpView<'a>>, Vec<&'a Event>) {
-    let mut ops = BTreeMap::new();
-    let mut others = Vec::new();
-    for index in events.iter().filter(|index| (index.0 as usize) < history.events().len()) {
-        match history.op_at(*index) {
-            Some(op) => {
-                ops.insert(op.position, op);
-            }
-            None => others.push(history.event(*index)),
-        }
-    }
-    (ops.into_values().collect(), others)
+    let others = events.iter().filter(|index| history.op_at(**index).is_none());
+    let others = others.filter_map(|index| history.events().get(index.0 as usize));
+    (history.ops_at(events), others.collect())
 }

@@ -2,7 +2,7 @@
 //! The scripts fill the list and draw the selected order.
 
 use super::saga::Sagas;
-use super::{Sources, text};
+use super::{Sources, parts, text};
 use crate::terminal::summary;
 use maud::{Markup, html};
 use quorate_checkers::figures::OrderCounts;
@@ -37,6 +37,7 @@ fn ends(counts: &OrderCounts) -> Markup {
 
 /// Renders the empty list, which the scripts fill.
 fn list(sagas: &Sagas<'_>) -> Markup {
+    let columns = ["order", "customer", "item", "amount", "ended", "compensated", "began", "took"];
     html! {
         noscript { p.quiet { "The list of orders requires JavaScript." } }
         form.filter id="order-filter" role="search" aria-label="Filter orders" hidden {
@@ -60,16 +61,7 @@ fn list(sagas: &Sagas<'_>) -> Markup {
             button type="reset" { "Clear" }
         }
         div.scroll.listing id="order-list" role="group" aria-label="Orders. Use the arrow keys to select one and Enter to open it." tabindex="0" hidden {
-            table {
-                thead {
-                    tr {
-                        @for name in ["order", "customer", "item", "amount", "ended", "compensated", "began", "took"] {
-                            th scope="col" { (name) }
-                        }
-                    }
-                }
-                tbody {}
-            }
+            (parts::table(&columns, []))
         }
         p.quiet id="order-more" hidden {}
         div.panel id="saga" hidden {}

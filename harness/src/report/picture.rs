@@ -1,7 +1,7 @@
 //! Draws a few operations to scale: a lane for each client, a bar with a label for each operation,
 //! and the faults in the background.
 
-use super::axis::{self, BOTTOM, Frame, n, percent};
+use super::axis::{self, CHARACTER, Frame, n, percent};
 use super::{ops, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
@@ -16,8 +16,6 @@ const LABEL: f64 = 15.0;
 const GAP: f64 = 10.0;
 /// The minimum width of a bar in percent, so that it is visible.
 const BAR_MIN: f64 = 0.35;
-/// The width of a character in a label, rounded up.
-const CHARACTER: f64 = 6.8;
 /// The minimum width of a picture without its margins, in pixels. Labels do not overlap at this
 /// width or above. Few operations fit on a phone; the page scrolls larger pictures there.
 const WIDTH_MIN: f64 = 250.0;
@@ -46,11 +44,11 @@ struct Lane<'a> {
     levels: usize,
 }
 
-/// Draws operations. `failing_ops` are the invocations to highlight, `marks` nemesis events, and
+/// Draws operations. `blamed` is the invocation to highlight, `marks` nemesis events, and
 /// `points` the times at which operations took effect, in order.
 pub(super) fn picture(
     shown: &[OpView<'_>],
-    failing_ops: &[u32],
+    blamed: Option<u32>,
     marks: &[&Event],
     windows: &[Window],
     points: &[(u32, u64)],
@@ -65,31 +63,26 @@ pub(super) fn picture(
     frame.height = lanes.iter().map(height).sum::<f64>().max(24.0);
     let mut top = frame.top;
     let mut bars = BTreeMap::new();
-    let drawing = axis::plot(
-        frame.bottom() + BOTTOM,
-        "The operations involved, to scale in time",
-        &html! {
-            (frame.bands(windows))
-            (frame.times())
-            @for lane in &lanes {
-                @let bar = top + lane.levels as f64 * LABEL + GAP / 2.0;
-                (axis::lane(bar + BAR - 2.0, &format!("client {}", lane.process)))
-                @for placed in &lane.placed {
-                    (operation(&frame, placed, bar, failing_ops))
-                    @let _ = bars.insert(placed.op.invoke.index.0, bar);
-                }
-                @let () = top += height(lane);
+    let body = html! {
+        @for lane in &lanes {
+            @let bar = top + lane.levels as f64 * LABEL + GAP / 2.0;
+            (axis::lane(bar + BAR - 2.0, &format!("client {}", lane.process)))
+            @for placed in &lane.placed {
+                (operation(&frame, placed, bar, blamed))
+                @let _ = bars.insert(placed.op.invoke.index.0, bar);
             }
-            (effects(&frame, &bars, points))
-            @for event in marks {
-                @let x = percent(frame.x(event.time.0));
-                line.mark-line x1=(x) x2=(x) y1=(n(frame.top)) y2=(n(frame.bottom())) {
-                    title { (text::label(&event.f)) }
-                }
-                text.label x=(x) dx="4" y=(n(frame.top + 11.0)) { (text::label(&event.f)) }
+            @let () = top += height(lane);
+        }
+        (effects(&frame, &bars, points))
+        @for event in marks {
+            @let x = percent(frame.x(event.time.0));
+            line.mark-line x1=(x) x2=(x) y1=(n(frame.top)) y2=(n(frame.bottom())) {
+                title { (text::label(&event.f)) }
             }
-        },
-    );
+            text.label x=(x) dx="4" y=(n(frame.top + 11.0)) { (text::label(&event.f)) }
+        }
+    };
+    let drawing = frame.plot("The operations involved, to scale in time", windows, &[], &body);
     html! { div class={ "drawing" @if is_large { " large" } } { (drawing) } }
 }
 
@@ -154,9 +147,9 @@ fn lay_out<'a>(frame: &Frame, shown: &[OpView<'a>], width: f64) -> Vec<Lane<'a>>
     lanes.into_values().collect()
 }
 
-fn operation(frame: &Frame, placed: &Placed<'_>, bar: f64, failing_ops: &[u32]) -> Markup {
+fn operation(frame: &Frame, placed: &Placed<'_>, bar: f64, blamed: Option<u32>) -> Markup {
     let index = placed.op.invoke.index.0;
-    let wrong = if failing_ops.contains(&index) { " wrong" } else { "" };
+    let wrong = if blamed == Some(index) { " wrong" } else { "" };
     let class = format!("bar {}{wrong}", placed.op.outcome.as_str());
     let (label_x, anchor) =
         if placed.is_right_aligned { (placed.to, "end") } else { (placed.x, "start") };

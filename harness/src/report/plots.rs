@@ -1,12 +1,13 @@
 //! The section of plots: rate, availability, latency, the status of the nodes, offsets, network
 //! and clocks.
 
-use super::axis::{self, BOTTOM, Frame, n, percent};
-use super::legend::{fault_key, key};
+use super::axis::{self, Frame, n, percent};
+use super::parts::{fault_key, key};
+use super::statuses::{Role, roles};
 use super::{
     Sources, StatusLine, availability, clocks, latency, network, offsets, ops, rate, text,
 };
-use crate::plan::nemesis::windows::Window;
+use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +17,8 @@ const LANE: f64 = 20.0;
 const PIECES_MAX: usize = 4000;
 
 pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
-    let end = ops::end_of(sources.history);
-    let outcomes = || ["ok", "fail", "info"].map(|name| (name.to_owned(), name.to_owned()));
+    let end = windows::end_of(sources.history);
+    let outcomes = key(ops::OUTCOMES.map(|name| (name, name)));
     html! {
         section id="plots" aria-labelledby="plots-title" {
             h2 id="plots-title" { "Plots" }
@@ -25,24 +26,16 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                 p.quiet { "There are no operations to plot." }
             } @else {
                 figure {
-                    figcaption {
-                        "Rate, without the final reads" (key(&outcomes())) (fault_key(windows))
-                    }
+                    figcaption { "Rate, without the final reads" (outcomes) (fault_key(windows)) }
                     (rate::plot(sources.history, windows, end))
                 }
                 (availability::figure(sources.history, windows, end))
                 figure {
-                    figcaption {
-                        "Latency of every operation"
-                        (key(&outcomes()))
-                    }
+                    figcaption { "Latency of every operation" (outcomes) }
                     (latency::raw(sources.history, windows, end))
                 }
                 figure {
-                    figcaption {
-                        "Latency of successful operations, quantiles"
-                        (key(&latency::quantile_key()))
-                    }
+                    figcaption { "Latency of successful operations, quantiles" (key(latency::quantile_key())) }
                     (latency::quantiles(sources.history, windows, end))
                 }
             }
@@ -50,7 +43,7 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                 figure {
                     figcaption {
                         "Role and term reported by each node"
-                        (key(&["leader", "candidate", "follower"].map(|r| (format!("role-{r}"), r.to_owned()))))
+                        (key(["leader", "candidate", "follower"].map(|r| (format!("role-{r}"), r))))
                     }
                     (nodes(sources.statuses, windows, end))
                 }
@@ -62,42 +55,6 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
     }
 }
 
-/// A period in which a node reported the same role and term.
-struct Piece<'a> {
-    node: &'a str,
-    begin: u64,
-    end: u64,
-    role: &'a str,
-    term: u64,
-}
-
-fn pieces(statuses: &[StatusLine], end: u64) -> Vec<Piece<'_>> {
-    let mut open: BTreeMap<&str, Piece<'_>> = BTreeMap::new();
-    let mut done = Vec::new();
-    for line in statuses {
-        let time = line.time.min(end);
-        let silent: Vec<&str> =
-            open.keys().copied().filter(|node| !line.nodes.contains_key(*node)).collect();
-        for node in silent {
-            done.extend(open.remove(node).map(|piece| Piece { end: time, ..piece }));
-        }
-        for (node, status) in &line.nodes {
-            let (role, term) = (status.role.as_str(), status.term);
-            if open.get(node.as_str()).is_some_and(|p| p.role == role && p.term == term) {
-                continue;
-            }
-            let piece = Piece { node, begin: time, end, role, term };
-            done.extend(open.insert(node, piece).map(|old| Piece { end: time, ..old }));
-        }
-    }
-    done.extend(open.into_values());
-    if done.len() > PIECES_MAX {
-        done.sort_by_key(|piece| std::cmp::Reverse(piece.end - piece.begin));
-        done.truncate(PIECES_MAX);
-    }
-    done
-}
-
 fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Markup {
     let names: BTreeSet<&str> =
         statuses.iter().flat_map(|line| line.nodes.keys().map(String::as_str)).collect();
@@ -105,19 +62,19 @@ fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Markup {
         names.iter().enumerate().map(|(at, name)| (*name, at)).collect();
     let frame = Frame { top: 4.0, height: lanes.len() as f64 * LANE, begin: 0, end };
     let y = |node: &str| frame.top + lanes.get(node).map_or(0.0, |at| *at as f64 * LANE);
-    axis::plot(
-        frame.bottom() + BOTTOM,
-        "Role and term of each node over time",
-        &html! {
-            (frame.bands(windows))
-            (frame.times())
-            @for name in &names { (axis::lane(y(name) + 14.0, name)) }
-            @for piece in pieces(statuses, end) { (lane_piece(&frame, &piece, y(piece.node))) }
-        },
-    )
+    let mut pieces = roles(statuses, end);
+    if pieces.len() > PIECES_MAX {
+        pieces.sort_by_key(|piece| std::cmp::Reverse(piece.end.saturating_sub(piece.begin)));
+        pieces.truncate(PIECES_MAX);
+    }
+    let body = html! {
+        @for name in &names { (axis::lane(y(name) + 14.0, name)) }
+        @for piece in &pieces { (lane_piece(&frame, piece, y(piece.node))) }
+    };
+    frame.plot("Role and term of each node over time", windows, &[], &body)
 }
 
-fn lane_piece(frame: &Frame, piece: &Piece<'_>, y: f64) -> Markup {
+fn lane_piece(frame: &Frame, piece: &Role<'_>, y: f64) -> Markup {
     let (from, width) = (frame.x(piece.begin), frame.width(piece.begin, piece.end));
     let term = piece.term.to_string();
     let fits = width > 2.0 * term.len() as f64 + 1.0;
@@ -126,7 +83,7 @@ fn lane_piece(frame: &Frame, piece: &Piece<'_>, y: f64) -> Markup {
             width=(percent(width)) height=(n(LANE - 6.0)) {
             title {
                 (text::label(piece.node)) ": " (text::label(piece.role)) " in term " (term) ", "
-                (text::moment(piece.begin)) " to " (text::moment(piece.end))
+                (text::period(piece.begin, piece.end))
             }
         }
         @if fits {

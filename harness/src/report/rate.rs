@@ -1,17 +1,15 @@
 //! Plots the rate of operations over time, by outcome.
 
-use super::axis::{self, BOTTOM, Frame, n};
+use super::axis::{self, Frame, n};
 use super::{ops, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::final_phase;
-use quorate_checkers::history::{EventType, History, OpIndex};
+use quorate_checkers::history::{History, OpIndex};
 use std::fmt::Write;
 
 /// The number of slices of time.
 const SLICES: usize = 192;
-const OUTCOMES: [(EventType, &str); 3] =
-    [(EventType::Ok, "ok"), (EventType::Fail, "fail"), (EventType::Info, "info")];
 
 /// Plots operations per second as stacked areas: ok, fail and info from bottom to top.
 pub(super) fn plot(history: &History, windows: &[Window], end: u64) -> Markup {
@@ -21,28 +19,14 @@ pub(super) fn plot(history: &History, windows: &[Window], end: u64) -> Markup {
     let per_second = SLICES as f64 / (end as f64 / 1e9);
     let top = round_up(f64::from(most) * per_second);
     let y = |count: u32| frame.bottom() - f64::from(count) * per_second / top * frame.height;
-    axis::plot(
-        frame.bottom() + BOTTOM,
-        "Operations per second over time, stacked by outcome",
-        &html! {
-            (frame.bands(windows))
-            g class="grid" aria-hidden="true" {
-                @for part in 0..=2 {
-                    @let rate = top * f64::from(part) / 2.0;
-                    @let y = frame.bottom() - f64::from(part) / 2.0 * frame.height;
-                    (axis::level(y, &rate_label(rate)))
-                }
-            }
-            (frame.times())
-            (axis::stretched(&frame, &html! {
-                @for (at, (_, name)) in OUTCOMES.iter().enumerate() {
-                    path class={ "area " (name) } d=(area(&frame, &slices, at, &y)) {
-                        title { (name) }
-                    }
-                }
-            }))
-        },
-    )
+    let level = |part: f64| (frame.bottom() - part * frame.height, rate_label(top * part));
+    let areas = html! {
+        @for (at, name) in ops::OUTCOMES.iter().enumerate() {
+            path class={ "area " (name) } d=(area(&frame, &slices, at, &y)) { title { (name) } }
+        }
+    };
+    let title = "Operations per second over time, stacked by outcome";
+    frame.plot(title, windows, &[0.0, 0.5, 1.0].map(level), &axis::stretched(&frame, &areas))
 }
 
 fn count(history: &History, end: u64) -> Vec<[u32; 3]> {
@@ -53,8 +37,7 @@ fn count(history: &History, end: u64) -> Vec<[u32; 3]> {
         // An operation without an end counts at its beginning.
         let at = ops::end(&op).unwrap_or(ops::start(&op));
         let slice = u128::from(at) * SLICES as u128 / (u128::from(end) + 1);
-        let outcome = OUTCOMES.iter().position(|(kind, _)| *kind == op.outcome).unwrap_or(2);
-        slices[slice as usize][outcome] += 1;
+        slices[slice as usize][ops::outcome(&op)] += 1;
     }
     slices
 }

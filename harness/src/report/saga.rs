@@ -9,7 +9,7 @@
 //! order, and `story` a row for each event, order by order. Texts are numbered from 1 and stored
 //! only once. In a text, [`SELF`] replaces the name of the order.
 
-use super::columns::{Table, packed, varint, zigzag};
+use super::columns::{Table, packed, push_row, zigzag};
 use super::inactivity;
 use super::{Sources, embed, text};
 use crate::run::messages::{Fate, Message};
@@ -368,18 +368,11 @@ fn about_order(text: &str) -> String {
 
 /// Replaces the order's name with [`SELF`] where it is a whole word.
 fn replace_own_id(text: &str, id: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(at) = if id.is_empty() { None } else { rest.find(id) } {
-        let (before, after) = (&rest[..at], &rest[at + id.len()..]);
-        let apart = |c: Option<char>| c.is_none_or(|c| !is_of_word(c));
-        let whole = apart(before.chars().next_back().or_else(|| out.chars().next_back()))
-            && apart(after.chars().next());
-        out.push_str(before);
-        out.push_str(if whole { SELF } else { id });
-        rest = after;
-    }
-    out + rest
+    let parts = text.split_inclusive(|c| !is_of_word(c)).flat_map(|part| {
+        let (word, gap) = part.split_at(part.trim_end_matches(|c| !is_of_word(c)).len());
+        [if word == id && !id.is_empty() { SELF } else { word }, gap]
+    });
+    parts.collect()
 }
 
 #[derive(Default)]
@@ -411,9 +404,7 @@ impl Encoder {
             rows.len() as u64,
             left as u64,
         ];
-        for (column, number) in self.orders.iter_mut().zip(columns) {
-            varint(column, number);
-        }
+        push_row(&mut self.orders, columns);
         for row in rows {
             let at = row.at / MICRO;
             let columns = [
@@ -425,9 +416,7 @@ impl Encoder {
                 row.event.map_or(0, |event| 1 + u64::from(event)),
                 row.took.map_or(0, |took| 1 + took / MICRO),
             ];
-            for (column, number) in self.rows.iter_mut().zip(columns) {
-                varint(column, number);
-            }
+            push_row(&mut self.rows, columns);
             self.last = at;
         }
         self.count += rows.len();

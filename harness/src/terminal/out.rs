@@ -10,6 +10,7 @@
 //! (`quorate show | head`).
 
 use crate::text::{visible, visible_json};
+use quorate_checkers::verdict::Valid;
 use std::fmt::Arguments;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::{LazyLock, Mutex, PoisonError};
@@ -128,6 +129,15 @@ impl Style {
     /// Formats an undecided result.
     pub fn unsure(self, text: &str) -> String {
         self.paint("1;33", text)
+    }
+
+    /// Formats a text in the colour of a verdict.
+    pub fn verdict(self, valid: Valid, text: &str) -> String {
+        match valid {
+            Valid::True => self.good(text),
+            Valid::False => self.bad(text),
+            Valid::Unknown => self.unsure(text),
+        }
     }
 
     /// Formats less important text.

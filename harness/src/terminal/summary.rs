@@ -5,7 +5,7 @@ use crate::checking::share::during_and_after_faults;
 use crate::checking::{headline, statements};
 use crate::outln;
 use crate::plan::Plan;
-use crate::plan::nemesis::windows::{self, FaultEvent};
+use crate::plan::nemesis::windows;
 use crate::run::results::file;
 use crate::terminal::out::Style;
 use crate::terminal::timeline;
@@ -84,11 +84,7 @@ fn print_conclusion(verdict: &Verdict, plan: Option<&Plan>, requested: &[String]
 
 /// Returns the word for a verdict.
 pub fn word(valid: Valid, style: Style) -> String {
-    match valid {
-        Valid::True => style.good("VALID"),
-        Valid::False => style.bad("INVALID"),
-        Valid::Unknown => style.unsure("UNKNOWN"),
-    }
+    style.verdict(valid, &text::verdict(valid).to_uppercase())
 }
 
 /// Returns why the result is unknown, or else the sentence about the target.
@@ -98,10 +94,6 @@ pub fn reason(verdict: &Verdict, plan: Option<&Plan>) -> String {
 }
 
 fn print_counts(history: &History, style: Style) {
-    let mut by_outcome: BTreeMap<&str, usize> = BTreeMap::new();
-    for operation in history.operations() {
-        *by_outcome.entry(operation.outcome.as_str()).or_default() += 1;
-    }
     let total = history.operations().len();
     // Count from the first operation on: before it, the database starts.
     let mut clients = history.events().iter().filter(|event| event.process != Process::Nemesis);
@@ -112,7 +104,7 @@ fn print_counts(history: &History, style: Style) {
         _ => String::new(),
     };
     let share = |name: &str| {
-        let count = by_outcome.get(name).copied().unwrap_or(0);
+        let count = history.operations().iter().filter(|op| op.outcome.as_str() == name).count();
         format!("{count} {name} ({:.1} %)", 100.0 * count as f64 / total.max(1) as f64)
     };
     outln!(
@@ -123,7 +115,10 @@ fn print_counts(history: &History, style: Style) {
         share("fail"),
         share("info")
     );
-    let faults = fault_counts(history);
+    let mut faults: BTreeMap<String, usize> = BTreeMap::new();
+    for window in windows::windows(history).into_iter().filter(|window| window.certain) {
+        *faults.entry(window.kind).or_default() += 1;
+    }
     if !faults.is_empty() {
         let counts: Vec<String> = faults.iter().map(|(f, n)| format!("{f} ×{n}")).collect();
         let shares = during_and_after_faults(history).map(|share| share.answered_share());
@@ -134,30 +129,13 @@ fn print_counts(history: &History, style: Style) {
     }
 }
 
-/// Counts how often each kind of fault took effect.
-pub fn fault_counts(history: &History) -> BTreeMap<String, usize> {
-    let mut counts = BTreeMap::new();
-    for event in history.events().iter().filter(|event| event.process == Process::Nemesis) {
-        if let FaultEvent::Begins(fault) = windows::fault_event(&event.f)
-            && windows::outcome(event) == Some("installed")
-        {
-            *counts.entry(fault).or_default() += 1;
-        }
-    }
-    counts
-}
-
 fn print_checkers(verdict: &Verdict, style: Style) {
     let width = verdict.checkers.keys().map(String::len).max().unwrap_or(0);
     for (name, report) in &verdict.checkers {
-        let word = match report.valid {
+        let word = match (report.valid, &report.why) {
             // The checker did not apply to this history. The text says why.
-            Valid::True if report.why.is_some() => {
-                style.dim(report.why.as_deref().unwrap_or_default())
-            }
-            Valid::True => style.good("valid  "),
-            Valid::False => style.bad("invalid"),
-            Valid::Unknown => style.unsure("unknown"),
+            (Valid::True, Some(why)) => style.dim(why),
+            (valid, _) => style.verdict(valid, &format!("{:7}", text::verdict(valid))),
         };
         let by = if report.figures.algorithms.is_empty() { "" } else { "  by " };
         outln!("  {name:width$}  {word}{by}{}", algorithms(&report.figures));
@@ -352,17 +330,12 @@ pub fn wrap(text: &str, indent: usize) -> String {
     let margin = " ".repeat(indent);
     let mut lines = vec![margin.clone()];
     for word in text.split_whitespace() {
-        let fits = lines.last().is_some_and(|line| {
-            line.len() == indent || line.chars().count() + 1 + word.chars().count() <= COLUMNS
-        });
-        if !fits {
-            lines.push(margin.clone());
-        }
-        if let Some(line) = lines.last_mut() {
-            if line.len() > indent {
-                line.push(' ');
+        match lines.last_mut() {
+            Some(line) if line.len() == indent => line.push_str(word),
+            Some(line) if line.chars().count() + word.chars().count() < COLUMNS => {
+                line.extend([" ", word])
             }
-            line.push_str(word);
+            _ => lines.push(margin.clone() + word),
         }
     }
     lines.join("\n")

@@ -32,15 +32,9 @@ pub fn draw(history: &History, events: &[OpIndex]) -> Vec<String> {
     for (process, bars) in &scene.lanes {
         let mut rows: Vec<Vec<char>> = Vec::new();
         for bar in bars {
-            let free = rows.iter_mut().find(|row| bar.fits(row));
-            if let Some(row) = free {
-                bar.put(row);
-            } else {
-                rows.push(vec![' '; TIME]);
-                if let Some(row) = rows.last_mut() {
-                    bar.put(row);
-                }
-            }
+            let free = rows.iter().position(|row| bar.fits(row)).unwrap_or(rows.len());
+            rows.resize(rows.len().max(free + 1), vec![' '; TIME]);
+            bar.put(&mut rows[free]);
         }
         for (at, row) in rows.iter().enumerate() {
             let name = if at == 0 { lane_name(*process) } else { String::new() };
@@ -82,16 +76,10 @@ struct Bar {
 
 impl Scene {
     fn of(history: &History, events: &[OpIndex]) -> Option<Scene> {
-        let mut ops: Vec<OpView<'_>> = Vec::new();
-        for op in events.iter().filter_map(|index| history.op_at(*index)) {
-            if ops.iter().all(|known| known.invoke.index != op.invoke.index) {
-                ops.push(op);
-            }
-        }
+        let ops = history.ops_at(events);
         if ops.is_empty() || ops.len() > SHOWN_MAX {
             return None;
         }
-        ops.sort_by_key(|op| op.invoke.index);
         let from = ops.iter().map(|op| op.invoke.time.0).min()?;
         let ends = ops.iter().map(|op| op.complete.map_or(op.invoke.time.0, |end| end.time.0));
         let to = ends.max()?.max(from.saturating_add(1));

@@ -99,9 +99,8 @@ impl Column {
     }
 
     /// Returns the names of the strongest satisfied models.
-    pub fn describe_strongest(&self) -> String {
-        let names: Vec<&str> = self.strongest.iter().map(|model| model.name()).collect();
-        names.join(", ")
+    pub fn strongest_names(&self) -> Vec<String> {
+        self.strongest.iter().map(|model| model.name().to_owned()).collect()
     }
 
     /// Describes how stale reads were, in versions and in time.
@@ -139,7 +138,7 @@ impl Column {
             "name": self.name,
             "source": self.source,
             "operations": self.operations,
-            "strongest": self.strongest.iter().map(|model| model.name()).collect::<Vec<_>>(),
+            "strongest": self.strongest_names(),
             "evidence": evidence,
             "k_atomicity": self.staleness.as_ref().map(|(versions, _)| versions.to_json()),
             "staleness": self.staleness.as_ref().map(|(_, time)| time.to_json()),

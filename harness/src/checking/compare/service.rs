@@ -90,11 +90,7 @@ impl Service {
         };
         let ops = || history.ops().filter(|op| op.invoke.time.0 < end);
         let partition = Some("partition");
-        let worst_node = windows
-            .iter()
-            .any(|window| window.kind == "partition")
-            .then(|| worst_node(ops(), |op| inside(partition, op)))
-            .flatten();
+        let worst_node = worst_node(ops(), |op| inside(partition, op));
         let answers = answers(history);
         let pause = pause(&answers);
         let outages = windows
@@ -123,30 +119,6 @@ impl Service {
             outages,
             pacelc: worst_node.map(|worst| pacelc_letters(worst, consistent, fault_free)),
         }
-    }
-}
-
-/// The name of the row with the longest time that a key was locked.
-pub const IN_DOUBT_LOCK: &str = "longest in-doubt lock";
-/// The names of the rows with a run's costs and violations, and their cells.
-pub type Figures = [(&'static str, String); 4];
-
-impl Service {
-    /// Returns the figures in which targets differ most, as text.
-    pub fn figures(&self) -> Figures {
-        let anomalies = self.anomalies.iter().map(|(kind, count)| format!("{kind} ×{count}"));
-        let anomalies: Vec<String> = anomalies.collect();
-        let none = |text: String| if text.is_empty() { "none".to_owned() } else { text };
-        let block = self.longest_in_doubt_lock_ms.map(|ms| format!("{:.1} s", ms / 1e3));
-        let number = |number: Option<f64>, unit: &str| {
-            number.map_or("·".to_owned(), |number| format!("{number:.1}{unit}"))
-        };
-        [
-            ("anomalies", none(anomalies.join(", "))),
-            (IN_DOUBT_LOCK, none(block.unwrap_or_default())),
-            ("median latency", number(self.outside_faults.p50_ms, " ms")),
-            ("messages per operation", number(self.messages_per_operation, "")),
-        ]
     }
 
     /// Describes how the node that suffered most served during partitions.

@@ -22,20 +22,22 @@ const CELL_MAX: usize = 42;
 pub fn print(comparison: &Comparison) {
     let style = Style::stdout();
     print_table(comparison, style);
-    let services = || comparison.columns.iter().filter_map(|column| column.service.as_ref());
-    if services().any(|service| service.longest_in_doubt_lock_ms.is_some()) {
+    if comparison.has_in_doubt_locks() {
         outln!();
         outln!("{}", wrap(LONGEST_IN_DOUBT_LOCK, 0));
     }
     for column in &comparison.columns {
         print_reasons(column, style);
     }
-    for column in &comparison.columns {
-        if let Some(service) = &column.service {
-            print_service(&column.name, service, style);
-        }
+    for (name, service) in comparison.services() {
+        print_service(name, service, style);
     }
-    print_letters(comparison, style);
+    let letters = comparison.letters().into_iter();
+    let letters: Vec<String> = letters.map(|(name, pacelc)| format!("{name}: {pacelc}")).collect();
+    if !letters.is_empty() {
+        outln!();
+        outln!("{}", style.bold(&letters.join(", ")));
+    }
 }
 
 fn print_table(comparison: &Comparison, style: Style) {
@@ -57,12 +59,7 @@ fn print_table(comparison: &Comparison, style: Style) {
         }
         let cells = row.cells.iter().zip(&widths).map(|(cell, width)| {
             let padded = format!("{:width$}", cell.text);
-            match cell.valid {
-                Some(Valid::True) => style.good(&padded),
-                Some(Valid::False) => style.bad(&padded),
-                Some(Valid::Unknown) => style.unsure(&padded),
-                None => padded,
-            }
+            cell.valid.map(|valid| style.verdict(valid, &padded)).unwrap_or(padded)
         });
         let line = cells.fold(format!("{:first$}", row.name), |line, cell| line + "  " + &cell);
         outln!("{}", line.trim_end());
@@ -96,11 +93,8 @@ fn print_reasons(column: &Column, style: Style) {
 fn print_service(name: &str, service: &Service, style: Style) {
     outln!();
     outln!("{}", style.bold(name));
-    for (what, share) in shares(service) {
-        outln!("  {what:20}  {}", share_words(share));
-    }
-    if let Some(words) = service.describe_worst_node() {
-        outln!("  {:20}  {words}", "worst node");
+    for (what, words) in shares(service) {
+        outln!("  {what:20}  {words}");
     }
     for outage in service.outages.iter().filter(|outage| !outage.windows_ms.is_empty()) {
         let windows = outage.windows_ms.iter();
@@ -119,7 +113,7 @@ fn print_service(name: &str, service: &Service, style: Style) {
 }
 
 /// Returns the shares to show, with their names. Partitions have their own if there were any.
-pub(super) fn shares(service: &Service) -> Vec<(&'static str, &Share)> {
+pub(super) fn shares(service: &Service) -> Vec<(&'static str, String)> {
     let mut shares = vec![
         ("outside faults", &service.outside_faults),
         ("during faults", &service.during_faults),
@@ -128,7 +122,8 @@ pub(super) fn shares(service: &Service) -> Vec<(&'static str, &Share)> {
         shares.push(("without a partition", &service.without_partition));
         shares.push(("during partitions", &service.during_partitions));
     }
-    shares
+    let shares = shares.into_iter().map(|(what, share)| (what, share_words(share)));
+    shares.chain(service.describe_worst_node().map(|words| ("worst node", words))).collect()
 }
 
 /// Formats a share: `98.2 % of 4012 operations answered, p50 1.2 ms, p99 30.4 ms`.
@@ -139,19 +134,4 @@ pub(super) fn share_words(share: &Share) -> String {
         _ => String::new(),
     };
     format!("{:.1} % of {} operations answered{latency}", 100.0 * answered, share.operations)
-}
-
-fn print_letters(comparison: &Comparison, style: Style) {
-    let letters: Vec<String> = comparison
-        .columns
-        .iter()
-        .filter_map(|column| {
-            let letters = column.service.as_ref()?.pacelc.as_ref()?;
-            Some(format!("{}: {letters}", column.name))
-        })
-        .collect();
-    if !letters.is_empty() {
-        outln!();
-        outln!("{}", style.bold(&letters.join(", ")));
-    }
 }

@@ -174,7 +174,7 @@ fn hue(kind: &str) -> usize {
 }
 
 /// Returns the time of the last event in nanoseconds, but at least 1.
-fn end_of(history: &History) -> u64 {
+pub(crate) fn end_of(history: &History) -> u64 {
     history.events().last().map_or(1, |event| event.time.0.max(1))
 }
 

@@ -1,0 +1,81 @@
+//! Collects the sources of a report from the folder of a run.
+
+use super::anomalies::spans;
+use super::{Sources, log_lines, render, saga};
+use crate::plan::Plan;
+use crate::run::messages::{self, Message};
+use crate::run::results::{self, Began, file};
+use anyhow::{Context, Result};
+use quorate_checkers::history::History;
+use quorate_checkers::verdict::Verdict;
+use std::fs;
+use std::path::Path;
+
+/// Writes `report.html` into a run's folder.
+pub fn write(folder: &Path, plan: &Plan, history: &History, verdict: &Verdict) -> Result<()> {
+    let statuses = results::read_lines(&folder.join(file::STATUS), "a status")?;
+    let logs = node_logs(folder)?;
+    let messages = messages::read(&folder.join(file::MESSAGES))?;
+    let links = results::read_lines(&folder.join(file::LINKS), "a link")?;
+    let log_lines = log_lines::read(folder, &logs, &spans(history, verdict))?;
+    let page = render(&Sources {
+        plan: Some(plan),
+        history,
+        verdict,
+        statuses: &statuses,
+        messages: &messages,
+        links: &links,
+        logs: &logs,
+        log_lines: &log_lines,
+        simulated: Began::read(folder)?.is_none(),
+    });
+    results::write_text(&folder.join(file::REPORT), &page)
+}
+
+/// Returns the messages worth storing, at most `most`: first those around the anomalies, then
+/// those about orders (if the history has any), then the newest.
+pub fn choose_messages(
+    messages: Vec<Message>,
+    history: &History,
+    verdict: &Verdict,
+    most: usize,
+) -> Vec<Message> {
+    let spans = spans(history, verdict);
+    let is_near = |message: &Message| {
+        spans.iter().any(|(begin, end)| message.sent <= *end && message.end() >= *begin)
+    };
+    let orders = saga::ids(history);
+    messages::choose(messages, most, |message| {
+        if is_near(message) { 0 } else { 1 + saga::rank(message, &orders) }
+    })
+}
+
+/// Returns the paths of the logs in `nodes/`, by node and name, or none if the folder does not
+/// exist.
+fn node_logs(folder: &Path) -> Result<Vec<String>> {
+    let nodes = folder.join(file::NODES);
+    let mut logs = Vec::new();
+    for node in names(&nodes)? {
+        let files = names(&nodes.join(&node))?.into_iter();
+        for log in files.filter(|name| Path::new(name).extension() == Some("log".as_ref())) {
+            logs.push(format!("{}/{node}/{log}", file::NODES));
+        }
+    }
+    Ok(logs)
+}
+
+/// Returns the sorted names in a folder, without those that are not UTF-8.
+fn names(folder: &Path) -> Result<Vec<String>> {
+    if !folder.is_dir() {
+        return Ok(Vec::new());
+    }
+    let mut names = Vec::new();
+    let entries =
+        fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))?;
+    for entry in entries {
+        let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
+        names.extend(entry.file_name().into_string().ok());
+    }
+    names.sort();
+    Ok(names)
+}

@@ -1,0 +1,64 @@
+//! Parts that several views share: legends, tables, and descriptions of active faults.
+
+use super::text;
+use crate::plan::nemesis::windows::{self, Window};
+use maud::{Markup, Render, html};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Renders a legend from pairs of a CSS class and a name.
+pub(super) fn key(entries: impl IntoIterator<Item = (impl Render, impl Render)>) -> Markup {
+    html! {
+        span.key {
+            @for (class, name) in entries { span { i class={ "swatch " (class) } {} (name) } }
+        }
+    }
+}
+
+/// Renders a legend for the kinds of faults in the run.
+pub(super) fn fault_key(windows: &[Window]) -> Markup {
+    let kinds: BTreeSet<(usize, &str)> = windows.iter().map(|w| (w.hue, w.kind.as_str())).collect();
+    key(kinds.into_iter().map(|(hue, kind)| (format!("fault{hue}"), text::label(kind))))
+}
+
+/// The colours of some names, in the order in which the names first appear.
+pub(super) struct Hues<'a>(BTreeMap<&'a str, usize>);
+
+impl<'a> Hues<'a> {
+    pub(super) fn of(names: impl Iterator<Item = &'a str>) -> Hues<'a> {
+        let mut hues = BTreeMap::new();
+        for name in names {
+            let next = hues.len() % windows::HUES;
+            hues.entry(name).or_insert(next);
+        }
+        Hues(hues)
+    }
+
+    /// Returns the CSS class of a name.
+    pub(super) fn class(&self, name: &str) -> String {
+        format!("kind{}", self.0.get(name).unwrap_or(&0))
+    }
+
+    /// Renders the legend.
+    pub(super) fn key(&self) -> Markup {
+        key(self.0.keys().map(|name| (self.class(name), text::label(name))))
+    }
+}
+
+/// Renders the head of a table.
+pub(super) fn head(columns: &[&str]) -> Markup {
+    html! { thead { tr { @for name in columns { th scope="col" { (name) } } } } }
+}
+
+/// Renders a table.
+pub(super) fn table(columns: &[&str], rows: impl IntoIterator<Item = Markup>) -> Markup {
+    html! { table { (head(columns)) tbody { @for row in rows { (row) } } } }
+}
+
+/// Describes the faults that were active between two times.
+pub(super) fn active(windows: &[Window], begin: u64, end: u64) -> Vec<String> {
+    let describe = |w: &Window| {
+        let suffix = if w.certain { "" } else { ", uncertain" };
+        format!("{} {} ({}{suffix})", w.kind, w.label, text::period(w.begin, w.end))
+    };
+    windows::during(windows, begin, end).into_iter().map(describe).collect()
+}
