@@ -229,8 +229,11 @@ impl<'a> Store<'a> {
             if crashed.len() == 1 {
                 // Only this put can have made the change, so its other changes are known too.
                 self.puts.insert(revision, put);
-                let written = pairs(put.input()).unwrap_or_default().into_iter();
-                self.changes.extend(written.map(|(key, value)| ((revision, key), (value, put))));
+                for pair in pairs(put.input()).unwrap_or_default() {
+                    let known = self.changes.insert((revision, pair.0), (pair.1, put));
+                    let is_new = known.is_none() && pair.0 != key;
+                    self.attempts.entry(pair).or_default().used += usize::from(is_new);
+                }
             }
         }
         self.changes.insert(change, (value, by));
