@@ -203,7 +203,7 @@ impl<'a> Set<'a> {
         let over = final_phase::last_change(group.ops()).max(begin);
         self.finals = self.reads.partition_point(|read| Some(read.op.invoke.index) <= over);
         if begin.is_none() {
-            let named = group.ops().any(|op| op.invoke.node.is_some());
+            let named = group.ops().any(|op| !final_phase::node(&op).is_empty());
             let agreement = self.finals < self.reads.len() && !named;
             let none = (Finality::None, 0);
             (self.finality, self.finals) =

@@ -335,3 +335,9 @@ fn crashed_write_counts_once_it_was_read() {
     let back = sessions(&[(1, "r x 1"), (1, "r x null")]);
     expect(session::check, Valid::False, &["monotonic-reads"], &format!("{crashed}{back}"));
 }
+
+#[test]
+fn a_node_that_only_completions_name_may_lag() {
+    let text = "0 invoke add s 1\n0 ok add s 1 @n1\n0 invoke read s null\n0 ok read s [] @n2";
+    expect(replicated_set::check, Valid::Unknown, &[], text);
+}
