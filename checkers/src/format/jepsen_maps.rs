@@ -26,7 +26,8 @@ pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 use super::Options;
 use crate::history::fields::{self, F, NODE, PROCESS, TYPE};
 use crate::history::{
-    Builder, Event, EventType, Names, Nanos, OpIndex, ParsedHistory, Process, ReadErrorKind,
+    Builder, Event, EventType, INITIAL, Names, Nanos, OpIndex, ParsedHistory, Process, REAL_TIME,
+    ReadErrorKind,
 };
 use crate::value::{Name, Value};
 use std::collections::BTreeMap;
@@ -156,10 +157,17 @@ pub(super) fn assemble(
     mut notes: Notes,
 ) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     name_processes(&mut drafts, &mut notes)?;
-    merge_by_time(&mut drafts, &mut notes);
     tuples::split(&mut drafts, options.tuples, &mut notes)?;
+    // What the first event says about the whole history also holds if another becomes the first.
+    let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
+    declared.retain(|(name, _)| [REAL_TIME, INITIAL].contains(&name.as_str()));
+    merge_by_time(&mut drafts, &mut notes);
     if options.synthesise {
         drafts = synthesis::complete(drafts, &mut notes);
+    }
+    if let Some(first) = drafts.first_mut() {
+        declared.retain(|(name, _)| first.extra.iter().all(|(other, _)| other != name));
+        first.extra.extend(declared);
     }
     let mut builder = Builder::default();
     let mut last = Nanos::default();

@@ -15,7 +15,7 @@ impl History {
     /// in transactions. A first read of a register began before any write to it had ended. The
     /// elements that a list had at first are those at its beginning that nobody appended.
     pub fn with_earlier_writes(&self) -> Option<(History, Value)> {
-        if self.declared(super::declarations::INITIAL).is_some() {
+        if self.declared(super::INITIAL).is_some() {
             return None;
         }
         let earlier = self.earlier_elements().or_else(|| self.earlier_values())?;

@@ -6,7 +6,7 @@ use crate::value::Value;
 /// The field that shows whether the order of events is that of real time.
 pub(crate) const REAL_TIME: &str = "real-time";
 /// The field with the value that each object had at first.
-pub(super) const INITIAL: &str = "initial";
+pub(crate) const INITIAL: &str = "initial";
 
 impl History {
     /// Returns a history of only these operations and events of the nemesis. What the first event

@@ -327,3 +327,15 @@ fn conflicting_objects_and_inapplicable_models_are_rejected() {
     expect(&register, &["--workload", "register", "--staleness"], 0, "no stale read");
     expect(&path, &["--variant", "durable"], 0, "clients unknown number");
 }
+
+#[test]
+fn the_initial_value_is_kept_when_events_are_sorted() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("clients.edn");
+    let text = "{:time 3 :process 0 :type :invoke :f :write :value 1 :initial 7}
+                {:time 4 :process 0 :type :ok :f :write :value 1}
+                {:time 1 :process 1 :type :invoke :f :read}
+                {:time 2 :process 1 :type :ok :f :read :value 7}";
+    fs::write(&path, text).unwrap();
+    expect(&path, &[], 0, "valid");
+}
