@@ -86,9 +86,11 @@ pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
     let mut verdict = Verdict::merge(run_checkers(history, request, &stop));
     // A read of a value that nobody wrote is no violation if the value was there before. So check
-    // again with such writes at the beginning.
+    // again with such writes at the beginning, unless the checker allows any initial value anyway.
     if verdict.valid == Valid::False
         && !request.starts_empty
+        && !request.claims.guarantees.contains(&&checker::BANK)
+        && !request.claims.guarantees.contains(&&checker::MONOTONIC)
         && let Some((assumed, value)) = history.with_earlier_writes()
         && Verdict::merge(run_checkers(&assumed, request, &stop)).valid != Valid::False
     {
@@ -105,12 +107,14 @@ pub fn check(history: &History, request: &Request) -> Verdict {
 /// Explains that the database may have had this value before the history began.
 fn earlier_writes(value: &Value) -> String {
     let remedy = match value {
-        Value::List(_) => "Then check the whole history".to_owned(),
-        _ => format!("Then say so with --initial {value}, or check the whole history"),
+        Value::List(_) => {
+            "Then check the whole history; for linearizability, --initial can list them".to_owned()
+        }
+        _ => format!("Then say what it held, as in --initial {value}, or check the whole history"),
     };
     format!(
         "The first reads return values that nobody had written, such as {value}. If the \
-             database had them before, the history is right. {remedy}"
+             database had them before, the history may be right. {remedy}"
     )
 }
 

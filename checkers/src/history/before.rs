@@ -4,21 +4,30 @@
 //! history. Then the first reads return values that nobody wrote. They prove nothing, as long as
 //! the history would be right if these values had been written before.
 
+mod contents;
+
 use super::{Event, EventType, History, Nanos, OpIndex, OpView, Process};
+use crate::final_phase::MAIN_PHASE;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl History {
     /// Returns this history after writes of the values that the first reads returned although
     /// nobody had written them yet, with one of these values. Returns `None` if there are none, if
-    /// the history says what its objects held at first, or if they are not registers, rows or lists
-    /// in transactions. A first read of a register began before any write to it had ended. The
-    /// elements that a list had at first are those at its beginning that nobody appended.
+    /// the history says what its objects held at first, or if their type is unknown. A first read
+    /// of a register began before any write to it had ended. The elements that a list had at first
+    /// are those at its beginning that nobody appended. Counters with such reads are left out.
     pub fn with_earlier_writes(&self) -> Option<(History, Value)> {
         if self.declared(super::INITIAL).is_some() {
             return None;
         }
-        let earlier = self.earlier_elements().or_else(|| self.earlier_values())?;
+        let Some(earlier) = self.earlier_elements().or_else(|| self.earlier_values()) else {
+            // A run begins with empty objects.
+            if self.nemesis().any(|event| event.f.as_str() == MAIN_PHASE) {
+                return None;
+            }
+            return contents::without_old_counters(self).or_else(|| contents::with_old_items(self));
+        };
         let (_, value) = earlier.first_key_value()?;
         let value = value.clone();
         Some((self.after(&earlier), value))

@@ -339,3 +339,33 @@ fn the_initial_value_is_kept_when_events_are_sorted() {
     fs::write(&path, text).unwrap();
     expect(&path, &[], 0, "valid");
 }
+
+#[test]
+fn contents_from_before_an_excerpt_are_no_violation() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    let events = |op: &str| {
+        let words: Vec<&str> = op.split(' ').collect();
+        [("invoke", words[1]), ("ok", words[2])].map(|(kind, value)| {
+            format!("{{:process 0 :type :{kind} :f :{} :value {value}}}\n", words[0])
+        })
+    };
+    for (options, code, ops) in [
+        ("-m counter", 2, "add 1 1; read nil 11"),
+        ("-m counter", 1, "read nil 0; add 1 1; read nil 11"),
+        ("-w monotonic", 1, "read nil 5; read nil 3"),
+        ("-w set", 2, "add 1 1; read nil [1,7]"),
+        ("-w set", 1, "add 1 1; read nil [7]"),
+        ("-m set", 2, "add 1 1; contains 7 true"),
+        ("-w queue", 2, "enqueue 1 1; dequeue nil 7; dequeue nil 1"),
+        ("-m queue", 1, "enqueue 1 1; dequeue nil 7; dequeue nil 1; dequeue nil 8"),
+        ("-m stack", 2, "push 1 1; pop nil 1; pop nil 7; pop nil 8"),
+        ("-m append-list", 2, "append 1 1; read nil [8,7,1]"),
+        ("-m append-list", 1, "append 1 1; read nil [1,7]"),
+        ("-w log", 2, "poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]"),
+    ] {
+        fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
+        let options: Vec<&str> = options.split(' ').collect();
+        expect(&path, &options, code, if code == 2 { "--initial" } else { "INVALID" });
+    }
+}

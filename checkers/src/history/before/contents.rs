@@ -1,0 +1,149 @@
+//! What counters, sets, queues, lists and logs held before a history began.
+
+use super::Object;
+use crate::final_phase::key_text;
+use crate::history::{Event, EventType, History, Nanos, OpView, Process};
+use crate::value::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Returns the history without the counters whose first read is beyond all sums of their adds, and
+/// the result of such a read. Concurrent adds and stale reads hide what exactly they held.
+pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)> {
+    if !history.ops().all(|op| matches!(op.verb(), "add" | "read")) {
+        return None;
+    }
+    let counters = history.by_key();
+    let old = counters.groups().filter_map(|group| {
+        let reads = group.ops().filter(|op| op.verb() == "read");
+        let (end, read) = reads.filter_map(|op| Some((op.complete?.index, op.output()?))).min()?;
+        let (mut low, mut high) = (0, 0);
+        for add in group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end) {
+            let sign = if add.f().starts_with("dec") { -1 } else { 1 };
+            let by = sign * i128::from(add.input().as_int().unwrap_or(1));
+            (low, high) = (low + by.min(0), high + by.max(0));
+        }
+        (!(low..=high).contains(&i128::from(read.as_int()?))).then_some((group.key, read))
+    });
+    let old: BTreeMap<_, _> = old.collect();
+    let value = (*old.values().next()?).clone();
+    Some((history.part(|op| !old.contains_key(&op.key()), |_| true), value))
+}
+
+/// The operations of a set, a queue, a list or a log.
+#[derive(Default)]
+struct Collection<'a> {
+    object: Object<'a>,
+    /// The items that anybody tried to add.
+    added: BTreeSet<&'a Value>,
+    reads: Vec<(OpView<'a>, Vec<&'a Value>)>,
+}
+
+/// Collections by key, and by the name of the log, which JSON may have turned into a string.
+type Collections<'a> = BTreeMap<(Option<&'a Value>, Option<String>), Collection<'a>>;
+
+/// The operations that add one item.
+const ADDS: [&str; 6] = ["add", "broadcast", "append", "enqueue", "push", "insert"];
+
+impl<'a> Collection<'a> {
+    fn of<'c>(all: &'c mut Collections<'a>, object: Object<'a>) -> &'c mut Collection<'a> {
+        let new = || Collection { object, ..Collection::default() };
+        all.entry((object.0, object.1.map(key_text))).or_insert_with(new)
+    }
+
+    /// Returns the items that nobody added, unless the first reads should have shown some of them.
+    fn old_items(&self) -> Vec<&'a Value> {
+        let first_end = self.reads.iter().filter_map(|(op, _)| Some(op.complete?.index)).min();
+        let is_old = |item: &&Value| !self.added.contains(*item);
+        let began_filled = self.reads.iter().any(|(op, items)| {
+            let is_first = Some(op.invoke.index) < first_end;
+            match op.verb() {
+                _ if self.object.1.is_some() => is_first && items.first().is_some_and(is_old),
+                "read" | "dequeue" | "drain" => is_first && items.iter().any(is_old),
+                _ => items.iter().any(is_old),
+            }
+        });
+        let mut seen = BTreeSet::new();
+        let items = self.reads.iter().flat_map(|(_, items)| items).copied();
+        items.filter(|item| began_filled && is_old(item) && seen.insert(*item)).collect()
+    }
+}
+
+/// Returns the history after adds of the items that were there at first, and some of these.
+pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
+    let (mut all, is_log) = (Collections::new(), crate::invariants::is_log(history));
+    for op in history.ops() {
+        if is_log { collect_steps(op, &mut all) } else { collect(op, &mut all) }?;
+    }
+    let names = || history.ops().map(|op| op.verb());
+    let usual = if names().any(|f| matches!(f, "dequeue" | "drain")) { "enqueue" } else { "add" };
+    let f = if is_log { "send" } else { names().find(|f| ADDS.contains(f)).unwrap_or(usual) };
+    let used: BTreeSet<Process> = history.ops().map(|op| op.process()).collect();
+    let mut unused = (0..u64::MAX).map(Process::Client).filter(|process| !used.contains(process));
+    let first = history.ops().next()?.invoke;
+    let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.clone() };
+    let (mut events, mut example) = (Vec::new(), None);
+    for collection in all.values() {
+        let ((key, log), items) = (collection.object, collection.old_items());
+        for (&item, process) in items.iter().zip(&mut unused) {
+            example.get_or_insert_with(|| Value::list([item.clone()]));
+            let value = match log {
+                Some(log) => Value::list([Value::list([Value::str(f), log.clone(), item.clone()])]),
+                None => item.clone(),
+            };
+            let invoke = Event { process, key: key.cloned(), value, ..first.clone() };
+            events.extend([invoke.clone(), Event { kind: EventType::Ok, ..invoke }]);
+        }
+    }
+    // Only a list shows the order of its items. Other adds are concurrent, to allow any order.
+    if f != "append" {
+        events.sort_by_key(|event| event.kind);
+    }
+    let events = events.into_iter().chain(history.events().iter().cloned());
+    example.map(|example| (history.with_events(events), example))
+}
+
+/// Notes what an operation added or saw. Returns `None` if it is not one of a collection.
+fn collect<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
+    let collection = Collection::of(all, (op.key(), None));
+    let completion = op.complete.filter(|_| op.outcome != EventType::Fail);
+    let result = completion.map_or(&Value::Null, |event| &event.value);
+    let answer = result.as_list().and_then(<[Value]>::last).unwrap_or(result);
+    let answered = |yes| result != op.input() && *answer == Value::Bool(yes);
+    let items = match op.verb() {
+        "add" if answered(false) => vec![op.input()],
+        "contains" | "remove" if answered(true) => vec![op.input()],
+        "contains" | "remove" | "redrive" => return Some(()),
+        "read" | "drain" | "dequeue" | "pop" | "poll" | "peek" if result.is_null() => Vec::new(),
+        "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),
+        "dequeue" | "pop" | "poll" | "peek" => vec![result],
+        f => {
+            collection.added.insert(op.input());
+            return ADDS.contains(&f).then_some(());
+        }
+    };
+    if op.outcome == EventType::Ok || !items.is_empty() {
+        collection.reads.push((op, items));
+    }
+    Some(())
+}
+
+/// Notes the messages that an operation sent and polled. Returns `None` if a poll is malformed.
+fn collect_steps<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
+    let steps = |event: &'a Event| {
+        event.value.as_list().unwrap_or_default().iter().filter_map(Value::as_list)
+    };
+    for step in steps(op.invoke) {
+        if let [_, log, message] = step {
+            Collection::of(all, (None, Some(log))).added.insert(message);
+        }
+    }
+    let polls = op.complete.into_iter().flat_map(steps).filter_map(|step| step.get(1)?.as_map());
+    for (log, messages) in polls.flatten() {
+        let messages = messages.as_list()?.iter().map(|message| message.as_list()?.get(1));
+        let messages: Vec<&Value> = messages.collect::<Option<_>>()?;
+        if !messages.is_empty() {
+            Collection::of(all, (None, Some(log))).reads.push((op, messages));
+        }
+    }
+    Some(())
+}
