@@ -33,7 +33,8 @@ pub fn check(history: &History) -> CheckerReport {
                     findings.add("wrong-echo", [op], explain);
                 }
             }
-            None if excused => {}
+            // Without a completion, the history ended before the answer was due.
+            None if excused || op.complete.is_none() => {}
             None => findings.add("no-echo", [op], || {
                 let why = op.complete.and_then(|event| event.error.as_ref());
                 let why = why.map_or_else(String::new, |why| format!(": {why}"));
@@ -57,6 +58,7 @@ mod tests {
         assert_eq!(report(&[request, "0 ok echo - \"a\""]).valid, Valid::True);
         assert_eq!(kinds(&report(&[request, "0 ok echo - \"b\""])), ["wrong-echo"]);
         assert_eq!(kinds(&report(&[request, "0 info echo - \"a\""])), ["no-echo"]);
+        assert_eq!(report(&[request]).valid, Valid::Unknown);
         assert_eq!(report(&[]).valid, Valid::Unknown);
     }
 }

@@ -85,7 +85,8 @@ fn echo() {
         })
     };
     agree(invariants::echo, random, |history| {
-        let holds = history.ops().all(|op| op.output() == Some(op.input()));
+        let holds =
+            history.ops().all(|op| op.complete.is_none() || op.output() == Some(op.input()));
         verdict(holds, done(history, "echo").len())
     });
 }
