@@ -47,7 +47,7 @@ pub struct Run {
     /// The system under test.
     pub subject: Subject,
     /// The source of the operations.
-    workload: Box<dyn Workload>,
+    pub workload: Box<dyn Workload>,
     /// What the history is checked against.
     pub request: Request,
 }

@@ -61,6 +61,10 @@ impl Workload for Lock {
         Load { locks, writes, rng, turn: RoundRobin::default(), holds: 0, next: Vec::new() }.boxed()
     }
 
+    fn can_be_replayed(&self) -> bool {
+        false
+    }
+
     fn finale(&mut self, main: &[Event]) -> FinalPhase {
         FinalPhase::reads(&self.nodes, main)
     }

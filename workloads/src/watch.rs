@@ -86,6 +86,10 @@ impl Workload for Watch {
         .boxed()
     }
 
+    fn can_be_replayed(&self) -> bool {
+        false
+    }
+
     fn finale(&mut self, main: &[Event]) -> FinalPhase {
         let (open, newest) = open_watches(main);
         let node_of = |client: Process| {

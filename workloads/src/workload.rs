@@ -32,6 +32,12 @@ pub trait Workload: Send {
     /// Returns the generator of the main phase. It never ends; the harness limits time and rate.
     fn main(&mut self) -> Box<dyn Generator>;
 
+    /// Returns whether the operations of one run are a fair test in another. They are not if a
+    /// client may invoke them only after certain answers, such as a write after it got a lock.
+    fn can_be_replayed(&self) -> bool {
+        true
+    }
+
     /// Returns the final phase. It follows from the events of the main phase, whichever generator
     /// its operations came from.
     fn finale(&mut self, main: &[Event]) -> FinalPhase;

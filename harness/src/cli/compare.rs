@@ -206,15 +206,17 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
 }
 
 /// Runs all targets, each with and without faults. The first run generates the operations, and
-/// the others repeat them.
+/// the others repeat them if the workload allows that. Otherwise they only have the same seed.
 fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
     let names: Vec<String> = runs.iter().map(|run| name_of(&run.plan, &runs)).collect();
     let (mut columns, mut script) = (Vec::new(), None);
     for (mut run, name) in runs.into_iter().zip(names) {
         run.plan.script.clone_from(&script);
-        let file = run.subject.file().cloned();
+        let (file, replays) = (run.subject.file().cloned(), run.workload.can_be_replayed());
         let (done, mut column, consistent) = carry_out(args, run, name)?;
-        script.get_or_insert_with(|| Script::record(&done.history, done.plan.concurrency));
+        if replays {
+            script.get_or_insert_with(|| Script::record(&done.history, done.plan.concurrency));
+        }
         let mut fault_free = Valid::Unknown;
         if !done.plan.schedule.is_empty() {
             let mut plan = Plan { script: script.clone(), ..done.plan.clone() };

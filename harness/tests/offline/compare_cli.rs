@@ -258,3 +258,21 @@ fn commit_protocols_differ_in_how_long_they_block() {
     let [two_phase, paxos] = [0, 1].map(|at| figure(at, "messages_per_operation").unwrap());
     assert!(paxos > 2.0 * two_phase, "{two_phase} and {paxos} messages");
 }
+
+/// Compares simulated targets in short runs without faults, which must show no anomalies.
+fn expect_no_anomalies(args: &str) {
+    let bench = tempfile::tempdir().unwrap();
+    let args = format!("compare --sim -q -t 200ms --nemesis none --seed 1 --format json {args}");
+    let text = expect(&quorate(bench.path(), &args.split(' ').collect::<Vec<_>>()), 0);
+    let json: Value = serde_json::from_str(&text).unwrap();
+    for column in json["columns"].as_array().unwrap() {
+        assert_eq!(column["service"]["anomalies"], json!({}));
+    }
+}
+
+#[test]
+fn a_slower_target_gets_no_transfers_before_its_accounts_are_open() {
+    expect_no_anomalies(
+        "--targets raft-kv,shards -w bank -r 2000 --workload-opt negative-balances=yes",
+    );
+}

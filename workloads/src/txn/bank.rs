@@ -131,6 +131,11 @@ impl Workload for Bank {
         opening(self.opening(), OPENING_EVERY, main).boxed()
     }
 
+    /// A transfer that comes before the accounts are open must abort for lack of money.
+    fn can_be_replayed(&self) -> bool {
+        !self.negative
+    }
+
     fn finale(&mut self, _: &[Event]) -> FinalPhase {
         FinalPhase::at_each(&self.nodes, [Invocation::new("read")])
     }
