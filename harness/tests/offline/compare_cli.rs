@@ -276,3 +276,8 @@ fn a_slower_target_gets_no_transfers_before_its_accounts_are_open() {
         "--targets raft-kv,shards -w bank -r 2000 --workload-opt negative-balances=yes",
     );
 }
+
+#[test]
+fn transactions_of_logs_have_no_isolation_level() {
+    expect_no_anomalies("--targets stream --workload-opt txn=1");
+}

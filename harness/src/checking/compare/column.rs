@@ -10,6 +10,7 @@ use anyhow::Result;
 use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, ModelResult, SmallestK};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::History;
+use quorate_checkers::invariants::is_log;
 use quorate_checkers::linearizable::{self, ModelKind, Staleness};
 use quorate_checkers::models::{DecidedBy, Family, Model, deduce};
 use quorate_checkers::session;
@@ -184,7 +185,7 @@ fn undecided() -> Results {
 /// are checked for linearizability at most, and for operations that only their workload's checker
 /// supports.
 fn family(history: &History) -> Option<Family> {
-    if Table::others(history) < history.operations().len() {
+    if Table::others(history) < history.operations().len() && !is_log(history) {
         return Some(Family::Transactions);
     }
     let object = linearizable::guess(history).first().copied();
