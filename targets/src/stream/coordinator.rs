@@ -132,6 +132,12 @@ impl Stream {
             }
             txn.last_action = Some(next.clone());
             match next {
+                TxnAction::Command(commit @ ControllerCommand::EndTxn { commits: true, .. }) => {
+                    // As the only in-sync replica, this node may have stored the messages in this
+                    // very step, and requests to the controller do not wait for such records.
+                    cx.sync();
+                    self.send_command(commit, cx);
+                }
                 TxnAction::Command(command) => self.send_command(command, cx),
                 TxnAction::Step(step) => {
                     let mut request = txn.steps[step].clone();

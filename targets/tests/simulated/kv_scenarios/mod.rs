@@ -143,6 +143,7 @@ scenarios! {
     transactions,
     state_transfer,
     refusal,
+    commit_after_sync,
     bug_truncate_to_hw,
     bug_unclean_leader,
     bug_lazy_flush,
