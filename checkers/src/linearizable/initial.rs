@@ -40,7 +40,9 @@ pub(super) fn check_filled(
     for group in history.by_key().groups() {
         for value in values {
             let invoke = Event { key: group.key.cloned(), value: value.clone(), ..first.clone() };
-            events.extend([invoke.clone(), Event { kind: EventType::Ok, ..invoke }]);
+            // It has no result, which a counter would take for a sum.
+            let ok = Event { kind: EventType::Ok, value: Value::Null, ..invoke.clone() };
+            events.extend([invoke, ok]);
         }
     }
     let added = events.len() as u32;
