@@ -26,7 +26,7 @@ use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
 use crate::verdict::Anomaly;
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeSet, BinaryHeap};
 
 /// Checks one counter.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
@@ -46,16 +46,20 @@ fn with_sums(
     context: &mut KeyContext<'_, '_>,
     mut calls: ModelCalls<Counter>,
 ) -> Option<KeyReport> {
+    let op = |at: usize| context.op(calls.ops[at] as usize);
     let result = |at: usize| {
         let CounterInput::Add(delta) = calls.calls[at].input else { return None };
-        Some((at, delta, context.op(calls.ops[at] as usize).output()?.as_int()?))
+        Some((at, delta, op(at).output()?.as_int()?))
     };
-    let results: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
-    // A number that is always 0 or always 1 is a status, such as the number of changed rows.
-    let is_status = |status: i64| results.iter().all(|(.., result)| *result == status);
-    let repeats =
-        |(_, delta, result): &(usize, i64, i64)| delta.unsigned_abs() == result.unsigned_abs();
-    if is_status(0) || is_status(1) || results.iter().all(repeats) {
+    let mut results: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
+    // One function may return sums while another repeats its argument.
+    let differs =
+        |(_, delta, result): &&(usize, i64, i64)| delta.unsigned_abs() != result.unsigned_abs();
+    let names: BTreeSet<&str> =
+        results.iter().filter(differs).map(|(at, ..)| op(*at).f().as_str()).collect();
+    results.retain(|(at, ..)| names.contains(op(*at).f().as_str()));
+    // A number that never changes is a status, such as the number of changed rows.
+    if results.windows(2).all(|pair| pair[0].2 == pair[1].2) {
         return None;
     }
     let mut check = |is_before: bool| {
