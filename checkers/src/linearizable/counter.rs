@@ -52,6 +52,15 @@ fn with_sums(
         Some((at, delta, op(at).output()?.as_int()?))
     };
     let mut results: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
+    // Without a read, nothing shows whether increments that all return 1 were lost.
+    let is_alike =
+        |(at, _, result): &(usize, i64, i64)| op(*at).input().is_null() && *result == results[0].2;
+    let is_read = calls.calls.iter().any(|call| call.input == CounterInput::Read);
+    if !is_read && results.len() > 1 && results.iter().all(is_alike) {
+        let why = "all increments return the same number, and no read shows whether it is the sum";
+        let outcome = Outcome::Unknown(Unknown::Input(why.into()));
+        return Some(KeyReport { outcome, algorithm: Algorithm::Levels, anomaly: None });
+    }
     // One function may return sums while another repeats its argument.
     let differs =
         |(_, delta, result): &&(usize, i64, i64)| delta.unsigned_abs() != result.unsigned_abs();
