@@ -19,6 +19,8 @@ pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<C
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Counter>>, Unknown> {
         Ok(match (op.f().as_str(), op.outcome) {
             (_, EventType::Fail) => None,
+            // A counter with a bound refuses to cross it.
+            _ if op.verb() == "add" && success(op) == Some(false) => None,
             // The completion of an add usually repeats its argument, not the new sum.
             ("add" | "increment" | "inc", _) => Some((CounterInput::Add(delta(op)?), Some(None))),
             ("decrement" | "dec", _) => {
