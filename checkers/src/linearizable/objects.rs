@@ -125,7 +125,8 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<([OpView<'a>; 2
         *token == op.input()
             || lock_client(op).ok().flatten().map(Value::from).as_ref() == Some(token)
     };
-    if acquires.iter().all(repeats) {
+    // Or it returns 0 for success, as functions in C do.
+    if acquires.iter().all(repeats) || acquires.iter().all(|(token, _)| token.as_int() == Some(0)) {
         return None;
     }
     let mut ended = acquires.clone();

@@ -320,6 +320,7 @@ fn initial_values_and_unusual_results_count() {
         - null True 0 inc null 1; 0 add 5 5; 0 inc null 7
         - null Unknown 0 inc null 1; 1 inc null 1
         - null True 0 dec null false; 0 read null 0
+        lock null True 0 acquire null 0; 0 release null 0; 1 acquire null 0
         queue null True 0 offer 1 false; 0 poll null null
         queue null Unknown 0 enqueue null null; 0 dequeue null null
         queue null phantom 0 dequeue null 1; 0 dequeue null 1
