@@ -48,10 +48,11 @@ fn crashing<const MODEL: usize>(bencher: Bencher<'_, '_>, operations: usize) {
 #[divan::bench(args = SIZES, max_time = 5, sample_count = 5)]
 fn least_k(bencher: Bencher<'_, '_>, operations: usize) {
     let history = history(operations, 0);
-    assert!(!matches!(atomicity(&history, 1_000).worst(), SmallestK::Never));
+    let options = Options { steps: 1_000, ..Options::default() };
+    assert!(!matches!(atomicity(&history, &options).worst(), SmallestK::Never));
     bencher
         .counter(ItemsCount::new(operations))
-        .bench_local(|| black_box(atomicity(black_box(&history), 1_000)));
+        .bench_local(|| black_box(atomicity(black_box(&history), &options)));
 }
 
 fn bench(bencher: Bencher<'_, '_>, history: &History, model: Model) {

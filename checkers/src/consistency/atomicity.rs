@@ -19,7 +19,7 @@ mod bounds;
 
 use super::operations::Operations;
 use crate::history::{EventType, History, OpIndex};
-use crate::linearizable::{self, Call, Outcome, linearizable_by_zones};
+use crate::linearizable::{self, Call, Options, Outcome, linearizable_by_zones};
 use crate::model::{Effect, Model};
 use crate::transactions::{Action, Outcome as Ended, Table, TxnId, ValueId};
 use crate::value::Value;
@@ -48,8 +48,8 @@ pub struct Atomicity {
     pub keys: Vec<(Option<Value>, SmallestK)>,
 }
 
-/// Measures all registers of a history. `steps` limits each search, for one key and one k.
-pub fn atomicity(history: &History, steps: u64) -> Atomicity {
+/// Measures all registers of a history. The limit on steps is for one key and one k.
+pub fn atomicity(history: &History, options: &Options<'_>) -> Atomicity {
     let partition = history.by_key();
     let operations = match Operations::of(history) {
         Ok(operations) if operations.refusals_without_value > 0 => {
@@ -66,7 +66,7 @@ pub fn atomicity(history: &History, steps: u64) -> Atomicity {
             let of = |at: usize| {
                 let versions = match linearizable_by_zones(&partition.group(at)) {
                     Some(true) => SmallestK::Exactly(1),
-                    _ => of_key(history, &operations.table, &rows[at], steps),
+                    _ => of_key(history, &operations.table, &rows[at], options),
                 };
                 (key(at), versions)
             };
@@ -150,7 +150,7 @@ fn rows_by_key(table: &Table) -> Vec<Vec<TxnId>> {
     rows
 }
 
-fn of_key(history: &History, table: &Table, rows: &[TxnId], steps: u64) -> SmallestK {
+fn of_key(history: &History, table: &Table, rows: &[TxnId], options: &Options<'_>) -> SmallestK {
     let mut numbers: BTreeMap<ValueId, u32> = BTreeMap::from([(ValueId::NIL, 0)]);
     for id in rows {
         for op in table.ops(*id) {
@@ -180,7 +180,7 @@ fn of_key(history: &History, table: &Table, rows: &[TxnId], steps: u64) -> Small
     let Some(line) = bounds::TimedAccesses::of(&accesses, numbers.len()) else {
         return SmallestK::Never;
     };
-    search(&accesses, line.below(), line.above().ok_or(numbers.len() as u32), steps)
+    search(&accesses, line.below(), line.above().ok_or(numbers.len() as u32), options)
 }
 
 /// Returns the start and the end of an operation as event positions.
@@ -192,7 +192,12 @@ fn span(history: &History, invoke: Option<OpIndex>) -> (u32, u32) {
 
 /// Finds the smallest k between two bounds. If the upper bound is `Ok`, it is known to suffice.
 /// `Err` contains the number of all versions, which has to be checked first.
-fn search(accesses: &[Access], mut low: u32, high: Result<u32, u32>, steps: u64) -> SmallestK {
+fn search(
+    accesses: &[Access],
+    mut low: u32,
+    high: Result<u32, u32>,
+    options: &Options<'_>,
+) -> SmallestK {
     let calls: Vec<Call<ReadWrite, ()>> = accesses
         .iter()
         .map(|access| Call {
@@ -203,8 +208,7 @@ fn search(accesses: &[Access], mut low: u32, high: Result<u32, u32>, steps: u64)
             complete: (access.end != NEVER).then_some(u64::from(access.end)),
         })
         .collect();
-    let options = linearizable::Options { steps, threads: 1, ..linearizable::Options::default() };
-    let decide = |k| linearizable::verdict(&KAtomicRegister { k }, &calls, &options);
+    let decide = |k| linearizable::verdict(&KAtomicRegister { k }, &calls, options);
     let mut high = match high {
         Ok(high) => high,
         Err(all) => match decide(all) {

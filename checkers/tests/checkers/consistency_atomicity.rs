@@ -2,7 +2,7 @@
 //! through all orders.
 
 use crate::consistency_support::{Op, Shape, draw, record, rng, show};
-use quorate_checkers::consistency::{SmallestK, atomicity};
+use quorate_checkers::consistency::{Options, SmallestK, atomicity};
 use quorate_checkers::history::EventType;
 
 /// Returns the least k, or `None` if no k is enough.
@@ -64,7 +64,7 @@ fn smallest_k_agrees_with_exhaustive_search() {
             wild: 1 + (round % 3) as u32,
         };
         let ops = draw(&mut rng(round), &shape);
-        let found = atomicity(&record(&ops), 1_000_000).worst();
+        let found = atomicity(&record(&ops), &Options::default()).worst();
         if let Some(k) = least(&ops) {
             assert_eq!(found, SmallestK::Exactly(k), "round {round}{}", show(&ops));
             seen[(k as usize).min(4)] += 1;
@@ -78,13 +78,16 @@ fn smallest_k_agrees_with_exhaustive_search() {
 
 #[test]
 fn exhausted_budget_returns_both_bounds() {
+    let short = Options { steps: 1, ..Options::default() };
+    let stopped = Options { stop: Some(&|| true), ..Options::default() };
     let mut between = 0;
     for round in 0..2_000 {
         let shape = Shape { ops: 8, processes: 4, keys: 1, doubtful: 0, cas: 0, wild: 1 };
         let ops = draw(&mut rng(round), &shape);
-        if let SmallestK::Between(low, high) = atomicity(&record(&ops), 1).worst() {
+        if let SmallestK::Between(low, high) = atomicity(&record(&ops), &short).worst() {
             let least = least(&ops).unwrap_or(u32::MAX);
             assert!(low < high && low <= least && least <= high, "{low} {high}{}", show(&ops));
+            assert!(!matches!(atomicity(&record(&ops), &stopped).worst(), SmallestK::Exactly(_)));
             between += 1;
         }
     }

@@ -77,10 +77,8 @@ impl Column {
         let (mut cells, anomalies) = check(history)?;
         add_doubts(history, &mut cells, check)?;
         let staleness = (family == Some(Family::Registers)).then(|| {
-            (
-                consistency::atomicity(history, ATOMICITY_STEPS_MAX),
-                linearizable::staleness(history, &options),
-            )
+            let options = linearizable::Options { steps: ATOMICITY_STEPS_MAX, ..options };
+            (consistency::atomicity(history, &options), linearizable::staleness(history, &options))
         });
         Ok(Column {
             name,
