@@ -63,7 +63,7 @@ impl fmt::Display for Staleness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.stale.first() {
             None if self.invalid + self.undecided > 0 => {
-                write!(f, "{} without stale reads", counted(self.fresh, "key"))?
+                write!(f, "{} without stale reads", counted(self.fresh, "key"))?;
             }
             None => write!(f, "no stale read")?,
             Some((_, delta)) => write!(
