@@ -12,7 +12,7 @@ mod sim_toy;
 use divan::Bencher;
 use divan::counter::ItemsCount;
 use quorate_targets::api::kv;
-use quorate_targets::node::NodeId;
+use quorate_targets::node::{Node, NodeId};
 use quorate_targets::raft::{RaftKv, Response};
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{Counts, Detail, Nanos, Output, Setup, World};
@@ -58,7 +58,10 @@ fn toy_payloads_traced(bencher: Bencher<'_, '_>, nodes: u16) {
 fn elected(nodes: u16) -> World<RaftKv> {
     let setup = Setup { detail: Detail::Digest, ..Setup::new(nodes) };
     let mut world: World<RaftKv> = World::new(Seed(1), setup).unwrap();
-    while !world.members().any(|id| world.node(id).is_some_and(RaftKv::is_leader)) {
+    while !world
+        .members()
+        .any(|id| world.node(id).is_some_and(|node| node.status().role == "leader"))
+    {
         let until = world.now() + Nanos::from_millis(10);
         while world.poll(until).unwrap().is_some() {}
     }

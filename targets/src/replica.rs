@@ -184,7 +184,7 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
                 Record::Boot(boots) => node.boots = boots + 1,
                 _ if config.has(Bug::Amnesia) => {}
                 Record::Consensus(record) => {
-                    node.consensus.replay(record).map_err(|why| error(&why))?
+                    node.consensus.replay(record).map_err(|why| error(&why))?;
                 }
                 Record::State(_) if number > 0 => return Err(error("a snapshot must come first")),
                 Record::State(state) => {

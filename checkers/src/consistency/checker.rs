@@ -322,7 +322,7 @@ fn views(registers: &ReadsFrom<'_>, views: &Views<'_, '_>, options: &Options<'_>
     }
     let sessions = (1..registers.sessions() as u32).collect();
     let broken = linearizable::in_parallel(options, sessions, |session: u32, _| {
-        if stop() { None } else { View::new(views, session).is_broken(&stop) }
+        if stop() { None } else { View::new(views, session).refute(&stop) }
     });
     let violations = broken.iter().filter(|broken| **broken == Some(true)).count() as u64;
     let Some(first) = broken.iter().position(|broken| *broken == Some(true)) else {
@@ -345,5 +345,5 @@ fn first_broken(registers: &ReadsFrom<'_>, model: Model) -> Option<u32> {
     };
     let views = Views::new(registers, pasts);
     let mut sessions = 1..registers.sessions() as u32;
-    sessions.find(|session| View::new(&views, *session).is_broken(&|| false) == Some(true))
+    sessions.find(|session| View::new(&views, *session).refute(&|| false) == Some(true))
 }

@@ -62,7 +62,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
     }
 
     /// Returns whether the process has no valid view; `None` if stopped before that is known.
-    pub(super) fn is_broken(mut self, stop: &dyn Fn() -> bool) -> Option<bool> {
+    pub(super) fn refute(mut self, stop: &dyn Fn() -> bool) -> Option<bool> {
         self.conclude(stop).map_or(Some(true), |is_done| is_done.then_some(false))
     }
 

@@ -99,7 +99,7 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     );
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
     let CheckerReport { details, figures, .. } = report;
-    CheckerReport { models, details, figures, ..CheckerReport::unknown(why) }
+    CheckerReport { details, figures, models, ..CheckerReport::unknown(why) }
 }
 
 /// Returns the objects that reads and writes may be about. A list or text without appends and a

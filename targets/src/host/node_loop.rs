@@ -114,7 +114,7 @@ impl<S: Storage> NodeLoop<S> {
     async fn handle(&mut self, item: InboxItem) -> Result<(), HostError> {
         match item {
             InboxItem::Message { from, message } => {
-                self.step(AnyInput::Message(from, message)).await?
+                self.step(AnyInput::Message(from, message)).await?;
             }
             InboxItem::Request { request, reply } => {
                 self.requests += 1;

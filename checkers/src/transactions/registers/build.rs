@@ -138,10 +138,9 @@ impl<'t> ReadsFrom<'t> {
             let (accessor, known, written) = seen[key.0 as usize];
             match action {
                 Action::Write(value) => seen[key.0 as usize] = (node, value, true),
-                Action::Read(value) if accessor == node && written => {
-                    if value != known {
-                        self.flaw_internal(node, op, known);
-                    }
+                Action::Read(value) if accessor == node && written && value == known => {}
+                Action::Read(_) if accessor == node && written => {
+                    self.flaw_internal(node, op, known)
                 }
                 Action::Read(value) => {
                     if accessor == node && value != known {
