@@ -66,6 +66,7 @@ pub fn reveal_option(name: &str, shown: &str) -> String {
 pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     let mut url = reveal(shown);
     let variable = std::env::var(VARIABLE).ok();
+    let may_lack_password = is_running && !url.contains(&format!("://{MARK}@"));
     if url.contains(MARK) {
         let why = || format!("the password of {shown} is missing: set {VARIABLE}");
         let password = variable.as_deref().ok_or_else(why)?;
@@ -76,7 +77,7 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     if url.host_str().is_none_or(str::is_empty) {
         return Err(format!("{} has no host", hide(shown)));
     }
-    if let Some(password) = variable.filter(|_| is_running && url.password().is_none()) {
+    if let Some(password) = variable.filter(|_| may_lack_password && url.password().is_none()) {
         // Cannot fail, because the URL has a host.
         let _ = url.set_password(Some(&password.replace('%', "%25")));
     }
@@ -101,6 +102,13 @@ fn is_secret(name: &str) -> bool {
 /// passwords, so it may contain `&`, `#`, `/` or `@`.
 fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let url = text[begin..].split(|c: char| c.is_whitespace() || c == '"').next()?;
+    // For NATS, a name without a password is a token.
+    if text[..begin].ends_with("nats://")
+        && std::env::var_os(VARIABLE).is_none()
+        && let Some((token, _)) = url.split_once('@').filter(|(token, _)| !token.contains(':'))
+    {
+        return Some(begin..begin + token.len());
+    }
     let (user, rest) = url.split("://").next()?.split_once(':')?;
     let (first, host) = rest.split_once('@')?;
     let is_port = |port: &str| port.parse::<u16>().is_ok() || port.starts_with('{');
@@ -174,6 +182,7 @@ mod tests {
                 "start = \"PGPASSWORD=* psql; db --password * -v\"",
             ),
             ("redis://:a&b,c;'d@h/0?x=@ mysql://u:e#f/g@h", "redis://:*@h/0?x=@ mysql://u:*@h"),
+            ("nats://t@h:1 nats://u:p@h mysql://u@h", "nats://*@h:1 nats://u:*@h mysql://u@h"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
             ("{\"password\": \"x\"}", "{\"password\": \"*\"}"),
