@@ -126,10 +126,14 @@ impl Report<'_, '_> {
         };
         let held =
             !requested.is_empty() && requested.iter().all(|model| holds.of(*model) == Valid::True);
+        let possible = self.not_ruled_out(&holds);
         let undecided = match how {
             Some(IfOrderUnknown::Leave) => None,
-            Some(IfOrderUnknown::Search) if held => None,
-            _ => open.or_else(timeless).or_else(|| self.unsettled(&requested, &holds)),
+            Some(IfOrderUnknown::Search) if held && possible.is_empty() => None,
+            _ => open
+                .or_else(timeless)
+                .or_else(|| self.unsettled(&requested, &holds))
+                .or_else(|| self.hidden_cycle(possible)),
         };
         match how {
             Some(IfOrderUnknown::Pass) => holds.only_implied_by(&requested),
@@ -302,6 +306,27 @@ impl Report<'_, '_> {
                  known to satisfy a stronger model."
             )
         }))
+    }
+
+    /// Returns the requested kinds of anomalies, except those that a model which holds forbids.
+    fn not_ruled_out(&self, holds: &ModelVerdicts) -> KindSet {
+        let held = Family::Transactions.models().filter(|model| holds.of(*model) == Valid::True);
+        let absent = held.map(Model::contradicted_by).fold(KindSet::EMPTY, KindSet::or);
+        self.options.anomalies.iter().filter(|kind| !absent.contains(*kind)).collect()
+    }
+
+    /// Returns the reason why a cycle of a `possible` kind may exist although none was found.
+    fn hidden_cycle(&self, possible: KindSet) -> Option<String> {
+        // Every kind of cycle includes one of these two.
+        let cycles = AnomalyKind::G0.implies().or(AnomalyKind::GSingleItem.implies());
+        let kind = possible.and(cycles).iter().next()?;
+        let searched = self.options.if_order_unknown == IfOrderUnknown::Search;
+        (searched && self.workload != Workload::Append).then(|| {
+            format!(
+                "Undecided whether the history has {kind}: the reads leave the order of versions \
+                 open, and no model that forbids it is known to hold."
+            )
+        })
     }
 
     fn details(&self, holds: &ModelVerdicts) -> (Map<String, serde_json::Value>, Figures) {

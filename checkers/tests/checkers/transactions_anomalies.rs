@@ -373,3 +373,26 @@ fn rows_that_nobody_inserted_may_be_older_than_the_history() {
     let (whole, _) = excerpt.with_earlier_writes().unwrap();
     assert_eq!(check(&whole, &Options::default()).valid, Valid::True);
 }
+
+#[test]
+fn an_anomaly_that_may_be_hidden_is_not_called_absent() {
+    let valid = |kind, text| {
+        let options = Options {
+            models: vec![Model::ReadUncommitted],
+            anomalies: KindSet::EMPTY.with(kind),
+            if_order_unknown: IfOrderUnknown::Search,
+            ..Options::default()
+        };
+        check(&history(text), &options).valid
+    };
+    let stale = r#"0 ok ["w",1,1]
+        0 ok ["w",1,2]
+        0 ok ["r",1,1]"#;
+    assert_eq!(valid(Kind::G2, stale), Valid::True);
+    assert_ne!(valid(Kind::G2Process, stale), Valid::True);
+    let aborted = r#"0 ok ["w",1,1]
+        0 ok ["w",1,1]
+        0 fail ["w",1,2]
+        0 ok ["r",1,2]"#;
+    assert_ne!(valid(Kind::G1a, aborted), Valid::True);
+}

@@ -140,7 +140,7 @@ impl<'t> ReadsFrom<'t> {
                 Action::Write(value) => seen[key.0 as usize] = (node, value, true),
                 Action::Read(value) if accessor == node && written && value == known => {}
                 Action::Read(_) if accessor == node && written => {
-                    self.flaw_internal(node, op, known)
+                    self.flaw_internal(node, op, known);
                 }
                 Action::Read(value) => {
                     if accessor == node && value != known {
