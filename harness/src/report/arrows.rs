@@ -5,7 +5,7 @@ use super::axis::{CHARACTER, head, n};
 use super::compressed_axis::{CompressedAxis, Stretch};
 use super::inactivity::Gap;
 use super::parts::Hues;
-use super::statuses::Role;
+use super::statuses::Tenure;
 use super::{ops, text};
 use crate::plan::nemesis::windows::{Window, inactivity};
 use crate::run::messages::{Fate, Message};
@@ -32,7 +32,7 @@ pub(super) struct Scene<'a> {
     pub(super) messages: Vec<&'a Message>,
     pub(super) ops: Vec<OpView<'a>>,
     pub(super) inactive: BTreeMap<String, Vec<Gap>>,
-    pub(super) roles: Vec<Role<'a>>,
+    pub(super) roles: Vec<Tenure<'a>>,
     pub(super) windows: &'a [Window],
     pub(super) time: CompressedAxis,
     /// The colours of the kinds of messages. A response has that of its request.
@@ -117,7 +117,7 @@ fn line(scene: &Scene<'_>, node: &str, y: f64) -> Markup {
         @for stretch in scene.time.stretches() {
             line.life x1=(n(stretch.x)) x2=(n(stretch.to)) y1=(n(y)) y2=(n(y)) {}
         }
-        @for &Role { begin, end, role, term, .. } in scene.roles.iter().filter(|role| role.node == node) {
+        @for &Tenure { begin, end, role, term, .. } in scene.roles.iter().filter(|role| role.node == node) {
             @if role == "leader" || role == "candidate" {
                 @let meets = |s: &&Stretch| s.begin < end && s.end > begin;
                 @for stretch in scene.time.stretches().iter().filter(meets) {

@@ -3,7 +3,7 @@
 
 use super::axis::{self, Frame, n, percent};
 use super::parts::{fault_key, key};
-use super::statuses::{Role, roles};
+use super::statuses::{Tenure, roles};
 use super::{
     Sources, StatusLine, availability, clocks, latency, network, offsets, ops, rate, text,
 };
@@ -42,7 +42,7 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
             @if !sources.statuses.is_empty() {
                 figure {
                     figcaption {
-                        "Role and term reported by each node"
+                        "Tenure and term reported by each node"
                         (key(["leader", "candidate", "follower"].map(|r| (format!("role-{r}"), r))))
                     }
                     (nodes(sources.statuses, windows, end))
@@ -71,10 +71,10 @@ fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Markup {
         @for name in &names { (axis::lane(y(name) + 14.0, name)) }
         @for piece in &pieces { (lane_piece(&frame, piece, y(piece.node))) }
     };
-    frame.plot("Role and term of each node over time", windows, &[], &body)
+    frame.plot("Tenure and term of each node over time", windows, &[], &body)
 }
 
-fn lane_piece(frame: &Frame, piece: &Role<'_>, y: f64) -> Markup {
+fn lane_piece(frame: &Frame, piece: &Tenure<'_>, y: f64) -> Markup {
     let (from, width) = (frame.x(piece.begin), frame.width(piece.begin, piece.end));
     let term = piece.term.to_string();
     let fits = width > 2.0 * term.len() as f64 + 1.0;

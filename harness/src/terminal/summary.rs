@@ -333,7 +333,7 @@ pub fn wrap(text: &str, indent: usize) -> String {
         match lines.last_mut() {
             Some(line) if line.len() == indent => line.push_str(word),
             Some(line) if line.chars().count() + word.chars().count() < COLUMNS => {
-                line.extend([" ", word])
+                line.extend([" ", word]);
             }
             _ => lines.push(margin.clone() + word),
         }
