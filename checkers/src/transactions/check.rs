@@ -61,6 +61,11 @@ fn try_check(
     let options = Options { keys, real_time, ..options.clone() };
     let workload = options.workload.map_or_else(|| Workload::guess(history), Ok);
     let workload = workload.map_err(|error| format!("{error}."))?;
+    if workload == Workload::ClosedPredicate && !history.initial().is_null() {
+        let why = "An initial value does not say which rows existed at first. List them in an \
+                   operation `init` instead.";
+        return Err(why.into());
+    }
     let table = Table::of_workload(history, workload)
         .map_err(|error| format!("A transaction is malformed: {error}."))?;
     if table.is_empty() && !history.operations().is_empty() {

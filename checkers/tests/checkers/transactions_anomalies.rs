@@ -11,6 +11,7 @@ use quorate_checkers::transactions::{
     AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options, Workload, check, check_causal_lists,
     check_until,
 };
+use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -395,4 +396,11 @@ fn an_anomaly_that_may_be_hidden_is_not_called_absent() {
         0 fail ["w",1,2]
         0 ok ["r",1,2]"#;
     assert_ne!(valid(Kind::G1a, aborted), Valid::True);
+}
+
+#[test]
+fn an_initial_value_does_not_say_which_rows_existed() {
+    let mut rows = history(r#"0 ok ["r",1,0],["insert",2,1]"#);
+    rows.set_initial(Value::Int(0));
+    assert_eq!(check(&rows, &Options::default()).valid, Valid::Unknown);
 }
