@@ -121,7 +121,7 @@ pub(super) fn one(
     options: &serial::Options<'_>,
 ) -> (Conclusion, Option<Effort>) {
     if let Some(level) = Level::ALL.into_iter().find(|level| level.model() == model) {
-        let found = weak::check(registers, level);
+        let found = weak::check_until(registers, level, &|| options.must_stop());
         let open = found.valid() == Valid::Unknown;
         let proof = open.then(|| serial::strict_order(registers, options)).flatten();
         return (if proof.is_some() { Conclusion::default() } else { found }, proof);

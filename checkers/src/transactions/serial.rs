@@ -70,7 +70,7 @@ pub struct Options<'a> {
 }
 
 impl Options<'_> {
-    fn must_stop(&self) -> bool {
+    pub(super) fn must_stop(&self) -> bool {
         self.stop.is_some_and(|stop| stop())
     }
 }
@@ -185,7 +185,7 @@ pub fn check_with_effort(
         anomalies.extend(lost_update(registers));
     }
     if anomalies.is_empty() && goal.sessions() {
-        anomalies = weak::check(registers, Level::Causal).anomalies;
+        anomalies = weak::check_until(registers, Level::Causal, &|| options.must_stop()).anomalies;
     }
     if !anomalies.is_empty() {
         return (found(anomalies), Effort::default());

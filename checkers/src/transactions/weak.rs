@@ -28,6 +28,7 @@ pub(crate) use infer::{EdgeSet, infer};
 use super::registers::{Node, ReadsFrom};
 use crate::models::Model;
 use crate::verdict::{Anomaly, Valid};
+use std::cell::Cell;
 
 /// An isolation level that does not require an order of all transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -97,9 +98,30 @@ impl Conclusion {
 /// Checks whether a history satisfies a level. If values were written more than once, the level
 /// remains undecided, unless the other reads already violate it.
 pub fn check(registers: &ReadsFrom<'_>, level: Level) -> Conclusion {
+    check_until(registers, level, &|| false)
+}
+
+/// Like [`check`], but gives up if `stop` returns true. Only causal consistency with many sessions
+/// takes long enough to poll it.
+pub(super) fn check_until(
+    registers: &ReadsFrom<'_>,
+    level: Level,
+    stop: &dyn Fn() -> bool,
+) -> Conclusion {
+    let stopped = Cell::new(false);
+    let poll = || {
+        stopped.set(stopped.get() || (registers.sessions() > BLOCK && stop()));
+        stopped.get()
+    };
     let mut anomalies = flaws(registers, level == Level::ReadCommitted);
     if anomalies.is_empty() {
-        anomalies.extend(cycle(registers, level));
+        anomalies.extend(cycle(registers, level, &poll));
+    }
+    if stopped.get() {
+        return Conclusion {
+            anomalies,
+            undecided: Some("the check reached its time limit".into()),
+        };
     }
     let undecided = (anomalies.is_empty() && !registers.candidates().is_empty()).then(|| {
         format!(
@@ -122,7 +144,7 @@ pub(super) fn flaws(registers: &ReadsFrom<'_>, read_committed: bool) -> Vec<Anom
 
 /// Explains the cycle that violates a level. Prefers a cycle without inferred edges, if there is
 /// one.
-fn cycle(registers: &ReadsFrom<'_>, level: Level) -> Option<Anomaly> {
+fn cycle(registers: &ReadsFrom<'_>, level: Level, stop: &dyn Fn() -> bool) -> Option<Anomaly> {
     let base = Graph::new(registers, &[]);
     // Only causal consistency needs an order for the inference. For the other levels, the graph
     // without inferred edges is examined only if a cycle was found, because most histories have
@@ -137,7 +159,16 @@ fn cycle(registers: &ReadsFrom<'_>, level: Level) -> Option<Anomaly> {
         Err(cycle) => return broken(cycle),
     };
     let mut inferred = infer::EdgeSet::default();
-    infer::infer(registers, level, &order, &mut |edge: Edge| inferred.add(edge));
+    let mut add = |edge: Edge| inferred.add(edge);
+    if level == Level::Causal {
+        causal::infer(registers, &order, stop, &mut add);
+        // An explanation would infer all edges again.
+        if stop() {
+            return None;
+        }
+    } else {
+        infer::infer(registers, level, &order, &mut add);
+    }
     let graph = Graph::new(registers, &inferred.edges());
     let cycle = graph.order().err()?;
     match base.order() {

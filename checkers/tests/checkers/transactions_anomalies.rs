@@ -9,7 +9,7 @@ use quorate_checkers::models::{Family, Model};
 use quorate_checkers::transactions::AnomalyKind as Kind;
 use quorate_checkers::transactions::{
     AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options, Workload, check, check_causal_lists,
-    check_until,
+    check_until, isolation, serial,
 };
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
@@ -403,4 +403,15 @@ fn an_initial_value_does_not_say_which_rows_existed() {
     let mut rows = history(r#"0 ok ["r",1,0],["insert",2,1]"#);
     rows.set_initial(Value::Int(0));
     assert_eq!(check(&rows, &Options::default()).valid, Valid::Unknown);
+}
+
+#[test]
+fn causal_consistency_of_many_sessions_can_be_stopped() {
+    let lines: Vec<String> = (0..70).map(|at| format!(r#"{at} ok ["w",{at},1]"#)).collect();
+    let writes = history(&lines.join("\n"));
+    for (is_late, valid) in [(false, Valid::True), (true, Valid::Unknown)] {
+        let stop = || is_late;
+        let options = serial::Options { stop: Some(&stop), ..serial::Options::default() };
+        assert_eq!(isolation::check(&writes, &[Model::SessionCausal], &options).valid, valid);
+    }
 }
