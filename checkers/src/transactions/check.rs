@@ -81,12 +81,13 @@ fn try_check(
     };
     let mut report = check(&table, &options, ranks);
     // Lists show their order without a rule, so a rule is a further claim. Linearizability is
-    // local: it holds for all keys if their parts of the transactions are strictly serializable.
+    // local: it holds for all keys if the single micro-operations are strictly serializable.
+    // Whether others may come between those of one transaction is up to the model.
     let is_claimed = keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
     if workload == Workload::Append && is_claimed && report.valid == Valid::True {
         let strict = Options { everything: false, ..Options::default() };
         let CheckerReport { valid, why, anomalies, .. } =
-            check(&table.split_by_key(), &strict, Vec::new());
+            check(&table.split_by_operation(), &strict, Vec::new());
         report = CheckerReport { valid, why, anomalies, ..report };
     }
     if shows(&report, AnomalyKind::GarbageRead)

@@ -325,15 +325,14 @@ impl Table {
         self.row_starts.extend(other.row_starts[1..].iter().map(|at| at + end));
     }
 
-    /// Splits each transaction into one for each key that it accesses.
-    pub(super) fn split_by_key(mut self) -> Table {
+    /// Splits each transaction into one for each of its micro-operations.
+    pub(super) fn split_by_operation(self) -> Table {
         let mut txns = Vec::new();
         for id in self.ids() {
-            let (mut txn, range) = (*self.txn(id), self.op_range(id));
-            self.ops[range].sort_by_key(|op| op.key);
-            for of_key in self.ops(id).chunk_by(|a, b| a.key == b.key) {
+            let mut txn = *self.txn(id);
+            for _ in self.ops(id) {
                 txns.push(txn);
-                txn.start += of_key.len() as u32;
+                txn.start += 1;
             }
         }
         Table { txns, ..self }

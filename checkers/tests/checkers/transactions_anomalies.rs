@@ -366,6 +366,8 @@ fn linearizable_lists_allow_read_skew_but_no_stale_read() {
     let stale = "0 ok [\"append\",1,1],[\"append\",2,1]\n1 ok [\"r\",2,[1]],[\"r\",1,[]]";
     assert_eq!(check(&history(stale), &options).valid, Valid::False);
     assert_eq!(check(&history(&format!("(\n{stale}\n)")), &options).valid, Valid::True);
+    let fuzzy = "(\n0 ok [\"append\",1,1]\n1 ok [\"r\",1,[]],[\"r\",1,[1]]\n)";
+    assert_eq!(check(&history(fuzzy), &options).valid, Valid::True);
 }
 
 #[test]
