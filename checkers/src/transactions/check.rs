@@ -66,6 +66,9 @@ fn try_check(
                    operation `init` instead.";
         return Err(why.into());
     }
+    if workload == Workload::Append {
+        lists_start_empty(history)?;
+    }
     let table = Table::of_workload(history, workload)
         .map_err(|error| format!("A transaction is malformed: {error}."))?;
     if table.is_empty() && !history.operations().is_empty() {
@@ -103,6 +106,9 @@ fn try_check(
 
 /// Checks lists for causal consistency: first which elements each read returned, then their order.
 pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
+    if let Err(why) = lists_start_empty(history) {
+        return CheckerReport::unknown(why);
+    }
     let limits = serial::Options { stop: Some(stop), ..serial::Options::default() };
     let elements = isolation::check(history, &[Model::SessionCausal], &limits);
     if elements.valid == Valid::False {
@@ -117,6 +123,14 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
         return CheckerReport::unknown(why.into());
     }
     if order.valid == Valid::True { elements } else { order }
+}
+
+/// Fails if the history declares initial elements, which would look like garbage.
+fn lists_start_empty(history: &History) -> Result<(), String> {
+    match history.initial().as_list() {
+        Some([_, ..]) => Err("Transactions can be checked only on lists that start empty.".into()),
+        _ => Ok(()),
+    }
 }
 
 fn shows(report: &CheckerReport, kind: AnomalyKind) -> bool {

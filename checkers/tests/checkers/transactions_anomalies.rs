@@ -417,3 +417,11 @@ fn causal_consistency_of_many_sessions_can_be_stopped() {
         assert_eq!(isolation::check(&writes, &[Model::SessionCausal], &options).valid, valid);
     }
 }
+
+#[test]
+fn initial_elements_are_no_garbage() {
+    let mut lists = history(r#"0 ok ["r",1,[1]],["append",1,2]"#);
+    lists.set_initial(Value::list([Value::Int(1)]));
+    assert_eq!(check(&lists, &Options::default()).valid, Valid::Unknown);
+    assert_eq!(check_causal_lists(&lists, &|| false).valid, Valid::Unknown);
+}
