@@ -8,7 +8,7 @@
 use super::arrows::{LEFT, Scene, request_kind};
 use super::compressed_axis::CompressedAxis;
 use super::inactivity;
-use super::statuses::Role;
+use super::statuses::Tenure;
 use super::{Sources, arrows, ops, parts, statuses, text};
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::Window;
@@ -186,7 +186,7 @@ fn without_repetitions<'a>(sources: &Sources<'_>, messages: &[&'a Message]) -> V
 fn changes(sources: &Sources<'_>) -> Vec<(u64, String)> {
     let mut changes: Vec<(u64, String)> = Vec::new();
     let mut last: BTreeMap<&str, (&str, u64)> = BTreeMap::new();
-    for Role { node, begin, role, term, .. } in statuses::roles(sources.statuses, u64::MAX) {
+    for Tenure { node, begin, role, term, .. } in statuses::roles(sources.statuses, u64::MAX) {
         if last.insert(node, (role, term)).is_some_and(|before| before != (role, term)) {
             changes.push((begin, node.to_owned()));
         }

@@ -42,7 +42,7 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
             @if !sources.statuses.is_empty() {
                 figure {
                     figcaption {
-                        "Tenure and term reported by each node"
+                        "Role and term reported by each node"
                         (key(["leader", "candidate", "follower"].map(|r| (format!("role-{r}"), r))))
                     }
                     (nodes(sources.statuses, windows, end))
@@ -71,7 +71,7 @@ fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Markup {
         @for name in &names { (axis::lane(y(name) + 14.0, name)) }
         @for piece in &pieces { (lane_piece(&frame, piece, y(piece.node))) }
     };
-    frame.plot("Tenure and term of each node over time", windows, &[], &body)
+    frame.plot("Role and term of each node over time", windows, &[], &body)
 }
 
 fn lane_piece(frame: &Frame, piece: &Tenure<'_>, y: f64) -> Markup {
