@@ -158,3 +158,34 @@ fn sessions(bencher: Bencher<'_, '_>, operations: usize) {
         .counter(ItemsCount::new(operations))
         .bench_local(|| black_box(session::check(black_box(&history))));
 }
+
+/// Three readers follow a feed. Half of the operations append, and a quarter read the view.
+#[divan::bench(args = SIZES, sample_count = 3)]
+fn feed(bencher: Bencher<'_, '_>, operations: usize) {
+    let (mut writer, mut positions) = (HistoryWriter::default(), [0; 3]);
+    for n in 1..=operations / 2 {
+        writer.op(n % CLIENTS, "append", 0, &format!("{{\"event\":{n}}}"), "null");
+        if n % 2 == 1 {
+            writer.op(n % CLIENTS, "view", 0, "0", &format!("[{n},{}]", n * (n + 1) / 2));
+            continue;
+        }
+        let after = std::mem::replace(&mut positions[n % 3], n);
+        let events: Vec<[usize; 3]> = (after + 1..=n).map(|event| [event; 3]).collect();
+        writer.op(n % 3, "poll", 0, &after.to_string(), &format!("{events:?}"));
+    }
+    let history = writer.history();
+    assert_eq!(invariants::feed::check(&history).valid, Valid::True);
+    bencher.counter(ItemsCount::new(operations)).bench_local(|| invariants::feed::check(&history));
+}
+
+/// Each request is sent three times.
+#[divan::bench(args = SIZES, sample_count = 3)]
+fn once(bencher: Bencher<'_, '_>, operations: usize) {
+    let mut writer = HistoryWriter::default();
+    for n in 0..operations {
+        writer.op(n % CLIENTS, if n % 4 == 3 { "effects" } else { "request" }, n / 4, "null", "1");
+    }
+    let history = writer.history();
+    assert_eq!(invariants::exactly_once(&history).valid, Valid::True);
+    bencher.counter(ItemsCount::new(operations)).bench_local(|| invariants::exactly_once(&history));
+}

@@ -189,6 +189,10 @@ table! {
         |case| invariants::log(case.history);
     TOTAL_QUEUE "total-queue", "whether every message that a queue accepted is delivered",
         |case| invariants::total_queue(case.history);
+    FEED "feed", "whether readers get every event once, and views add them up",
+        |case| invariants::feed::check(case.history);
+    EXACTLY_ONCE "exactly-once", "whether a request that is sent again takes effect only once",
+        |case| invariants::exactly_once(case.history);
     ORDERS orders::CHECKER, "whether each order takes effect completely or not at all",
         |case| orders::check(case.history, &case.claims.orders);
     ECHO "echo", "whether each reply repeats its request", |case| invariants::echo(case.history);

@@ -86,6 +86,11 @@ pub fn begin(history: &History) -> Option<&Event> {
     })
 }
 
+/// Like [`begin`], but only if the final phase has waited for everything that may lag.
+pub(crate) fn complete(history: &History) -> Option<&Event> {
+    begin(history).filter(|_| unfinished(history).is_none())
+}
+
 /// Returns whether an operation has the field `final?`.
 fn is_final(op: &OpView<'_>) -> bool {
     has_flag(op.invoke, "final?") || op.complete.is_some_and(|event| has_flag(event, "final?"))

@@ -132,3 +132,9 @@ pub(crate) fn moment(event: &Event) -> String {
     let seconds = event.time.0 as f64 / 1e9;
     if is_timed(event) { format!("{seconds:.3} s") } else { format!("event {}", event.index) }
 }
+
+/// Returns ` at 1.204 s`, or nothing if the times of the history are only an order.
+pub(crate) fn when(event: Option<&Event>) -> String {
+    let timed = event.filter(|event| is_timed(event));
+    timed.map_or_else(String::new, |event| format!(" at {}", moment(event)))
+}

@@ -15,6 +15,8 @@
 //! | `reliable-watch` | a watch reports each change once, in order, without gaps | `put`, `watch` |
 //! | `log` | no acknowledged message is lost | `send`, `poll`, `txn`, `assign`, `subscribe` |
 //! | `total-queue` | every accepted message is delivered | `enqueue`, `dequeue`, `drain`, ... |
+//! | `feed` | readers get every event once, and views add them up | `append`, `poll`, `view` |
+//! | `exactly-once` | a repeated request takes effect once | `request`, `effects` |
 //! | `monotonic` | counters never decrease, and no increment is lost | `inc`, `read` |
 //! | `echo` | each reply repeats its request | `echo` |
 //! | `unique-ids` | no identifier is generated twice | `generate` |
@@ -22,11 +24,13 @@
 mod bank;
 mod causal_reverse;
 mod echo;
+pub mod feed;
 mod g2;
 mod lock;
 mod log;
 mod long_fork;
 mod monotonic;
+mod once;
 mod total_queue;
 mod unique_ids;
 mod watch;
@@ -39,6 +43,7 @@ pub use lock::check as mutual_exclusion;
 pub use log::check as log;
 pub use long_fork::check as long_fork;
 pub use monotonic::check as monotonic;
+pub use once::check as exactly_once;
 pub use total_queue::check as total_queue;
 pub use unique_ids::check as unique_ids;
 pub use watch::check as reliable_watch;

@@ -24,6 +24,7 @@ pub mod dot;
 pub(crate) mod embed;
 mod evidence;
 mod facts;
+mod feeds;
 mod folder;
 mod headline;
 mod inactivity;

@@ -2,6 +2,7 @@
 //!
 //! A workload uses one API and can run on every target that supports it.
 
+pub mod events;
 pub mod kv;
 pub mod lock;
 pub mod log;
@@ -26,6 +27,8 @@ pub enum Request {
     Queue(queue::Request),
     /// A request to a log.
     Log(log::Request),
+    /// A request to an event store.
+    Events(events::Request),
     /// A request to a lock service.
     Lock(lock::Request),
     /// A request to a store with watches.
@@ -47,6 +50,8 @@ pub enum Response {
     Queue(queue::Response),
     /// A response from a log.
     Log(log::Response),
+    /// A response from an event store.
+    Events(events::Response),
     /// A response from a lock service.
     Lock(lock::Response),
     /// A response from a store with watches.
@@ -92,8 +97,8 @@ macro_rules! requests {
     };
 }
 
-answers!(kv Kv, orders Orders, txn Txn, store Store, queue Queue, log Log);
-requests!(kv Kv, orders Orders, txn Txn, queue Queue, log Log);
+answers!(kv Kv, orders Orders, txn Txn, store Store, queue Queue, log Log, events Events);
+requests!(kv Kv, orders Orders, txn Txn, queue Queue, log Log, events Events);
 
 /// An eventually consistent store also supports the key-value API.
 impl TryFrom<Request> for store::Request {

@@ -16,9 +16,10 @@
 //!
 //! A transaction is sent as a whole. If the target responds that it has begun an interactive
 //! transaction, the caller continues with the operations and the commit; each is a request with
-//! its own retries. Similarly, the caller settles a message that it gets from a queue.
+//! its own retries. Similarly, the caller settles a message that it gets from a queue, and commits
+//! an append that an event store has begun.
 
-use crate::api::{Outcome, Request, Response, kv, log, orders, queue, store, txn};
+use crate::api::{Outcome, Request, Response, events, kv, log, orders, queue, store, txn};
 use crate::node::NodeId;
 use interactive::Interactive;
 use serde_json::Value;
@@ -181,6 +182,12 @@ impl ClientOperation {
             self.delivered = Some(value);
             return self.begin_request(Request::Queue(queue::Request::Settle { tag }), now);
         }
+        if let (Response::Events(events::Response::Begun(txn)), Request::Events(append)) =
+            (&response, &self.request)
+        {
+            let commit = events::Request { op: events::Op::Commit(txn.clone()), ..append.clone() };
+            return self.begin_request(Request::Events(commit), now);
+        }
         let response = response.in_api_of(&self.request);
         match error_of(&response) {
             None => self.finish(Outcome::Answered(response)),
@@ -256,6 +263,7 @@ impl ClientOperation {
             Request::Txn(request) => interactive::has_effect(request),
             // A delivered message returns to its queue unless it is settled.
             Request::Queue(request) => !matches!(request, queue::Request::Dequeue { .. }),
+            Request::Events(request) => matches!(request.op, events::Op::Commit(_)),
             Request::Log(request) => {
                 matches!(request, log::Request::Send { .. } | log::Request::Transact { .. })
             }
@@ -309,8 +317,8 @@ impl ClientOperation {
 fn repeatable(request: &Request) -> bool {
     match request {
         Request::Kv(kv) => kv.session.is_some() || matches!(kv.op, kv::Op::Read { .. }),
-        // Orders have IDs chosen by the client, so all operations on them are idempotent.
-        Request::Orders(_) => true,
+        // Orders and events have IDs chosen by the client, so all operations are idempotent.
+        Request::Orders(_) | Request::Events(_) => true,
         Request::Txn(txn) => txn.session.is_some() || !interactive::has_effect(txn),
         Request::Store(store) => store.session.is_some() || store.op.is_read_only(),
         Request::Log(log) => !matches!(log, log::Request::Send { session: None, .. }),
@@ -323,6 +331,7 @@ fn repeatable(request: &Request) -> bool {
 pub fn error_of(response: &Response) -> Option<(bool, &str)> {
     match response {
         Response::Kv(kv::Response::Error { definite, reason })
+        | Response::Events(events::Response::Error { definite, reason })
         | Response::Log(log::Response::Error { definite, reason })
         | Response::Orders(orders::Response::Error { definite, reason })
         | Response::Queue(queue::Response::Error { definite, reason })

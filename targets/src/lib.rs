@@ -13,6 +13,7 @@ pub mod caller;
 pub mod client;
 pub mod clock_fault;
 mod erased;
+pub mod events;
 pub mod eventual;
 #[cfg(feature = "host")]
 pub mod host;

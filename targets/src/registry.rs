@@ -6,6 +6,7 @@
 
 use crate::api::{Request, Response};
 use crate::caller::Policy;
+use crate::events::{self, EventsNode};
 use crate::eventual::{self, Eventual};
 use crate::names::UnknownName;
 use crate::node::{Config, Node};
@@ -176,6 +177,24 @@ pub const TARGETS: &[Target] = &[
             ("min-isr", &["3"]),
         ],
         workload_defaults: &[],
+    }),
+    Target::new::<EventsNode, events::invariants::Invariants>(TargetInfo {
+        name: "events",
+        description: "an event store with conditional appends, a feed and a view (CQRS)",
+        workloads: &["feed", "once"],
+        nodes: 3,
+        hunt_options: &[
+            ("snapshot-every", &["", "20", "100"]),
+            ("heartbeat-ms", &["", "", "20", "100"]),
+            ("positions", &["", "begin"]),
+            ("gap-beats", &["", "2", "20"]),
+        ],
+        rare_options: &[
+            ("accept-quorum", &["1", "2", "3"]),
+            ("election-timeout-ms", &["120", "1000"]),
+            ("reads", &["events"]),
+        ],
+        workload_defaults: &[("feed", "versions", "on"), ("feed", "views", "on")],
     }),
     EVENTUAL,
     Target::new::<SagaOrders, SagaInvariants>(TargetInfo {

@@ -1,6 +1,7 @@
 //! Checks the results that client processes return, so that a mistake in a client never counts
 //! against its database.
 
+use crate::feed;
 use crate::generator::Invocation;
 use quorate_checkers::value::Value;
 
@@ -30,7 +31,7 @@ impl Form {
             | "write-skew" | "closed-predicate" => Form::NumberOrNull,
             "append" => Form::ListOrNull,
             "set" | "g2" | "causal-reverse" => Form::List,
-            "g-counter" | "pn-counter" | "monotonic" => Form::Number,
+            "g-counter" | "pn-counter" | "monotonic" | "once" => Form::Number,
             "bank" => Form::Balances,
             "watch" => Form::Messages,
             _ => Form::Any,
@@ -77,6 +78,11 @@ impl Form {
 /// Returns the result of a successful operation, given the value that a client process returned.
 /// The error describes the value that was expected.
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
+    match (workload, sent.f.as_str()) {
+        ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
+        ("once", "request") => return Ok(returned.unwrap_or_default()),
+        _ => {}
+    }
     let form = Form::of(workload);
     let argument = &sent.value;
     let is = |fits: &dyn Fn(&Value) -> bool| returned.as_ref().is_some_and(fits);

@@ -11,12 +11,14 @@
 pub mod answer;
 pub mod completion;
 pub mod counter;
+pub mod feed;
 pub mod finale;
 pub mod generator;
 pub mod kv;
 pub mod lock;
 pub mod log;
 pub mod maelstrom;
+pub mod once;
 pub mod options;
 pub mod orders;
 pub mod queue;

@@ -1,9 +1,11 @@
 //! The table of all workloads. To add a workload, add its entry here.
 
 use crate::counter::{self, Counter, Steps};
+use crate::feed::{self, Feed};
 use crate::lock::{self, Lock};
 use crate::log::{self, Log};
 use crate::maelstrom::{SingleObject, WithoutFinalPhase};
+use crate::once::Once;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::orders::{self, Orders, OrdersOptions};
 use crate::queue::{self, Queue};
@@ -185,6 +187,22 @@ pub const WORKLOADS: &[Entry] = &[
         options: log::OPTIONS,
         checks: &[Check::By(&checker::LOG), Check::By(&checker::STATS)],
         construct: |options, seed, nodes| Ok(Box::new(Log::new(options, seed, nodes)?)),
+    },
+    Entry {
+        name: "feed",
+        api: "events",
+        about: "events in an outbox or an event store, which readers must not skip",
+        options: feed::OPTIONS,
+        checks: &[Check::By(&checker::FEED), Check::By(&checker::STATS)],
+        construct: |options, seed, nodes| Ok(Box::new(Feed::new(options, seed, nodes)?)),
+    },
+    Entry {
+        name: "once",
+        api: "events",
+        about: "repeated requests with an idempotency key, which must take effect exactly once",
+        options: &[],
+        checks: &[Check::By(&checker::EXACTLY_ONCE), Check::By(&checker::STATS)],
+        construct: |options, seed, nodes| Ok(Box::new(Once::new(options, seed, nodes)?)),
     },
     Entry {
         name: "lock",

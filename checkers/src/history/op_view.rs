@@ -48,6 +48,11 @@ impl<'a> OpView<'a> {
         self.invoke.key.as_ref().filter(|key| !key.is_null())
     }
 
+    /// Returns whether the operation was completed before another one began.
+    pub(crate) fn precedes(&self, other: &OpView<'_>) -> bool {
+        self.complete.is_some_and(|event| event.index < other.invoke.index)
+    }
+
     /// Returns the argument.
     pub fn input(&self) -> &'a Value {
         &self.invoke.value

@@ -121,6 +121,15 @@ impl Comparison {
             });
         }
         add("median latency", "", |run| Some(format!("{:.1} ms", run.outside_faults.p50_ms?)));
+        if self.services().any(|(_, run)| run.views.is_some()) {
+            add("latency of the view", "the median", |run| {
+                Some(format!("{:.1} ms", run.views.as_ref()?.latency_p50_ms))
+            });
+            add("lag of the view", "the median and the maximum", |run| {
+                let views = run.views.as_ref()?;
+                Some(format!("{:.0} ms, up to {:.0} ms", views.lag_p50_ms, views.lag_max_ms))
+            });
+        }
         add("messages per operation", "", |run| {
             Some(format!("{:.1}", run.messages_per_operation?))
         });

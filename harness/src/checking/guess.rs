@@ -4,7 +4,8 @@ use super::{ModelOptions, Request};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_checkers::checker::{
-    BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, LOG, ORDERS, SET, TOTAL_QUEUE, UNIQUE_IDS, WATCH,
+    BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, EXACTLY_ONCE, FEED, LOG, ORDERS, SET, TOTAL_QUEUE,
+    UNIQUE_IDS, WATCH,
 };
 use quorate_checkers::history::History;
 use quorate_checkers::invariants;
@@ -84,10 +85,11 @@ fn guessed(claims: Claims, names: &str) -> Request {
 
 /// Operations that no consistency model covers: one that shows what the history is about, all that
 /// may occur with it, and their checker.
-static OWN_CHECKERS: [(&str, &[&str], &Checker); 7] = [
+static OWN_CHECKERS: [(&str, &[&str], &Checker); 8] = [
     ("broadcast", &["broadcast", "read"], &SET),
     ("drain", &["enqueue", "dequeue", "drain", "redrive"], &TOTAL_QUEUE),
     ("echo", &["echo"], &ECHO),
+    ("effects", &["request", "effects"], &EXACTLY_ONCE),
     ("generate", &["generate"], &UNIQUE_IDS),
     ("remove", &["add", "remove", "read"], &SET),
     ("transfer", &["open", "transfer", "read"], &BANK),
@@ -102,6 +104,8 @@ fn own_checker(history: &History) -> Option<&'static Checker> {
     };
     if orders::fits(history) {
         Some(&ORDERS)
+    } else if invariants::feed::is_feed(history) {
+        Some(&FEED)
     } else if invariants::is_log(history) {
         Some(&LOG)
     } else if linearizable::has_rows(history) {

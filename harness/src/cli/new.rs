@@ -17,13 +17,14 @@ const FILE: &str = include_str!("new.toml");
 /// Create a target file, which describes your own database.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Examples:\n  quorate new mystore.toml             then edit the two commands in it\n  quorate run mystore.toml\n  quorate new mine.toml --like etcd    start from the target file of etcd\n  quorate new --example store          a working store in Python to play with\n  quorate new --exercise mystore       a store for you to finish (docs/course/write-a-store.md)"
+    after_help = "Examples:\n  quorate new mystore.toml             then edit the two commands in it\n  quorate run mystore.toml\n  quorate new mine.toml --like etcd    start from the target file of etcd\n  quorate new --example store          a working store in Python to play with\n  quorate new --example outbox         a service on PostgreSQL that skips events (docs/applications.md)\n  quorate new --example payments       a service that charges twice\n  quorate new --exercise mystore       a store for you to finish (docs/course/write-a-store.md)"
 )]
 pub struct Args {
     /// File to create (`-` for stdout); an existing file is not overwritten
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Create a folder with a small replicated store in Python, its client and its target file
+    /// Create a folder with an example in Python: `outbox`, `payments`, or for any other name a
+    /// small replicated store
     #[arg(long)]
     example: bool,
     /// Create a folder with a store in Python for you to replicate, level by level
@@ -34,31 +35,37 @@ pub struct Args {
     like: Option<String>,
 }
 
-/// The files of `--example`.
-const EXAMPLE: [(&str, &str); 3] = [
-    ("store.toml", include_str!("../../../examples/store/store.toml")),
-    ("store.py", include_str!("../../../examples/store/store.py")),
-    ("client.py", include_str!("../../../examples/store/client.py")),
-];
+/// Lists files in a folder of `examples/` with their texts.
+macro_rules! files {
+    ($folder:literal: $($name:literal),+) => {
+        &[$(($name, include_str!(concat!("../../../examples/", $folder, "/", $name)))),+]
+    };
+}
+
+/// Returns the files of the example that a folder is named after. The first is the target file.
+fn example(folder: &Path) -> &'static [(&'static str, &'static str)] {
+    match folder.file_name().and_then(|name| name.to_str()) {
+        Some("outbox") => files!("outbox": "outbox.toml", "client.py"),
+        Some("payments") => files!("payments": "payments.toml", "service.py", "client.py"),
+        _ => files!("store": "store.toml", "store.py", "client.py"),
+    }
+}
 
 /// The files of `--exercise`.
-const EXERCISE: [(&str, &str); 4] = [
-    ("store.toml", include_str!("../../../examples/exercise/store.toml")),
-    ("store.py", include_str!("../../../examples/exercise/store.py")),
-    ("solution.py", include_str!("../../../examples/exercise/solution.py")),
-    ("client.py", EXAMPLE[2].1),
-];
+const EXERCISE: &[(&str, &str)] =
+    files!("exercise": "store.toml", "store.py", "solution.py", "client.py");
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     let shown = args.file.display();
     if args.example {
-        write_folder(&args.file, &EXAMPLE)?;
-        outln!("wrote {shown}. Next: quorate run {shown}/store.toml");
+        let files = example(&args.file);
+        write_folder(&args.file, files)?;
+        outln!("wrote {shown}. Next: quorate run {shown}/{}", files[0].0);
         return Ok(ExitCode::SUCCESS);
     }
     if args.exercise {
-        write_folder(&args.file, &EXERCISE)?;
+        write_folder(&args.file, EXERCISE)?;
         outln!("wrote {shown}. Next: follow the four levels at the top of {shown}/store.toml");
         return Ok(ExitCode::SUCCESS);
     }

@@ -66,6 +66,7 @@ const WORKLOAD_OPTIONS: &[(&str, &str, &[&str])] = &[
     ("register", "ops-per-key", &["", "40", "150", "2000"]),
     ("register", "crashes-per-key", &["", "3", "30"]),
     ("register", "cas", &["", "0", "6"]),
+    ("feed", "streams", &["", "1", "1000"]),
     ("log", "subscribe", &["", "1"]),
     ("log", "txn", &["", "1"]),
     ("orders", "items", &["", "1", "10"]),

@@ -1,12 +1,13 @@
-//! Plots how far logs like Kafka's were written and read over time, and describes what happened
-//! to lost messages.
+//! Plots how far logs like Kafka's and feeds were written and read over time, and describes what
+//! happened to lost messages.
 
 use super::axis::{self, Frame, n};
-use super::{Sources, ops, parts, text};
+use super::{Sources, feeds, ops, parts, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::checker;
 use quorate_checkers::history::{History, OpView, Process};
+use quorate_checkers::invariants::feed::{self, Feed};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
 use quorate_workloads::log::{self, Message};
@@ -49,7 +50,13 @@ fn add(reach: &mut Reach, slice: u32, offset: i64) {
 pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Markup {
     let frame =
         |at: usize| Frame { top: 18.0 + at as f64 * (PANEL + GAP), height: PANEL, begin: 0, end };
-    let logs = logs(sources.history, &frame(0));
+    let feeds = feed::feeds(sources.history).unwrap_or_default();
+    let [title, noun, item] = if feeds.is_empty() {
+        ["Offsets", "log", "message"]
+    } else {
+        ["Positions", "feed", "event"]
+    };
+    let logs = logs(sources.history, &feeds, &frame(0));
     let mut shown: Vec<(&Value, &Log)> = logs.iter().map(|(key, log)| (*key, log)).collect();
     shown.sort_by_key(|(_, log)| Reverse(log.count));
     shown.truncate(LOGS_MAX);
@@ -61,38 +68,43 @@ pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Mar
     html! {
         @if let Some(last) = shown.len().checked_sub(1) {
             figure {
-                figcaption { "Offsets: how far each log was written and read" (parts::key(names)) }
+                figcaption { (title) ": how far each " (noun) " was written and read" (parts::key(names)) }
                 @if logs.len() > shown.len() {
-                    p.quiet { "The longest " (shown.len()) " of " (logs.len()) " logs." }
+                    p.quiet { "The longest " (shown.len()) " of " (logs.len()) " " (noun) "s." }
                 }
                 (axis::plot(
                     &frame(last),
-                    "Offsets of the messages that were sent and polled over time",
+                    &format!("{title} of the {item}s that were sent and polled over time"),
                     &html! {
                         @for (at, (key, log)) in shown.iter().enumerate() {
-                            (panel(&frame(at), (key, log), &readers, windows))
+                            (panel(&frame(at), (key, log), [noun, item], &readers, windows))
                         }
                         (frame(last).times())
                     },
                 ))
             }
         }
+        (feeds::lag(&feeds, windows, end))
     }
 }
 
-fn logs<'a>(history: &'a History, frame: &Frame) -> BTreeMap<&'a Value, Log> {
+fn logs<'a>(history: &'a History, feeds: &[Feed<'a>], frame: &Frame) -> BTreeMap<&'a Value, Log> {
     let mut logs: BTreeMap<&Value, Log> = BTreeMap::new();
+    let mut mark = |op: &OpView<'_>, key: &'a Value, offset: i64, is_sent: bool| {
+        let log = logs.entry(key).or_default();
+        log.end = log.end.max(offset);
+        log.count += u64::from(is_sent);
+        let reach = if is_sent { &mut log.sent } else { log.read.entry(op.process()).or_default() };
+        add(reach, (frame.x(ops::end(op).unwrap_or(0)) / SLICE) as u32, offset);
+    };
     for op in history.ops() {
-        let (Some(result), Some(time)) = (result(&op), ops::end(&op)) else { continue };
-        let slice = (frame.x(time) / SLICE) as u32;
-        for Message { key, offset, is_sent, .. } in log::messages(result) {
-            let log = logs.entry(key).or_default();
-            log.end = log.end.max(offset);
-            log.count += u64::from(is_sent);
-            let read = &mut log.read;
-            let reach = if is_sent { &mut log.sent } else { read.entry(op.process()).or_default() };
-            add(reach, slice, offset);
+        for Message { key, offset, is_sent, .. } in result(&op).into_iter().flat_map(log::messages)
+        {
+            mark(&op, key, offset, is_sent);
         }
+    }
+    for seen in feeds.iter().flat_map(|feed| &feed.sightings) {
+        mark(&seen.op, seen.op.key().unwrap_or(&Value::Null), seen.position, !seen.is_polled);
     }
     logs
 }
@@ -116,13 +128,14 @@ fn readers(shown: &[(&Value, &Log)]) -> Vec<Process> {
 fn panel(
     frame: &Frame,
     (key, log): (&Value, &Log),
+    [noun, item]: [&str; 2],
     readers: &[Process],
     windows: &[Window],
 ) -> Markup {
     let title = format!(
-        "log {}: {}, read by {}",
+        "{noun} {}: {}, read by {}",
         text::label(&text::plain(key)),
-        text::count(log.count as usize, "message"),
+        text::count(log.count as usize, item),
         text::count(log.read.len(), "client"),
     );
     let top = log.end.max(1);
@@ -171,7 +184,9 @@ struct LostMessage<'a> {
 /// Describes what happened to a lost message, from the client that sent it to those that missed
 /// it.
 pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> Markup {
-    let Some((send, message)) = lost(history, anomaly) else { return html! {} };
+    let Some((send, message)) = lost(history, anomaly) else {
+        return feeds::path(history, anomaly, windows).unwrap_or_default();
+    };
     let when = |op: &OpView<'_>| ops::end(op).unwrap_or(ops::start(op));
     let node = |op: &OpView<'_>| op.invoke.node.as_deref().map_or_else(String::new, text::label);
     let log = text::label(&text::plain(message.key));

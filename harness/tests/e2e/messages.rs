@@ -62,7 +62,7 @@ forgotten = 1000000
 #[test]
 fn queues_and_logs_keep_their_guarantees_under_real_faults() {
     let bench = Bench::new();
-    for target in ["queue", "stream"] {
+    for target in ["queue", "stream", "events"] {
         let faults = ["--nemesis", "power,partition,pause", "--nemesis-interval", "1s"];
         let run = ["run", target, "-t", "8", "--seed", "1"];
         bench.quorate(&[&run[..], &faults].concat()).expect(0);

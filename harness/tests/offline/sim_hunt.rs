@@ -71,6 +71,40 @@ fn correct_targets_have_no_failures() {
     }
 }
 
+#[test]
+fn the_correct_event_store_has_no_failures() {
+    for workload in ["feed", "once"] {
+        finds_nothing("events", 100, |options| options.fixed.workload = workload);
+    }
+}
+
+#[test]
+fn clients_observe_each_bug_of_the_event_store() {
+    for bug in [
+        "position-at-begin",
+        "impatient-gap",
+        "old-neighbour",
+        "two-snapshots",
+        "time-at-begin",
+        "put-over",
+        "early-handover",
+        "any-version",
+        "old-snapshot",
+        "holed-snapshot",
+    ] {
+        let tally = hunt_in("events", &[bug], 500, |options| options.fixed.clients_only = true);
+        assert_eq!(
+            tally.failures.first().map(|found| &*found.failure.reason),
+            Some("feed"),
+            "{bug}"
+        );
+    }
+    let tally = hunt_in("events", &["any-version"], 5, |options| options.fixed.workload = "once");
+    assert_eq!(tally.failures[0].failure.reason, "exactly-once");
+    let tally = hunt_in("events", &["holed-snapshot"], 5, |_| {});
+    assert!(tally.failures[0].failure.why.contains("the snapshot at position"));
+}
+
 /// Selects the commit protocol for transactions of `shards`.
 fn commit_by(protocol: &str, options: &mut Options) {
     options.fixed.target_options.insert("commit".to_owned(), protocol.to_owned());

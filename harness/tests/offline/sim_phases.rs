@@ -40,6 +40,8 @@ fn a_run_that_was_cut_short_is_unknown() {
         ("eventual", "g-counter"),
         ("eventual", "session"),
         ("queue", "queue"),
+        ("events", "feed"),
+        ("events", "once"),
         ("stream", "log"),
         ("saga-orders", "orders"),
     ] {

@@ -282,6 +282,36 @@ bugs! {
         MapOrder "map-order" like "rabbitmq-server#14136" causes "lost"
             with "--nemesis power --nemesis-interval 500ms --nemesis-aim leader";
     }
+    "events" {
+        /// Positions are drawn before the commit, and readers pass the gaps.
+        PositionAtBegin "position-at-begin" like "marten#1629" causes "feed-skip";
+        /// Readers pass a gap after a while, but its transaction can still commit.
+        ImpatientGap "impatient-gap" like "marten#3122" causes "feed-skip"
+            with "--nemesis pause,partition --nemesis-interval 500ms --workload-opt streams=1000";
+        /// Readers pass a gap if the event above it looks old, by a time stamp from its first
+        /// attempt.
+        OldNeighbour "old-neighbour" like "AxonFramework#4829" causes "feed-skip"
+            with "--nemesis pause,partition --nemesis-interval 500ms --workload-opt streams=1000";
+        /// The search for a gap and the search for the last event see two different states.
+        TwoSnapshots "two-snapshots" like "marten#4977" causes "feed-skip";
+        /// The position of an event is the time at which its transaction began.
+        TimeAtBegin "time-at-begin" like "zitadel#12703" causes "feed-skip";
+        /// An event is stored without a condition, so it replaces that of a concurrent writer.
+        PutOver "put-over" like "akka-persistence-dynamodb-1.x#64" causes "lost";
+        /// A new leader knows the commands only up to a moment at which its predecessor was still
+        /// writing.
+        EarlyHandover "early-handover" like "akka-core#28093" causes "duplicate"
+            with "--nemesis kill,partition --nemesis-interval 500ms --nemesis-aim leader";
+        /// An append without an expected version is not recognized when it is repeated.
+        AnyVersion "any-version" like "KurrentDB#1949" causes "duplicate"
+            with "--nemesis kill,partition --nemesis-interval 500ms --nemesis-aim leader";
+        /// A snapshot in the old schema is loaded as if it had the new one.
+        OldSnapshot "old-snapshot" like "AxonFramework#566" causes "wrong-fold"
+            with "--nemesis kill --nemesis-interval 1s --nemesis-aim leader";
+        /// A snapshot is made from only the most recent events.
+        HoledSnapshot "holed-snapshot" like "SpineEventEngine/core-jvm#838" causes "wrong-fold"
+            with "--nemesis kill --nemesis-interval 1s --nemesis-aim leader";
+    }
     "stream" {
         /// A follower truncates its log to its own high watermark when the leader changes, although
         /// later entries may be committed.

@@ -1,7 +1,7 @@
 //! A single attempt over HTTP, with the classification of its failure.
 
 use super::book::Server;
-use crate::api::{Request, Response, kv, log, orders, queue, store, txn};
+use crate::api::{Request, Response, events, kv, log, orders, queue, store, txn};
 use crate::caller::Event;
 use crate::clock_fault::ClockFault;
 use crate::node::Status;
@@ -65,6 +65,10 @@ impl Transport {
             Request::Queue(request) => {
                 let error = |reason| queue::Response::Error { definite: true, reason };
                 self.send_to_api(server, "queue", request, error).await
+            }
+            Request::Events(request) => {
+                let error = |reason| events::Response::Error { definite: true, reason };
+                self.send_to_api(server, "events", request, error).await
             }
             Request::Lock(_) | Request::Watch(_) => {
                 Event::Refused("this API has no locks or watches".into())

@@ -1,6 +1,7 @@
 //! Tests the checkers of sets, counters, convergence, session guarantees and invariants, with
 //! fixed cases and by comparison with naive checkers on small random histories.
 
+mod applications;
 mod cases;
 mod deliveries;
 mod invariants;

@@ -20,6 +20,7 @@ use crate::plan::nemesis::windows;
 use crate::run::FinishedRun;
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::in_doubt_locks;
+use quorate_checkers::invariants::feed::{self, Feed};
 use quorate_checkers::verdict::Valid;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -68,10 +69,38 @@ pub struct Service {
     pub longest_in_doubt_lock_ms: Option<f64>,
     /// The number of messages that the nodes sent per successful operation.
     pub messages_per_operation: Option<f64>,
+    /// The reads of views, if there were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub views: Option<Views>,
     /// The effect of each fault.
     pub outages: Vec<Outage>,
     /// `PC/EC`, `PA/EL`, ...; `None` without partitions.
     pub pacelc: Option<String>,
+}
+
+/// What a view costs in lag, and gives in latency.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Views {
+    /// The median latency of reads, in milliseconds.
+    pub latency_p50_ms: f64,
+    /// The median lag, in milliseconds.
+    pub lag_p50_ms: f64,
+    /// The longest lag, in milliseconds.
+    pub lag_max_ms: f64,
+}
+
+impl Views {
+    fn of(history: &History) -> Option<Views> {
+        let feeds = feed::feeds(history).ok()?;
+        let mut lags: Vec<_> = feeds.iter().flat_map(Feed::lags).collect();
+        lags.sort_unstable();
+        let reads = feeds.iter().flat_map(|feed| &feed.views).map(|view| view.op);
+        Some(Views {
+            latency_p50_ms: share(reads).p50_ms?,
+            lag_p50_ms: ms(lags.get(lags.len() / 2)?.0),
+            lag_max_ms: ms(lags.last()?.0),
+        })
+    }
 }
 
 impl Service {
@@ -116,6 +145,7 @@ impl Service {
             longest_in_doubt_lock_ms: in_doubt_locks::longest(history)
                 .map(|block| ms(block.length().0)),
             messages_per_operation: messages_per_operation(run),
+            views: Views::of(history),
             outages,
             pacelc: worst_node.map(|worst| pacelc_letters(worst, consistent, fault_free)),
         }

@@ -66,6 +66,7 @@ fn without_session(mut request: Request) -> Request {
         Request::Store(request) => request.session = None,
         Request::Log(log::Request::Send { session, .. }) => *session = None,
         Request::Log(_)
+        | Request::Events(_)
         | Request::Orders(_)
         | Request::Lock(_)
         | Request::Queue(_)

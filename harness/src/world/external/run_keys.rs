@@ -117,6 +117,7 @@ impl RunKeys {
                 | log::Request::Send { key, .. }
                 | log::Request::Poll { key, .. },
             ) => rename(key),
+            Request::Events(request) => rename(&mut request.feed),
             Request::Queue(
                 queue::Request::Enqueue { queue, .. }
                 | queue::Request::Dequeue { queue }

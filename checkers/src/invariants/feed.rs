@@ -1,0 +1,70 @@
+//! Feeds of events, as in outbox tables and event stores: a reader that continues after the last
+//! position it has seen must get every event once.
+//!
+//! | operation | argument | result |
+//! |---|---|---|
+//! | `append` | `{"event":17,"stream":"s1","expected":3}` | `{"position":42,"version":4}` |
+//! | `poll` | a position; 0 at first | the next events: `[[position,event,version],...]` |
+//! | `view` | a position that the view must have reached | `[position,sum]` |
+//!
+//! The key is the feed. Events are unique numbers, so a view is their sum. Streams, versions and
+//! the position in the result of an append are optional. Positions are above 0. They may have gaps,
+//! and events may share one. A poll has *passed* the positions after its argument, up to the last
+//! one that it returned.
+//!
+//! | anomaly | meaning |
+//! |---|---|
+//! | `feed-skip` | a poll passed the position of an event without returning it |
+//! | `lost` | the same after its acknowledgement, and no later poll has it; or the feed ends without it |
+//! | `duplicate` | an event has two positions, or a poll returned it twice |
+//! | `unexpected` | a poll returned an event whose append had failed or had not begun |
+//! | `version-twice` | two events of a stream have the same version |
+//! | `version-gap` | a stream does not read 1, 2, 3, ..., or an append ignored its expected version |
+//! | `wrong-fold` | a view is not the sum of the events up to its position |
+//! | `stale-token` | a view has not reached the position that its reader required |
+//!
+//! Feeds and views may lag. So an event that is missing at the end of a feed is lost only if the
+//! final phase of a run has waited for it. The terms are those of Fowler, *Event Sourcing*, 2005.
+//! The check takes O(n log n) for n operations and polled events.
+
+mod deliveries;
+mod folds;
+mod observations;
+
+pub use observations::{Feed, Poll, Sighting, View};
+
+use crate::final_phase;
+use crate::findings::Findings;
+use crate::history::History;
+use crate::verdict::CheckerReport;
+
+/// Returns whether the history is one of feeds: whether it appends an `event`.
+pub fn is_feed(history: &History) -> bool {
+    history.ops().any(|op| op.f().as_str() == "append" && op.input().get("event").is_some())
+}
+
+/// Returns what clients observed of each feed. The error describes the first operation that does
+/// not have the form of the table above.
+pub fn feeds(history: &History) -> Result<Vec<Feed<'_>>, String> {
+    let keys = history.by_key();
+    let feeds = keys.groups().map(|group| Feed::of(group.ops().map(|op| history.op(op.position))));
+    feeds.collect()
+}
+
+/// Checks whether readers get every event once, and whether versions and views match the events.
+pub fn check(history: &History) -> CheckerReport {
+    let feeds = match feeds(history) {
+        Ok(feeds) => feeds,
+        Err(why) => return CheckerReport::unknown(why),
+    };
+    let mut findings = Findings::new("feed");
+    findings.need_real_time(history);
+    findings.need_empty_start(history);
+    let final_phase = final_phase::complete(history).map(|event| event.index);
+    for feed in &feeds {
+        deliveries::check(feed, final_phase, &mut findings);
+        folds::check(feed, &mut findings);
+    }
+    let polled = feeds.iter().flat_map(|feed| &feed.sightings).filter(|seen| seen.is_polled);
+    findings.report(polled.count(), "no poll returned an event")
+}

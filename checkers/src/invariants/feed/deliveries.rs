@@ -1,0 +1,151 @@
+//! Checks that the polls of a feed return every event once.
+//!
+//! A sweep over the positions keeps the polls that passed the current one. Each of them must have
+//! returned the event there. The search for one that did not skips only polls that did, so its cost
+//! is bounded by the size of the history.
+
+use super::observations::{Append, Feed, Poll, Sighting};
+use crate::evidence::Evidence;
+use crate::findings::{Findings, when};
+use crate::history::{EventType, OpIndex, OpView};
+use crate::linearizable::describe::events;
+use crate::value::Value;
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
+use std::collections::BTreeSet;
+
+/// Checks a feed. `final_phase` is the beginning of the final phase, if that is complete.
+pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
+    let missed = check_passed(feed, findings);
+    check_origins(feed, findings);
+    let end = final_phase.and_then(|begin| end_of_feed(feed, begin));
+    let is_missing = |append: &&Append<'_>| {
+        append.op.outcome == EventType::Ok && !append.is_polled && !missed.contains(&append.event)
+    };
+    for Append { op, event, .. } in feed.appends.iter().filter(is_missing) {
+        match end.filter(|_| op.complete.map(|event| event.index) <= final_phase) {
+            Some(poll) => findings.add("lost", [*op, poll.op], || {
+                format!(
+                    "Event {event} was acknowledged, but the feed ends without it.{} In the final \
+                     phase, the feed was read from its beginning to its end at position {}.",
+                    describe_append(op),
+                    poll.last
+                )
+            }),
+            None => findings.undecided(|| {
+                format!("no poll returned event {event}, but no final phase has waited for it")
+            }),
+        }
+    }
+}
+
+/// Reports the events that a poll passed without returning them, and returns these events.
+fn check_passed(feed: &Feed<'_>, findings: &mut Findings) -> BTreeSet<i64> {
+    let moved = feed.polls.iter().enumerate().filter(|(_, poll)| poll.last > poll.after);
+    let mut bounds: Vec<(i64, usize)> =
+        moved.flat_map(|(number, poll)| [(poll.after, number), (poll.last, number)]).collect();
+    bounds.sort_unstable();
+    let mut bounds = bounds.into_iter().peekable();
+    let (mut passing, mut missed) = (BTreeSet::new(), BTreeSet::new());
+    for entry in feed.entries() {
+        while let Some((_, poll)) = bounds.next_if(|(bound, _)| *bound < entry[0].position) {
+            if !passing.remove(&poll) {
+                passing.insert(poll);
+            }
+        }
+        let lacks_it = |poll: &&Poll<'_>| {
+            entry.binary_search_by_key(&poll.op.position, |seen| seen.op.position).is_err()
+        };
+        if let Some(last) = passing.iter().rev().map(|poll| &feed.polls[*poll]).find(lacks_it) {
+            report_miss(feed, entry, last, findings);
+            missed.insert(entry[0].event);
+        }
+    }
+    missed
+}
+
+/// Reports an entry as skipped or lost. `poll` is the last one that missed it.
+fn report_miss(feed: &Feed<'_>, entry: &[Sighting<'_>], poll: &Poll<'_>, findings: &mut Findings) {
+    let Sighting { event, position, .. } = entry[0];
+    let append = feed.append(event).map(|append| append.op);
+    let later = entry.iter().find(|seen| seen.is_polled && !seen.op.precedes(&poll.op));
+    let was_acknowledged =
+        append.is_some_and(|op| op.outcome == EventType::Ok && op.precedes(&poll.op));
+    let is_lost = was_acknowledged && later.is_none();
+    let ops = append.into_iter().chain([poll.op, later.unwrap_or(&entry[0]).op]);
+    findings.add_with(if is_lost { "lost" } else { "feed-skip" }, || {
+        let reader = poll.op.process();
+        let finding = if is_lost {
+            format!("Event {event} was acknowledged, but is missing from position {position}.")
+        } else {
+            format!("Client {reader} skipped event {event} at position {position}.")
+        };
+        let found = later.map_or_else(String::new, |seen| {
+            format!(" Client {} found it there{}.", seen.op.process(), when(seen.op.complete))
+        });
+        let explanation = format!(
+            "{finding}{} Client {reader} had moved from position {} to {}{}, without the event.\
+             {found}",
+            append.as_ref().map_or_else(String::new, describe_append),
+            poll.after,
+            poll.last,
+            when(poll.op.complete)
+        );
+        let subject = Some((feed.key.unwrap_or(&Value::Null).into(), event.into()));
+        (explanation, events(ops), Evidence { subject, ..Evidence::default() })
+    });
+}
+
+/// Describes when an append drew its position and committed. Clients know only the interval.
+fn describe_append(op: &OpView<'_>) -> String {
+    let end = match op.outcome {
+        EventType::Ok => format!("its commit was acknowledged{}", when(op.complete)),
+        _ => "the outcome is unknown".to_owned(),
+    };
+    format!(" Client {} began to append it{}, and {end}.", op.process(), when(Some(op.invoke)))
+}
+
+/// Checks that each entry comes from an append, and no two from the same one.
+fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
+    let mut first: HashMap<i64, &Sighting<'_>, FxBuildHasher> = HashMap::default();
+    for entry in feed.entries() {
+        let Sighting { event, position, op, .. } = entry[0];
+        let append = feed.append(event).map(|append| append.op);
+        if let Some(early) = entry.iter().find(|seen| append.is_none_or(|op| seen.op.precedes(&op)))
+        {
+            findings.add("unexpected", append.into_iter().chain([early.op]), || {
+                let why = append.map_or("has failed or does not exist", |_| "had not begun");
+                format!("A poll returned event {event}, but its append {why}.")
+            });
+        }
+        let other = *first.entry(event).or_insert(&entry[0]);
+        let repeated = entry.windows(2).find(|pair| pair[0].op.position == pair[1].op.position);
+        if other.position != position {
+            findings.add("duplicate", append.into_iter().chain([other.op, op]), || {
+                format!(
+                    "Event {event} was appended once, but is at positions {} and {position}.{}",
+                    other.position,
+                    append.as_ref().map_or_else(String::new, describe_append)
+                )
+            });
+        } else if let Some(pair) = repeated {
+            findings.add("duplicate", [pair[0].op], || {
+                format!("A poll returned event {event} at position {position} twice.")
+            });
+        }
+    }
+}
+
+/// Returns the last poll that found nothing new, after the polls since `begin` had read the feed
+/// from its beginning.
+fn end_of_feed<'a>(feed: &Feed<'a>, begin: OpIndex) -> Option<Poll<'a>> {
+    let (mut reached, mut end) = (0, None);
+    for poll in feed.polls.iter().filter(|poll| poll.op.invoke.index > begin) {
+        if poll.after <= reached && reached < poll.last {
+            (reached, end) = (poll.last, None);
+        } else if poll.after == reached {
+            end = Some(*poll);
+        }
+    }
+    end
+}

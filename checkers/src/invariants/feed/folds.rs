@@ -1,0 +1,136 @@
+//! Checks what is computed from the events of a feed: versions count them, and views add them up.
+//!
+//! Both depend on all earlier events. These are known up to the position that polls have passed
+//! without a gap, and everywhere if each append that did not fail has a known position.
+
+use super::observations::{Append, Feed, Sighting, View};
+use crate::final_phase::key_text;
+use crate::findings::Findings;
+use crate::history::OpView;
+use crate::value::Value;
+use hashbrown::HashMap;
+use rustc_hash::FxBuildHasher;
+
+/// Checks the versions and views of a feed.
+pub(super) fn check(feed: &Feed<'_>, findings: &mut Findings) {
+    let known = known_up_to(feed);
+    check_unique_versions(feed, findings);
+    check_consecutive_versions(feed, known, findings);
+    check_views(feed, known, findings);
+}
+
+/// Returns the position up to which all events are known.
+fn known_up_to(feed: &Feed<'_>) -> i64 {
+    if feed.appends.iter().all(|append| append.is_placed) {
+        return i64::MAX;
+    }
+    let mut ranges: Vec<_> = feed.polls.iter().map(|poll| (poll.after, poll.last)).collect();
+    ranges.sort_unstable();
+    ranges.iter().fold(0, |end, (after, last)| if *after <= end { end.max(*last) } else { end })
+}
+
+fn check_unique_versions(feed: &Feed<'_>, findings: &mut Findings) {
+    let acknowledged = feed.appends.iter().filter_map(|it| Some((it, it.version?, &it.op)));
+    let polled = feed.sightings.iter().filter(|seen| seen.is_polled);
+    let polled = polled.filter_map(|it| Some((feed.append(it.event)?, it.version?, &it.op)));
+    // The first event with each version, and whether a second one was reported.
+    let mut owners: HashMap<_, (i64, &OpView<'_>, bool), FxBuildHasher> = HashMap::default();
+    for (Append { event, stream, .. }, version, op) in acknowledged.chain(polled) {
+        let (other, witness, is_reported) =
+            owners.entry((*stream, version)).or_insert((*event, op, false));
+        if other != event && !std::mem::replace(is_reported, true) {
+            findings.add("version-twice", [**witness, *op], || {
+                let stream = key_text(stream);
+                format!(
+                    "Events {other} and {event} both have version {version} of stream {stream}."
+                )
+            });
+        }
+    }
+}
+
+/// Reports the first wrong version of each stream, because the later ones follow from it.
+fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
+    let mut streams: HashMap<&Value, Vec<&[Sighting<'_>]>, FxBuildHasher> = HashMap::default();
+    for entry in feed.entries() {
+        if let Some(append) = feed.append(entry[0].event) {
+            streams.entry(append.stream).or_default().push(entry);
+        }
+    }
+    for (stream, entries) in &streams {
+        let Some((seen, version, before)) = first_wrong_version(feed, entries, known) else {
+            continue;
+        };
+        let previous = entries[..before].last().map(|entry| entry[0].op);
+        let append = feed.append(seen.event).map(|append| append.op);
+        findings.add("version-gap", previous.into_iter().chain(append).chain([seen.op]), || {
+            format!(
+                "Event {} was appended as version {version} of stream {}, but it is number {} of \
+                 that stream in the feed.",
+                seen.event,
+                key_text(stream),
+                before + 1
+            )
+        });
+    }
+}
+
+/// Returns an event whose version is not its number in its stream, with that version and the number
+/// of events before it. Events that share a position may be in any order.
+fn first_wrong_version<'a>(
+    feed: &Feed<'_>,
+    stream: &[&[Sighting<'a>]],
+    known: i64,
+) -> Option<(Sighting<'a>, i64, usize)> {
+    let mut before = 0;
+    for together in stream.chunk_by(|a, b| a[0].position == b[0].position) {
+        for seen in together.iter().copied().flatten() {
+            let append = feed.append(seen.event)?;
+            let required = append.expected.map(|expected| expected.saturating_add(1));
+            let most =
+                if seen.position <= known { (before + together.len()) as i64 } else { i64::MAX };
+            let mut versions = [seen.version, append.version, required].into_iter().flatten();
+            if let Some(version) = versions.find(|it| *it <= before as i64 || *it > most) {
+                return Some((*seen, version, before));
+            }
+        }
+        before += together.len();
+    }
+    None
+}
+
+fn check_views(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
+    let sums = feed.entries().scan(0, |sum, entry| {
+        *sum += i128::from(entry[0].event);
+        Some((&entry[0], *sum))
+    });
+    let sums: Vec<(&Sighting<'_>, i128)> = sums.collect();
+    for View { op, position, token, sum } in &feed.views {
+        if position < token {
+            findings.add("stale-token", [*op], || {
+                format!(
+                    "Client {} required the view at position {token} or later, but got it at \
+                     position {position}.",
+                    op.process()
+                )
+            });
+        }
+        let last = sums[..sums.partition_point(|(seen, _)| seen.position <= *position)].last();
+        let expected = last.map_or(0, |(_, sum)| *sum);
+        if i128::from(*sum) == expected {
+            continue;
+        }
+        if *position > known {
+            findings.undecided(|| {
+                format!("a view is at position {position}, but the feed was read only to {known}")
+            });
+            continue;
+        }
+        findings.add("wrong-fold", last.map(|(seen, _)| seen.op).into_iter().chain([*op]), || {
+            format!(
+                "The view at position {position} is {sum}, but the events up to there add up to \
+                 {expected}."
+            )
+        });
+    }
+}

@@ -1,0 +1,129 @@
+//! Exactly-once effects: a request with an idempotency key takes effect once, however often it is
+//! sent, and always gets the same answer.
+//!
+//! | operation | key | result |
+//! |---|---|---|
+//! | `request` | the idempotency key | the answer: any value, such as the number of a receipt |
+//! | `effects` | the same | how often the request has taken effect |
+//!
+//! | anomaly | meaning |
+//! |---|---|
+//! | `duplicate-effect` | the request took effect more than once |
+//! | `lost-effect` | it was acknowledged, but had no effect at the end of the final phase |
+//! | `unexpected-effect` | it took effect, although every attempt had failed or had not begun |
+//! | `different-answers` | two successful attempts got different answers |
+//!
+//! Effects may come late, so only the final phase of a run, which waits for them, shows a loss. See
+//! Helland, *Idempotence Is Not a Medical Condition*, 2012. The check takes linear time.
+
+use crate::final_phase::{self, key_text};
+use crate::findings::{Findings, when};
+use crate::history::{EventType, History, OpIndex, OpView};
+use crate::value::Value;
+use crate::verdict::CheckerReport;
+
+/// The maximum number of attempts that an anomaly shows.
+const SHOWN_MAX: usize = 4;
+
+/// Checks whether each request takes effect exactly once, and always gets the same answer.
+pub fn check(history: &History) -> CheckerReport {
+    let mut findings = Findings::new("exactly-once").only(history, &["request", "effects"]);
+    findings.need_real_time(history);
+    let final_phase = final_phase::complete(history).map(|event| event.index);
+    let mut repeated = 0;
+    for group in history.by_key().groups() {
+        let (attempts, reads): (Vec<_>, Vec<_>) =
+            group.ops().partition(|op| op.f().as_str() == "request");
+        repeated += usize::from(attempts.len() > 1);
+        let request = Request { key: group.key.unwrap_or(&Value::Null), attempts };
+        let mut counts = Vec::new();
+        for read in reads {
+            match read.output().map(Value::as_int) {
+                Some(Some(count @ 0..)) => counts.push((read, count)),
+                Some(_) => findings.undecided(|| {
+                    format!("the `effects` at index {} must return a count", read.invoke.index)
+                }),
+                None => {}
+            }
+        }
+        request.check_at_most_once(&counts, &mut findings);
+        request.check_at_least_once(&counts, final_phase, &mut findings);
+        request.check_answers(&mut findings);
+    }
+    findings.report(repeated, "no request was sent more than once")
+}
+
+/// The attempts with one idempotency key, in the order of their invocations.
+struct Request<'a> {
+    key: &'a Value,
+    attempts: Vec<OpView<'a>>,
+}
+
+impl<'a> Request<'a> {
+    fn check_at_most_once(&self, counts: &[(OpView<'a>, i64)], findings: &mut Findings) {
+        let shown = || self.attempts.iter().copied().take(SHOWN_MAX);
+        if let Some((read, count)) = counts.iter().find(|(_, count)| *count > 1) {
+            findings.add("duplicate-effect", shown().chain([*read]), || {
+                let times = if *count == 2 { "twice".to_owned() } else { format!("{count} times") };
+                let attempts: String = shown().map(|op| describe_attempt(&op)).collect();
+                format!("Request {} took effect {times}.{attempts}", key_text(self.key))
+            });
+        }
+        let cause = self.attempts.iter().find(|op| op.outcome != EventType::Fail);
+        let has_no_cause = |read: &OpView<'_>| cause.is_none_or(|cause| read.precedes(cause));
+        if let Some((read, _)) = counts.iter().find(|(op, count)| *count > 0 && has_no_cause(op)) {
+            findings.add("unexpected-effect", shown().chain([*read]), || {
+                let key = key_text(self.key);
+                format!("Request {key} took effect, but every attempt had failed or had not begun.")
+            });
+        }
+    }
+
+    fn check_at_least_once(
+        &self,
+        counts: &[(OpView<'a>, i64)],
+        final_phase: Option<OpIndex>,
+        findings: &mut Findings,
+    ) {
+        let acknowledged = self.attempts.iter().filter(|op| op.outcome == EventType::Ok);
+        let Some(last) = acknowledged.max_by_key(|op| op.complete.map(|end| end.index)) else {
+            return;
+        };
+        let Some((read, _)) = counts.last().filter(|(read, _)| last.precedes(read)) else {
+            return findings.undecided(|| {
+                format!("the effects of {} were not read after its last answer", key_text(self.key))
+            });
+        };
+        // Of reads that overlap, any may have been the last.
+        if counts.iter().any(|(other, count)| *count > 0 && !other.precedes(read)) {
+            return;
+        }
+        let key = key_text(self.key);
+        if final_phase.is_some_and(|begin| begin < read.invoke.index) {
+            findings.add("lost-effect", [*last, *read], || {
+                format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))
+            });
+        } else {
+            findings.undecided(|| format!("{key} has no effect, but no final phase waited for it"));
+        }
+    }
+
+    fn check_answers(&self, findings: &mut Findings) {
+        let mut answers = self.attempts.iter().filter_map(|op| Some((*op, op.output()?)));
+        let Some((first, answer)) = answers.next() else { return };
+        if let Some((second, other)) = answers.find(|(_, other)| *other != answer) {
+            findings.add("different-answers", [first, second], || {
+                format!("Request {} got two answers: {answer} and {other}.", key_text(self.key))
+            });
+        }
+    }
+}
+
+fn describe_attempt(op: &OpView<'_>) -> String {
+    let end = match (op.output(), op.outcome) {
+        (Some(answer), _) => format!("got {answer}{}", when(op.complete)),
+        (None, EventType::Fail) => "was refused".to_owned(),
+        (None, _) => "got no answer".to_owned(),
+    };
+    format!(" Client {} sent it{} and {end}.", op.process(), when(Some(op.invoke)))
+}

@@ -1,0 +1,152 @@
+//! The once workload checks whether a request with an idempotency key takes effect exactly once.
+//!
+//! Each request is sent one to four times, by different clients and so to different nodes. A copy
+//! follows at once, as after a double click, or when an earlier one has ended, as after a lost
+//! answer. An attempt that times out or fails is always repeated, up to that limit. The final phase
+//! counts the effects of each request.
+//!
+//! | operation | key | argument | result |
+//! |---|---|---|---|
+//! | `request` | the idempotency key | a number, such as an amount | any answer, such as a receipt |
+//! | `effects` | the same | | how often the request has taken effect |
+
+use crate::feed::{self, FEED};
+use crate::finale::{self, FinalPhase, Progress, Task};
+use crate::generator::source::RoundRobin;
+use crate::generator::{Combine, Context, Generator, Invocation, Next};
+use crate::options::{OptionError, Options};
+use crate::workload::{Completion, Workload};
+use quorate_checkers::history::{Event, EventType, Process};
+use quorate_checkers::value::Value;
+use quorate_targets::api::events::{self, Append, Op};
+use quorate_targets::api::{Outcome, Request, kv::Session};
+use quorate_targets::node::NodeId;
+use quorate_targets::seed::Seed;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The maximum number of times that a request is sent.
+const ATTEMPTS_MAX: u8 = 4;
+
+/// The once workload.
+#[derive(Debug)]
+pub struct Once {
+    seed: Seed,
+    nodes: Vec<NodeId>,
+}
+
+impl Once {
+    /// Creates the workload for these nodes.
+    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Once, OptionError> {
+        options.expect_only(&[])?;
+        Ok(Once { seed, nodes: nodes.to_vec() })
+    }
+}
+
+impl Workload for Once {
+    fn main(&mut self) -> Box<dyn Generator> {
+        let (rng, turn) = (self.seed.stream("once"), RoundRobin::default());
+        Load { rng, turn, requests: Vec::new(), due: VecDeque::new(), open: BTreeMap::new() }
+            .boxed()
+    }
+
+    fn finale(&mut self, main: &[Event]) -> FinalPhase {
+        let succeeded = main.iter().filter(|event| event.kind == EventType::Ok);
+        let acknowledged: BTreeSet<&Value> = succeeded.filter_map(|it| it.key.as_ref()).collect();
+        let count = |(key, node): (&Value, &NodeId)| {
+            let read = Invocation::new("effects").key(key.clone()).at(*node);
+            Box::new(Count { read, is_acknowledged: acknowledged.contains(key) }) as Box<dyn Task>
+        };
+        let keys = finale::keys(main).into_iter().zip(self.nodes.iter().cycle());
+        FinalPhase::new(vec![keys.map(count).collect()])
+    }
+
+    fn probe(&self) -> Invocation {
+        Invocation::new("effects").key("probe")
+    }
+
+    /// In an event store, the effects of a request are the events of a stream of its own.
+    fn encode(&self, invocation: &Invocation, _: Session) -> Request {
+        let stream = invocation.key.as_ref().and_then(Value::as_str).unwrap_or_default();
+        let op = match invocation.value.as_int() {
+            Some(event) => {
+                Op::Append(Append { stream: stream.into(), event: event as u32, expected: None })
+            }
+            None => Op::Version { stream: stream.to_owned() },
+        };
+        Request::Events(events::Request { feed: FEED.to_owned(), op })
+    }
+
+    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
+        feed::decode(invocation, outcome)
+    }
+}
+
+/// The generator of the main phase, which never ends.
+struct Load {
+    rng: ChaCha8Rng,
+    turn: RoundRobin,
+    requests: Vec<Attempts>,
+    /// The requests to send next, as indices of `requests`.
+    due: VecDeque<usize>,
+    /// The request that each thread is sending.
+    open: BTreeMap<usize, usize>,
+}
+
+/// How often a request is sent.
+struct Attempts {
+    /// The attempts that were sent or are due.
+    scheduled: u8,
+    /// The number of attempts if all succeed.
+    planned: u8,
+}
+
+impl Generator for Load {
+    fn next(&mut self, _: &Context<'_>, allowed: &[usize]) -> Next {
+        let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
+        let request = self.due.pop_front().unwrap_or_else(|| {
+            let (request, planned) = (self.requests.len(), self.rng.random_range(1..=ATTEMPTS_MAX));
+            let scheduled = self.rng.random_range(1..=planned);
+            self.due.extend((1..scheduled).map(|_| request));
+            self.requests.push(Attempts { scheduled, planned });
+            request
+        });
+        self.open.insert(thread, request);
+        let number = request + 1;
+        let invocation = Invocation::new("request").key(format!("r{number}")).value(number);
+        Next::Op { thread, invocation }
+    }
+
+    fn update(&mut self, _: &Context<'_>, thread: usize, event: &Event) {
+        if event.kind != EventType::Invoke
+            && let Some(request) = self.open.remove(&thread)
+        {
+            let Attempts { scheduled, planned } = &mut self.requests[request];
+            if *scheduled < if event.kind == EventType::Ok { *planned } else { ATTEMPTS_MAX } {
+                *scheduled += 1;
+                self.due.push_back(request);
+            }
+        }
+    }
+}
+
+/// Counts the effects of a request, and waits for one if the request was acknowledged.
+struct Count {
+    read: Invocation,
+    is_acknowledged: bool,
+}
+
+impl Task for Count {
+    fn next(&mut self, _: Process) -> Invocation {
+        self.read.clone()
+    }
+
+    fn update(&mut self, event: &Event) -> Progress {
+        match (event.kind, event.value.as_int()) {
+            (EventType::Ok, Some(0)) if self.is_acknowledged => Progress::Same,
+            (EventType::Ok, _) => Progress::Complete,
+            _ => Progress::Failed,
+        }
+    }
+}
