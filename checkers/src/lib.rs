@@ -105,6 +105,7 @@ pub mod replicated_set;
 pub mod session;
 pub mod stats;
 pub mod transactions;
+mod valid;
 pub mod value;
 pub mod verdict;
 

@@ -39,7 +39,7 @@ mod table;
 pub use table::Model;
 
 use crate::transactions::{AnomalyKind, KindSet};
-use crate::verdict::Valid;
+use crate::valid::Valid;
 use std::fmt;
 use std::sync::LazyLock;
 

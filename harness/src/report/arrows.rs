@@ -117,7 +117,8 @@ fn line(scene: &Scene<'_>, node: &str, y: f64) -> Markup {
         @for stretch in scene.time.stretches() {
             line.life x1=(n(stretch.x)) x2=(n(stretch.to)) y1=(n(y)) y2=(n(y)) {}
         }
-        @for &Tenure { begin, end, role, term, .. } in scene.roles.iter().filter(|role| role.node == node) {
+        @let roles = scene.roles.iter().filter(|role| role.node == node);
+        @for &Tenure { begin, end, role, term, .. } in roles {
             @if role == "leader" || role == "candidate" {
                 @let meets = |s: &&Stretch| s.begin < end && s.end > begin;
                 @for stretch in scene.time.stretches().iter().filter(meets) {

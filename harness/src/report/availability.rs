@@ -37,7 +37,9 @@ pub(super) fn figure(history: &History, windows: &[Window], end: u64) -> Markup 
     let lanes = lanes(history, end);
     let frame = Frame { top: 4.0, height: lanes.len() as f64 * LANE, begin: 0, end };
     let body = html! {
-        @for (at, lane) in lanes.iter().enumerate() { (drawing(&frame, lane, frame.top + at as f64 * LANE)) }
+        @for (at, lane) in lanes.iter().enumerate() {
+            (drawing(&frame, lane, frame.top + at as f64 * LANE))
+        }
     };
     html! {
         figure {

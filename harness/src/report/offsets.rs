@@ -239,9 +239,11 @@ fn lost<'a>(history: &'a History, anomaly: &Anomaly) -> Option<(OpView<'a>, Lost
         return None;
     }
     let send = history.op_at(*anomaly.ops.first()?)?;
-    let lost = anomaly.evidence.subject.as_ref()?;
+    let (name, lost) = anomaly.evidence.subject.clone()?;
+    // To the checker, "5" and 5 are the same log.
+    let (name, lost) = (text::plain(&name.into()), Value::from(lost));
     let mut sent = log::sent(result(&send)?);
-    let (key, value, offset) = sent.find(|sent| (sent.0.into(), sent.1.into()) == *lost)?;
+    let (key, value, offset) = sent.find(|sent| text::plain(sent.0) == name && *sent.1 == lost)?;
     Some((send, LostMessage { key, value, offset }))
 }
 

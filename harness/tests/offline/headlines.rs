@@ -117,6 +117,22 @@ fn odd_histories_are_shown_without_a_panic_or_a_wrong_verdict() {
     }
 }
 
+/// A transaction sends three messages. Consumers read past the second.
+const LOST: &str = r#"{"process":0,"type":"invoke","f":"txn","value":[["send","5",11],["send","5",1],["send","5",2]]}
+{"process":0,"type":"ok","f":"txn","value":[["send","5",[0,11]],["send","5",[1,1]],["send","5",[2,2]]]}
+{"process":1,"type":"invoke","f":"poll","value":[["poll"]]}
+{"process":1,"type":"ok","f":"poll","value":[["poll",{"5":[[0,11],[2,2]]}]]}
+"#;
+
+#[test]
+fn the_report_follows_the_lost_message() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("h.jsonl"), LOST).unwrap();
+    quorate(folder.path(), &["check", "h.jsonl", "--html", "page"]);
+    let page = std::fs::read_to_string(folder.path().join("page")).unwrap();
+    assert!(page.contains("client 0 sends 1 to log 5"));
+}
+
 /// Returns the finding, which may be broken into several lines.
 fn last_line(stdout: Vec<u8>) -> String {
     let text = String::from_utf8(stdout).unwrap();

@@ -283,7 +283,7 @@ fn services(comparison: &Comparison) -> Markup {
                 @for (name, service) in &served {
                     article {
                         h3 { (text::visible(name)) }
-                        dl { @for (what, words) in shares(service) { dt { (what) } dd { (words) } } }
+                        dl { @for (what, how) in shares(service) { dt { (what) } dd { (how) } } }
                         (outages(&service.outages))
                     }
                 }
