@@ -40,16 +40,6 @@ pub struct Time(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
-/// Identifies a forwarded request to the node that forwarded it. Includes the node's boot count,
-/// so that a late answer from before a restart is not taken for the answer to a new request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct ForwardId {
-    /// The boot count of the sender.
-    pub boot: u64,
-    /// The sender's number for the request.
-    pub request: u64,
-}
-
 /// An event that a node has to handle.
 #[derive(Clone, Debug)]
 pub enum Input<N: Node> {

@@ -8,7 +8,7 @@
 //! | n1, n5 | orders: the API and the orchestrator, with a replica; either may lead |
 //! | n2 | payments |
 //! | n3 | inventory |
-//! | n4 | shipping; also grants the orchestrator's lease |
+//! | n4 | shipping; also the third vote on the saga log |
 //!
 //! An order reserves stock, charges the customer, ships, and is confirmed. Any step may be
 //! refused, and the client may cancel the order; then the completed steps are undone in reverse
@@ -19,48 +19,44 @@
 //! |---|---|---|
 //! | `stage` | steps, compensations, and the stages of an order | Garcia-Molina & Salem 1987 |
 //! | `ledger` | idempotency keys | Helland, *Idempotence Is Not a Medical Condition*, 2012 |
-//! | `service` | payments, inventory, shipping around a ledger; fencing | |
-//! | `registrar` | a lease with fencing tokens | Gray & Cheriton 1989; Kleppmann 2016 |
-//! | `orders` | an orchestrator node: gaining and losing the leadership | |
-//! | `book` | the saga log | Garcia-Molina & Salem 1987, section 4 |
-//! | `replica` | replication of the saga log | Alsberg & Day 1976 |
-//! | `drive` | orchestration: retries until the outcome is known, recovery | |
+//! | `service` | payments, inventory, shipping around a ledger; fencing | Kleppmann 2016 |
+//! | `book` | the saga log, as a replicated state machine | Garcia-Molina & Salem 1987, section 4 |
+//! | `orders` | the orchestrator: retries until the outcome is known, recovery | |
 //! | `choreography` | events between services, through a transactional outbox | Richardson 2018 |
 //! | `invariants` | properties that must hold across all nodes at any time | |
 //!
-//! (Alsberg & Day, *A Principle for Resilient Sharing of Distributed Resources*, 1976.)
+//! **The saga log** is a [`replica`](crate::replica) on [Paxos](crate::paxos), and its leader is
+//! the orchestrator. Two nodes alone have no majority if one fails, so shipping votes too, but
+//! never leads. With Raft, that could block elections: shipping might have the only complete log.
 //!
-//! **Sync before send.** A node sends a message only after a sync of everything that it depends
-//! on. As long as the replica may take over, a leader also waits for the replica's
-//! acknowledgement.
+//! **Leases and fencing.** Each heartbeat extends the leader's lease: for `lease-ms`, its receiver
+//! elects no other (Gray & Cheriton, *Leases*, SOSP 1989). But a paused leader cannot stop in time,
+//! and continues for a moment when it wakes up. So it sends its ballot with every request, as a
+//! fencing token, and a node that has seen a higher one refuses (Kleppmann, *How to do distributed
+//! locking*, 2016).
 //!
-//! **Limits.** The saga log and the ledgers are never compacted: the final snapshots show their
-//! complete contents.
+//! **Limits.** Orders and ledgers are never pruned: the final snapshots show all of them.
 
 pub mod book;
 mod choreography;
-mod drive;
-mod gate;
 pub mod invariants;
 pub mod ledger;
 mod message;
 mod options;
 mod orders;
-mod registrar;
-mod replica;
 mod service;
 pub mod stage;
 
-pub use drive::OPEN_MAX;
-pub use message::{
-    Event, EventKind, Lease, LeaseRequest, LeaseResponse, Log, Message, Record, Timer, Token,
-};
+pub use message::{Event, EventKind, Message, Record, Timer, Token};
 pub use options::{Options, Style};
 pub use orders::Orders;
 pub use service::Service;
 
 use crate::api::orders::{Request, Response};
 use crate::node::{Config, Context, Input, Node, NodeId, Status};
+use crate::options::Reader;
+use crate::replica::Embedding;
+use book::SagaLog;
 
 /// The two nodes that may lead.
 pub const ORCHESTRATORS: [NodeId; 2] = [NodeId(1), NodeId(5)];
@@ -68,10 +64,13 @@ pub const ORCHESTRATORS: [NodeId; 2] = [NodeId(1), NodeId(5)];
 pub const PAYMENTS: NodeId = NodeId(2);
 /// The node that manages the stock.
 pub const INVENTORY: NodeId = NodeId(3);
-/// The node that ships orders and grants the lease.
+/// The node that ships orders and votes on the saga log.
 pub const SHIPPING: NodeId = NodeId(4);
 /// The number of nodes, which is fixed.
 pub const NODES: u16 = 5;
+
+const LOG: Embedding<SagaLog, SagaOrders> =
+    Embedding { message: Message::Log, record: Record::Log, timer: Timer::Log };
 
 /// A node of the order service.
 #[derive(Debug)]
@@ -92,22 +91,34 @@ impl Node for SagaOrders {
     type Timer = Timer;
 
     fn boot(config: Config, journal: Vec<Record>) -> Result<SagaOrders, String> {
-        let options = Options::read(&config.options)?;
+        let mut reader = Reader::new(&config.options);
+        let options = Options::read(&mut reader);
+        reader.finish()?;
+        if options.locks && options.style == Style::Choreography {
+            return Err("option `isolation=semantic-lock` needs `style=orchestration`".to_owned());
+        }
         let members: Vec<NodeId> = (1..=NODES).map(NodeId).collect();
         if config.members != members {
             let given = config.members.len();
             return Err(format!("the order service has {NODES} nodes, not {given}"));
         }
+        let (mut own, mut shared) = (Vec::new(), Vec::new());
+        for record in journal {
+            match record {
+                Record::Log(record) => shared.push(record),
+                record => own.push(record),
+            }
+        }
+        let log = || SagaLog::boot(log_config(&config, options), shared);
         let service = match config.id {
             PAYMENTS => stage::Service::Payments,
             INVENTORY => stage::Service::Inventory,
             SHIPPING => stage::Service::Shipping,
-            _ => {
-                let node = Orders::boot(config, options, journal)?;
-                return Ok(SagaOrders::Orders(Box::new(node)));
-            }
+            _ if !own.is_empty() => return Err("the journal belongs to a service".to_owned()),
+            _ => return Ok(SagaOrders::Orders(Box::new(Orders::new(log()?, config)))),
         };
-        let node = Service::boot(config, options, service, journal)?;
+        let log = (config.id == SHIPPING).then(log).transpose()?;
+        let node = Service::boot(config, options, service, log, own)?;
         Ok(SagaOrders::Service(Box::new(node)))
     }
 
@@ -120,8 +131,21 @@ impl Node for SagaOrders {
 
     fn status(&self) -> Status {
         match self {
-            SagaOrders::Orders(node) => node.status(),
+            SagaOrders::Orders(node) => node.log.status(),
             SagaOrders::Service(node) => node.status(),
         }
     }
+}
+
+/// Returns the configuration of a node as a member of the saga log.
+fn log_config(config: &Config, options: Options) -> Config {
+    let mut config = config.clone();
+    config.members = vec![ORCHESTRATORS[0], SHIPPING, ORCHESTRATORS[1]];
+    // Several heartbeats per lease, so that some of them may get lost.
+    for (name, time) in
+        [("election-timeout-ms", options.lease), ("heartbeat-ms", options.lease / 5)]
+    {
+        config.options.insert(name.to_owned(), time.as_millis().to_string());
+    }
+    config
 }

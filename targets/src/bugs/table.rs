@@ -126,7 +126,7 @@ bugs! {
         CompensateUnknown "compensate-unknown" like "timeouts treated as failures"
             causes "leftover-effect: a refused order is charged"
             with "--nemesis partition,pause --nemesis-interval 1s";
-        /// The orchestrator answers and acts immediately, but syncs its log up to 300 ms later.
+        /// The orchestrator answers and acts immediately, but syncs and replicates its log later.
         AckBeforeJournal "ack-before-journal" like "asynchronous replication"
             causes "lost-order: a confirmed order disappears, or a charge has no order"
             with "--nemesis power --nemesis-interval 1s";

@@ -299,6 +299,12 @@ impl<V: Data> Group<V> {
         self.config.has(bug)
     }
 
+    /// Returns the ballot of a leader that has settled the slots which earlier leaders left open.
+    pub(crate) fn established_ballot(&self) -> Option<Ballot> {
+        let Role::Leader(leader) = &self.role else { return None };
+        (self.chosen >= leader.floor).then_some(leader.ballot)
+    }
+
     /// Returns the acceptor with this member's promise and accepted values.
     pub fn acceptor(&self) -> &Acceptor<Slot, Option<V>> {
         &self.acceptor

@@ -1,58 +1,48 @@
 //! The saga log, and the state of all orders that follows from it.
 //!
-//! The orchestrator appends an entry before it acts on it, and its replica before it acknowledges
-//! the entry. Both derive the same state.
+//! The log records what has happened: requests of clients, and the outcomes of steps. Each order's
+//! next stage is decided when an entry is applied, so a cancellation and an outcome cannot race.
+//! Any entry may be in the log more than once, and then changes nothing.
 
-use super::stage::Stage;
-use crate::api::orders::{Order, StageChange};
-use crate::node::Time;
+use super::options::{Options, Style};
+use super::stage::{Outcome, Stage, Step};
+use crate::api::orders::{Order, Request, Response, Snapshot, StageChange};
+use crate::node::{Config, Time};
+use crate::options::Reader;
+use crate::paxos::PaxosReplica;
+use crate::replica::{Index, OPEN_MAX, Route, StateMachine};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// An entry of the saga log.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Entry {
-    /// Its number, from 1.
-    pub seq: u64,
-    /// The time at which it was created.
-    pub at: Time,
-    /// The change.
-    pub change: Change,
-}
+/// A node's replica of the saga log.
+pub type SagaLog = PaxosReplica<OrderBook>;
 
-/// A change to an order.
+/// The name of a client's cancellation among the changes of stages.
+pub(super) const CANCEL_ASKED: &str = "cancel asked";
+
+/// A command for the saga log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Change {
-    /// A new order.
-    Placed {
-        /// The order.
-        order: Arc<Order>,
-        /// The first stage.
-        stage: Stage,
-    },
-    /// An order enters another stage. Its step is requested after this entry is on disk.
-    Moved {
-        /// The order.
-        order: String,
-        /// The new stage.
-        to: Stage,
-        /// The reason.
-        why: String,
-    },
-    /// The client cancels an order.
-    CancelRequested {
-        /// The order.
-        order: String,
-    },
-    /// A service has an event from the orders service on disk (choreography only).
-    EventReceived {
-        /// The order.
-        order: String,
-        /// The event.
-        event: OrderEvent,
-    },
+pub enum Command {
+    /// A client's request.
+    Client(Request),
+    /// A service has reported the outcome of an order's step.
+    StepEnded(String, Step, Outcome),
+    /// The services have shipped an order, or have undone it for some reason (choreography only).
+    Ended(String, Outcome),
+    /// A service has an event of an order on disk (choreography only).
+    EventReceived(String, OrderEvent),
+}
+
+/// The result of a command.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reply {
+    /// The response for the client.
+    Final(Response),
+    /// The order is in this stage, and the client may wait for its end.
+    Open(String, Stage),
 }
 
 /// An event that the orders service sends to others (choreography only).
@@ -83,57 +73,141 @@ pub struct Saga {
 pub struct OrderBook {
     sagas: BTreeMap<String, Saga>,
     moves: Vec<StageChange>,
-    /// The number of the last entry.
-    seq: u64,
-    #[serde(skip)]
     open: BTreeSet<String>,
 }
 
-impl OrderBook {
-    /// Applies the next entry.
-    pub fn apply(&mut self, entry: &Entry) {
-        debug_assert_eq!(entry.seq, self.seq + 1, "entries must be consecutive");
-        self.seq = entry.seq;
-        let (id, to, why) = match &entry.change {
-            Change::Placed { order, stage } => {
-                let outbox = (*stage == Stage::Placed).then_some(OrderEvent::Placed);
-                let saga = Saga {
-                    order: Arc::clone(order),
-                    stage: *stage,
-                    cancel: false,
-                    outbox: outbox.into_iter().collect(),
-                };
-                self.sagas.insert(order.id.clone(), saga);
-                self.open.insert(order.id.clone());
-                (&order.id, stage.name(), "")
-            }
-            Change::Moved { order, to, why } => {
-                if let Some(saga) = self.sagas.get_mut(order) {
-                    saga.stage = *to;
+impl StateMachine for OrderBook {
+    const API: &'static str = "orders";
+    const GROWS: bool = true;
+
+    type Request = Self::Command;
+    type Response = Reply;
+    /// A machine has no clock, so each command brings the time at which it was created.
+    type Command = (Command, Time);
+    type Rules = Options;
+
+    fn rules(options: &mut Reader<'_>, _: &Config) -> Options {
+        Options::read(options)
+    }
+
+    fn command(command: Self::Command) -> Result<Self::Command, Reply> {
+        Ok(command)
+    }
+
+    fn apply(&mut self, entry: &Self::Command, index: Index, options: &Options) -> Reply {
+        let (command, at) = entry;
+        let id = match command {
+            Command::Client(Request::Place(order)) if self.get(&order.id).is_none() => {
+                if self.open.len() >= OPEN_MAX {
+                    // Another copy of the request may be accepted later.
+                    return Self::error(entry, false, "too many open orders");
                 }
-                if to.is_end() {
-                    self.open.remove(order);
-                }
-                (order, to.name(), why.as_str())
+                self.place(order, options.style, *at);
+                &order.id
             }
-            Change::CancelRequested { order } => {
-                if let Some(saga) = self.sagas.get_mut(order) {
-                    saga.cancel = true;
-                    if saga.stage == Stage::Placed {
-                        saga.outbox.insert(OrderEvent::CancelRequested);
-                    }
-                }
-                (order, "cancel asked", "")
-            }
-            Change::EventReceived { order, event } => {
-                if let Some(saga) = self.sagas.get_mut(order) {
-                    saga.outbox.remove(event);
-                }
-                return;
-            }
+            Command::Client(Request::Place(Order { id, .. }) | Request::Cancel { order: id })
+            | Command::StepEnded(id, ..)
+            | Command::Ended(id, _)
+            | Command::EventReceived(id, _) => id,
+            Command::Client(_) => return self.read(entry, index, options),
         };
-        let (order, to, why) = (id.clone(), to.to_owned(), why.to_owned());
-        self.moves.push(StageChange { at: entry.at.0, order, to, why });
+        if let Some((to, why)) = self.sagas.get_mut(id).and_then(|it| it.update(command, options)) {
+            self.moves.push(StageChange { at: at.0, order: id.clone(), to: to.to_owned(), why });
+        }
+        if let Some(saga) = self.get(id).filter(|saga| !saga.stage.is_end()) {
+            return Reply::Open(id.clone(), saga.stage);
+        }
+        self.open.remove(id);
+        Reply::Final(self.stage_of(id))
+    }
+
+    fn error(_: &Self::Command, definite: bool, why: &str) -> Reply {
+        Reply::Final(Response::Error { definite, reason: why.to_owned() })
+    }
+
+    fn route((command, _): &Self::Command, _: &Options) -> Route {
+        match command {
+            Command::Client(Request::Read { .. } | Request::Drain | Request::Snapshot) => {
+                Route::Leader
+            }
+            Command::Client(Request::Balance { .. } | Request::Stock { .. }) => Route::Local,
+            _ => Route::Log,
+        }
+    }
+
+    fn read(&self, entry: &Self::Command, _: Index, _: &Options) -> Reply {
+        let (command, now) = entry;
+        let row = |saga: &Saga| (Order::clone(&saga.order), saga.stage.to_string());
+        Reply::Final(match command {
+            Command::Client(Request::Read { order }) => self.stage_of(order),
+            Command::Client(Request::Drain) => Response::Open { orders: self.open.len() as u64 },
+            Command::Client(Request::Snapshot) => Response::Snapshot(Snapshot {
+                service: "orders".to_owned(),
+                now: now.0,
+                orders: self.sagas.values().map(row).collect(),
+                moves: self.moves.clone(),
+                ..Snapshot::default()
+            }),
+            _ => {
+                return Self::error(
+                    entry,
+                    true,
+                    "the orders service does not support this request",
+                );
+            }
+        })
+    }
+}
+
+impl Saga {
+    /// Applies a command. Returns the name of the change of stage and its reason, if there is one.
+    fn update(&mut self, command: &Command, options: &Options) -> Option<(&'static str, String)> {
+        let is_too_late = matches!(self.stage, Stage::Capturing | Stage::Picking);
+        let mut reason = String::new();
+        match command {
+            Command::EventReceived(_, event) => {
+                self.outbox.remove(event);
+                return None;
+            }
+            _ if self.stage.is_end() => return None,
+            Command::Client(Request::Cancel { .. }) if !self.cancel && !is_too_late => {
+                self.cancel = true;
+                if options.style == Style::Choreography {
+                    self.outbox.insert(OrderEvent::CancelRequested);
+                }
+                return Some((CANCEL_ASKED, reason));
+            }
+            Command::StepEnded(_, step, outcome) if self.stage.step() == Some(*step) => {
+                self.stage = self.stage.next(outcome, self.cancel, options.locks);
+                if let Outcome::Refused(why) = outcome {
+                    reason = format!("{step} was refused: {why}");
+                }
+            }
+            Command::Ended(_, Outcome::Done) => self.stage = Stage::Confirmed,
+            Command::Ended(_, Outcome::Refused(why)) => {
+                self.stage = if self.cancel { Stage::Cancelled } else { Stage::Refused };
+                reason.clone_from(why);
+            }
+            Command::Client(_) | Command::StepEnded(..) => return None,
+        }
+        Some((self.stage.name(), reason))
+    }
+}
+
+impl OrderBook {
+    fn place(&mut self, order: &Order, style: Style, Time(at): Time) {
+        let (stage, outbox) = match style {
+            Style::Orchestration => (Stage::Reserving, BTreeSet::new()),
+            Style::Choreography => (Stage::Placed, BTreeSet::from([OrderEvent::Placed])),
+        };
+        let (id, order) = (order.id.clone(), Arc::new(order.clone()));
+        self.sagas.insert(id.clone(), Saga { order, stage, cancel: false, outbox });
+        self.open.insert(id.clone());
+        self.moves.push(StageChange { at, order: id, to: stage.to_string(), why: String::new() });
+    }
+
+    fn stage_of(&self, id: &str) -> Response {
+        Response::Order { state: self.get(id).map(|saga| saga.stage.to_string()) }
     }
 
     /// Returns an order.
@@ -154,16 +228,5 @@ impl OrderBook {
     /// Returns all changes of stages, in order.
     pub fn moves(&self) -> &[StageChange] {
         &self.moves
-    }
-
-    /// Returns the number of the last entry.
-    pub fn seq(&self) -> u64 {
-        self.seq
-    }
-
-    /// Rebuilds the fields that are not serialized.
-    pub fn index(&mut self) {
-        let open = self.sagas.iter().filter(|(_, saga)| !saga.stage.is_end());
-        self.open = open.map(|(id, _)| id.clone()).collect();
     }
 }

@@ -1,6 +1,6 @@
-//! Safety properties of leases and sagas, checked after every event of a simulation.
+//! Safety properties of sagas, checked after every event of a simulation.
 //!
-//! * *One holder*: at most one node leads under the same token.
+//! * *One log*: both orchestrators see the same changes of stages, also after restarts.
 //! * *One effect per key*: no step of an order is decided twice.
 //! * *Never below zero*: no account has a negative balance.
 //!
@@ -9,9 +9,10 @@
 //! reached.
 
 use super::ledger::Entry;
-use super::message::{Message, Record, Token};
+use super::message::{Message, Record};
 use super::stage::{Outcome, Stage, Step};
-use super::{SagaOrders, book};
+use super::{Orders, SagaOrders};
+use crate::api::orders::StageChange;
 use crate::node::{Effect, Input, NodeId};
 use crate::sim::{Coverage, CoverageCounters, Nanos, NodeEvent, Observer, View, Violation};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +21,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const STATES: &[&str] = &[
     "a lease was granted",
     "the other orchestrator took over",
-    "a replica was removed",
-    "a leader waited for its replica",
     "an old token was refused",
     "an open saga was resumed",
     "a decided step was requested again",
@@ -36,12 +35,13 @@ const STATES: &[&str] = &[
 /// The observer that checks the invariants of a simulated cluster.
 #[derive(Debug)]
 pub struct Invariants {
-    holders: BTreeMap<Token, NodeId>,
+    /// All changes of stages, and how many of them each orchestrator had at its last step.
+    moves: Vec<StageChange>,
+    checked: BTreeMap<NodeId, usize>,
     /// The steps that each service has decided.
     decided: BTreeMap<NodeId, BTreeSet<(String, Step)>>,
     led: BTreeMap<NodeId, bool>,
     last_leader: Option<NodeId>,
-    paired: bool,
     counters: CoverageCounters,
 }
 
@@ -50,11 +50,11 @@ type CheckResult = Result<(), (&'static str, String)>;
 impl Default for Invariants {
     fn default() -> Invariants {
         Invariants {
-            holders: BTreeMap::new(),
+            moves: Vec::new(),
+            checked: BTreeMap::new(),
             decided: BTreeMap::new(),
             led: BTreeMap::new(),
             last_leader: None,
-            paired: false,
             counters: CoverageCounters::declare(STATES),
         }
     }
@@ -86,6 +86,7 @@ impl Observer<SagaOrders> for Invariants {
         let Some(node) = view.node(id) else { return Ok(()) };
         let NodeEvent::Stepped(effects) = event else {
             self.led.insert(id, false);
+            self.checked.remove(&id);
             if let SagaOrders::Service(service) = node {
                 let entries = service.ledger().entries().iter();
                 let decided = entries.map(|entry| (entry.order.clone(), entry.step)).collect();
@@ -110,30 +111,39 @@ impl Invariants {
                 Effect::Append(Record::Decided { entries, .. }) => {
                     entries.iter().try_for_each(|entry| self.check_decision(id, entry, node))?;
                 }
-                Effect::Append(Record::Entry(entry)) => self.count(entry),
                 Effect::Send { message: Message::Fenced { .. }, .. } => {
                     self.counters.hit("an old token was refused");
                 }
                 _ => {}
             }
         }
-        self.check_leader(id, node)
+        let SagaOrders::Orders(orders) = node else { return Ok(()) };
+        self.count_leader(id, orders);
+        self.check_moves(id, orders.book().moves())
     }
 
-    /// Checks that a leader is the only one under its token.
-    fn check_leader(&mut self, id: NodeId, node: &SagaOrders) -> CheckResult {
-        let SagaOrders::Orders(orders) = node else { return Ok(()) };
-        let leads = orders.is_leader();
-        let led = self.led.insert(id, leads) == Some(true);
-        if !leads {
-            return Ok(());
+    fn check_moves(&mut self, id: NodeId, moves: &[StageChange]) -> CheckResult {
+        let checked = self.checked.insert(id, moves.len()).unwrap_or(0).min(self.moves.len());
+        for (number, change) in moves.iter().enumerate().skip(checked) {
+            let StageChange { order, to, .. } = change;
+            if number == self.moves.len() {
+                self.moves.push(change.clone());
+                if to == Stage::Confirmed.name() {
+                    self.counters.hit("an order was confirmed");
+                } else if to == Stage::Cancelled.name() {
+                    self.counters.hit("an order was cancelled");
+                }
+            } else if self.moves[number] != *change {
+                let detail = format!("{id} has `{order} {to}` where the log had another change");
+                return Err(("one log", detail));
+            }
         }
-        let holder = *self.holders.entry(orders.token()).or_insert(id);
-        if holder != id {
-            let token = orders.token().0;
-            return Err(("one holder", format!("{holder} and {id} both lead with token {token}")));
-        }
-        if !led {
+        Ok(())
+    }
+
+    fn count_leader(&mut self, id: NodeId, orders: &Orders) {
+        let leads = orders.token.is_some();
+        if self.led.insert(id, leads) != Some(true) && leads {
             self.counters.hit("a lease was granted");
             if !orders.book().open().is_empty() {
                 self.counters.hit("an open saga was resumed");
@@ -143,14 +153,6 @@ impl Invariants {
             }
             self.last_leader = Some(id);
         }
-        let paired = orders.is_paired();
-        if paired != self.paired {
-            let state =
-                if paired { "a leader waited for its replica" } else { "a replica was removed" };
-            self.counters.hit(state);
-        }
-        self.paired = paired;
-        Ok(())
     }
 
     fn check_decision(&mut self, id: NodeId, entry: &Entry, node: &SagaOrders) -> CheckResult {
@@ -185,16 +187,6 @@ impl Invariants {
             return Err(("never below zero", detail));
         }
         Ok(())
-    }
-
-    fn count(&mut self, entry: &book::Entry) {
-        if let book::Change::Moved { to, .. } = &entry.change {
-            match to {
-                Stage::Confirmed => self.counters.hit("an order was confirmed"),
-                Stage::Cancelled => self.counters.hit("an order was cancelled"),
-                _ => {}
-            }
-        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! The options of the order service for `--target-opt`.
 
 use crate::options::Reader;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The way in which the steps of a saga are coordinated.
@@ -35,27 +34,21 @@ pub struct Options {
 }
 
 impl Options {
-    /// Parses the options.
-    pub fn read(given: &BTreeMap<String, String>) -> Result<Options, String> {
-        let mut reader = Reader::new(given);
+    /// Reads the options. Times are limited, so that sagas end within the final phase of a run.
+    pub fn read(reader: &mut Reader<'_>) -> Options {
         let style = match reader.choice("style", &["orchestration", "choreography"]) {
             "choreography" => Style::Choreography,
             _ => Style::Orchestration,
         };
         let millis = Duration::from_millis;
-        let options = Options {
+        Options {
             style,
             locks: reader.choice("isolation", &["none", "semantic-lock"]) == "semantic-lock",
             balance: reader.positive("initial-balance", 100) as i64,
             stock: reader.positive("initial-stock", 30) as i64,
-            lease: millis(reader.positive("lease-ms", 500)),
-            retry: millis(reader.positive("retry-ms", 100)),
+            lease: millis(reader.number("lease-ms", 500, 50..=5000)),
+            retry: millis(reader.number("retry-ms", 100, 1..=1000)),
             patience: millis(reader.positive("patience-ms", 100)),
-        };
-        reader.finish()?;
-        if options.locks && style == Style::Choreography {
-            return Err("option `isolation=semantic-lock` needs `style=orchestration`".to_owned());
         }
-        Ok(options)
     }
 }

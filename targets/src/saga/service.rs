@@ -1,19 +1,20 @@
-//! A service with a ledger: payments, inventory or shipping. Shipping also grants the lease.
+//! A service with a ledger: payments, inventory or shipping. Shipping also votes on the saga log.
 //!
 //! Each step that is requested, or triggered by an event, is one local transaction. It is decided
 //! once, is on disk before anyone is informed, and always gets the same answer. Requests with an
 //! old fencing token are refused.
 
+use super::book::SagaLog;
 use super::choreography::{self, Receiver};
 use super::ledger::{Ledger, Rules};
-use super::message::{Event, EventKind, LeaseResponse, Message, Record, Timer, Token};
+use super::message::{Event, EventKind, Message, Record, Timer, Token};
 use super::options::{Options, Style};
-use super::registrar::Registrar;
 use super::stage::{self, Outcome, Step};
-use super::{INVENTORY, PAYMENTS, SHIPPING, SagaOrders};
+use super::{LOG, SagaOrders};
 use crate::api::orders::{Order, Request, Response, Snapshot};
 use crate::bugs::Bug;
-use crate::node::{Config, Context, Input, NodeId, RequestId, Status};
+use crate::node::{Config, Context, Input, Node, NodeId, RequestId, Status};
+use crate::paxos::GroupTimer;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +34,6 @@ pub struct Service {
     pub(super) config: Config,
     pub(super) options: Options,
     role: stage::Service,
-    boots: u64,
     /// The highest token seen. On disk.
     fence: Token,
     /// The ledger. On disk.
@@ -43,10 +43,8 @@ pub struct Service {
     /// Events that their receivers have not acknowledged. On disk.
     outbox: BTreeMap<(String, EventKind), Event>,
     relaying: bool,
-    /// The registrar; only on the shipping node.
-    registrar: Option<Registrar>,
-    /// Whether records were appended since the last sync.
-    unsynced: bool,
+    /// Its replica of the saga log; only on the shipping node.
+    log: Option<SagaLog>,
     /// Reservations that were checked and not yet taken, with the requesting node (bug
     /// `oversell`).
     pending_reservations: BTreeMap<String, (Option<NodeId>, Arc<Order>)>,
@@ -59,6 +57,7 @@ impl Service {
         config: Config,
         options: Options,
         service: stage::Service,
+        log: Option<SagaLog>,
         journal: Vec<Record>,
     ) -> Result<Service, String> {
         let rules = Rules {
@@ -72,34 +71,29 @@ impl Service {
             forgets_keys: config.has(Bug::NoIdempotency),
             forgets_undone: config.has(Bug::OutOfOrderCompensation),
         };
-        let registrar = (service == stage::Service::Shipping).then(Registrar::default);
         let mut node = Service {
             config,
             options,
             role: service,
-            boots: 0,
-            fence: Token(0),
+            fence: Token::default(),
             ledger: Ledger::new(rules),
             cancelled: BTreeSet::new(),
             outbox: BTreeMap::new(),
             relaying: false,
-            registrar,
-            unsynced: false,
+            log,
             pending_reservations: BTreeMap::new(),
             late_events: BTreeMap::new(),
         };
         for (number, record) in journal.into_iter().enumerate() {
             node.replay(record).map_err(|why| format!("journal, record {number}: {why}"))?;
         }
-        node.boots += 1;
         Ok(node)
     }
 
     fn replay(&mut self, record: Record) -> Result<(), String> {
         match record {
-            Record::Boot(boots) => self.boots = boots,
             Record::Token(token) if token < self.fence => {
-                return Err(format!("token {} after the higher token {}", token.0, self.fence.0));
+                return Err(format!("token {token} after the higher token {}", self.fence));
             }
             Record::Token(token) => self.fence = token,
             Record::Decided { entries, events } => {
@@ -110,33 +104,37 @@ impl Service {
             }
             Record::Cancelled(order) => drop(self.cancelled.insert(order)),
             Record::Sent { order, kind } => drop(self.outbox.remove(&(order, kind))),
-            Record::Lease(lease) => match &mut self.registrar {
-                Some(registrar) => registrar.replay(lease),
-                None => return Err("a lease, but this service does not grant leases".to_owned()),
-            },
-            Record::Entry(_) | Record::Book(_) => {
-                return Err("a record of an orchestrator".to_owned());
-            }
+            Record::Log(_) => {}
         }
         Ok(())
     }
 
     pub(super) fn step(&mut self, input: Input<SagaOrders>, cx: &mut Context<'_, SagaOrders>) {
         match input {
-            Input::Start => self.start(cx),
+            Input::Start => {
+                // A crash may have left records that are not synced.
+                cx.sync();
+                self.step_log(Input::Start, cx);
+                self.relay(cx);
+            }
             Input::Request { id, request } => self.on_request(id, &request, cx),
             Input::Message { from, message } => self.receive(from, message, cx),
             Input::Timer(timer) => self.on_timer(timer, cx),
         }
-        self.sync(cx);
     }
 
-    fn start(&mut self, cx: &mut Context<'_, SagaOrders>) {
-        self.persist(Record::Boot(self.boots), cx);
-        if self.registrar.as_mut().is_some_and(Registrar::start) {
-            cx.set_timer(Timer::Expired, self.options.lease);
-        }
-        self.relay(cx);
+    /// Passes an input to the saga log, on which this node only votes.
+    fn step_log(&mut self, input: Input<SagaLog>, cx: &mut Context<'_, SagaOrders>) {
+        let Some(log) = &mut self.log else { return };
+        let own_records = || {
+            let entries = self.ledger.entries().to_vec();
+            let events = self.outbox.values().cloned().collect();
+            let cancelled = self.cancelled.iter().cloned().map(Record::Cancelled);
+            cancelled
+                .chain([Record::Decided { entries, events }, Record::Token(self.fence)])
+                .collect()
+        };
+        LOG.run(cx, own_records, |cx| log.step(input, cx));
     }
 
     fn on_request(&mut self, id: RequestId, request: &Request, cx: &mut Context<'_, SagaOrders>) {
@@ -171,19 +169,7 @@ impl Service {
 
     fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, SagaOrders>) {
         match message {
-            Message::Lease(request) => {
-                let Some(registrar) = &mut self.registrar else { return };
-                let decision = registrar.decide(from, request);
-                if let Some(lease) = decision.persist {
-                    self.persist(Record::Lease(lease), cx);
-                }
-                if decision.extend {
-                    cx.set_timer(Timer::Expired, self.options.lease);
-                }
-                if let Some(response) = decision.response {
-                    self.send_lease_response(from, response, cx);
-                }
-            }
+            Message::Log(message) => self.step_log(Input::Message { from, message }, cx),
             Message::ExecuteStep { token, step, order } => {
                 if self.accepts_token(from, token, cx) && step.service() == self.role {
                     self.execute(Some(from), &order, step, cx);
@@ -202,22 +188,8 @@ impl Service {
                 }
             }
             // Messages for orchestrators.
-            Message::Leased(_)
-            | Message::Log(_)
-            | Message::Forward { .. }
-            | Message::Answer { .. }
-            | Message::StepResult { .. }
-            | Message::Fenced { .. } => {}
+            Message::StepResult { .. } | Message::Fenced { .. } => {}
         }
-    }
-
-    fn send_lease_response(
-        &mut self,
-        to: NodeId,
-        response: LeaseResponse,
-        cx: &mut Context<'_, SagaOrders>,
-    ) {
-        self.send(to, Message::Leased(response), cx);
     }
 
     /// Checks whether the holder of this token may still make requests.
@@ -228,12 +200,12 @@ impl Service {
         cx: &mut Context<'_, SagaOrders>,
     ) -> bool {
         if token < self.fence && !self.config.has(Bug::NoFencing) {
-            self.send(from, Message::Fenced { token: self.fence }, cx);
+            cx.send(from, Message::Fenced { token: self.fence });
             return false;
         }
         if token > self.fence {
             self.fence = token;
-            self.persist(Record::Token(token), cx);
+            cx.persist(Record::Token(token));
         }
         true
     }
@@ -264,20 +236,7 @@ impl Service {
                 self.record(order, step, outcome, cx)
             }
         };
-        self.send_outcome(from, &order.id, step, outcome, cx);
-    }
-
-    fn send_outcome(
-        &mut self,
-        to: Option<NodeId>,
-        order: &str,
-        step: Step,
-        outcome: Outcome,
-        cx: &mut Context<'_, SagaOrders>,
-    ) {
-        if let Some(to) = to {
-            self.send(to, Message::StepResult { order: order.to_owned(), step, outcome }, cx);
-        }
+        send_outcome(from, &order.id, step, outcome, cx);
     }
 
     /// Records the outcome of a step, together with the resulting events.
@@ -300,7 +259,7 @@ impl Service {
             self.late_events.insert(order.id.clone(), std::mem::take(&mut events));
             cx.set_timer(Timer::LateOutbox(order.id.clone()), LATE_OUTBOX);
         }
-        self.persist(Record::Decided { entries, events: events.clone() }, cx);
+        cx.persist(Record::Decided { entries, events: events.clone() });
         self.emit(events, cx);
         outcome
     }
@@ -311,21 +270,21 @@ impl Service {
             choreography::Reaction::Nothing => return,
             choreography::Reaction::RefuseShipment => {
                 if self.cancelled.insert(event.order.id.clone()) {
-                    self.persist(Record::Cancelled(event.order.id.clone()), cx);
+                    cx.persist(Record::Cancelled(event.order.id.clone()));
                 }
             }
             choreography::Reaction::Step(step) => self.execute(None, &event.order, step, cx),
         }
         if !self.pending_reservations.contains_key(&event.order.id) {
             let ack = Message::Ack { order: event.order.id.clone(), kind: event.kind };
-            self.send(from, ack, cx);
+            cx.send(from, ack);
         }
     }
 
     /// Sends events and adds them to the outbox. The journal record of the step contains them.
     fn emit(&mut self, events: Vec<Event>, cx: &mut Context<'_, SagaOrders>) {
         for event in events {
-            self.deliver(&event, cx);
+            deliver(&event, cx);
             let (key, event) = keyed(event);
             self.outbox.insert(key, event);
         }
@@ -335,25 +294,12 @@ impl Service {
         }
     }
 
-    fn deliver(&mut self, event: &Event, cx: &mut Context<'_, SagaOrders>) {
-        let receivers = match choreography::receiver(event.kind) {
-            Receiver::Service(stage::Service::Payments) => vec![PAYMENTS],
-            Receiver::Service(stage::Service::Inventory) => vec![INVENTORY],
-            Receiver::Service(stage::Service::Shipping) => vec![SHIPPING],
-            // Only the leader handles it.
-            Receiver::Orders => super::ORCHESTRATORS.to_vec(),
-        };
-        for to in receivers {
-            self.send(to, Message::Event { event: event.clone(), token: None }, cx);
-        }
-    }
-
     /// Sends all unacknowledged events again.
     fn relay(&mut self, cx: &mut Context<'_, SagaOrders>) {
         self.relaying = false;
         let waiting: Vec<Event> = self.outbox.values().take(RELAY_MAX).cloned().collect();
         for event in &waiting {
-            self.deliver(event, cx);
+            deliver(event, cx);
         }
         if !waiting.is_empty() {
             self.relaying = true;
@@ -363,48 +309,21 @@ impl Service {
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, SagaOrders>) {
         match timer {
-            Timer::Expired => {
-                if let Some(registrar) = &mut self.registrar {
-                    registrar.expire();
-                }
-            }
             Timer::Relay => self.relay(cx),
             Timer::TakeStock(order) => {
                 let Some((from, order)) = self.pending_reservations.remove(&order) else { return };
                 let outcome = self.record(&order, Step::Reserve, Outcome::Done, cx);
-                self.send_outcome(from, &order.id, Step::Reserve, outcome, cx);
+                send_outcome(from, &order.id, Step::Reserve, outcome, cx);
             }
             Timer::LateOutbox(order) => {
                 let Some(events) = self.late_events.remove(&order) else { return };
                 let record = Record::Decided { entries: Vec::new(), events: events.clone() };
-                self.persist(record, cx);
+                cx.persist(record);
                 self.emit(events, cx);
             }
             // Timers of orchestrators.
-            Timer::Acquire
-            | Timer::Renew
-            | Timer::RenewalOverdue
-            | Timer::Resend
-            | Timer::Retry(_)
-            | Timer::WaitTimeout(_)
-            | Timer::LateSync => {}
-        }
-    }
-
-    fn persist(&mut self, record: Record, cx: &mut Context<'_, SagaOrders>) {
-        cx.append(record);
-        self.unsynced = true;
-    }
-
-    fn send(&mut self, to: NodeId, message: Message, cx: &mut Context<'_, SagaOrders>) {
-        self.sync(cx);
-        cx.send(to, message);
-    }
-
-    /// Syncs the journal, if necessary, before any later effect.
-    fn sync(&mut self, cx: &mut Context<'_, SagaOrders>) {
-        if std::mem::take(&mut self.unsynced) {
-            cx.sync();
+            Timer::Log(GroupTimer::StartBallot) | Timer::Retry(_) | Timer::WaitTimeout(_) => {}
+            Timer::Log(timer) => self.step_log(Input::Timer(timer), cx),
         }
     }
 
@@ -413,7 +332,7 @@ impl Service {
         Status {
             role: self.role().to_owned(),
             leader: None,
-            term: self.fence.0,
+            term: self.fence.round,
             commit: entries,
             applied: entries,
             ready: true,
@@ -432,14 +351,32 @@ impl Service {
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
     }
-
-    /// Returns the highest fencing token seen.
-    pub fn fence(&self) -> Token {
-        self.fence
-    }
 }
 
 /// Returns an event with its key in the outbox.
 fn keyed(event: Event) -> ((String, EventKind), Event) {
     ((event.order.id.clone(), event.kind), event)
+}
+
+fn send_outcome(
+    to: Option<NodeId>,
+    order: &str,
+    step: Step,
+    outcome: Outcome,
+    cx: &mut Context<'_, SagaOrders>,
+) {
+    if let Some(to) = to {
+        cx.send(to, Message::StepResult { order: order.to_owned(), step, outcome });
+    }
+}
+
+fn deliver(event: &Event, cx: &mut Context<'_, SagaOrders>) {
+    let receivers = match choreography::receiver(event.kind) {
+        Receiver::Service(service) => vec![service.node()],
+        // Only the leader handles it.
+        Receiver::Orders => super::ORCHESTRATORS.to_vec(),
+    };
+    for to in receivers {
+        cx.send(to, Message::Event { event: event.clone(), token: None });
+    }
 }

@@ -11,6 +11,8 @@
 //! | ship | shipping | recall |
 //! | capture, pick | payments, inventory | nothing: they come after the point of no return |
 
+use super::{INVENTORY, PAYMENTS, SHIPPING};
+use crate::node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -43,7 +45,7 @@ pub enum Service {
     Payments,
     /// Manages the stock.
     Inventory,
-    /// Ships orders; also grants the orchestrator's lease.
+    /// Ships orders.
     Shipping,
 }
 
@@ -57,7 +59,7 @@ pub enum Outcome {
     Refused(String),
 }
 
-/// The stage of an order.
+/// The stage of an order. An order only ever moves to a greater stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
@@ -85,6 +87,17 @@ pub enum Stage {
     Cancelled,
     /// The end: refused by a service, and completely undone.
     Refused,
+}
+
+impl Service {
+    /// Returns the node that runs the service.
+    pub(super) fn node(self) -> NodeId {
+        match self {
+            Service::Payments => PAYMENTS,
+            Service::Inventory => INVENTORY,
+            Service::Shipping => SHIPPING,
+        }
+    }
 }
 
 impl Step {

@@ -7,7 +7,6 @@ mod eventual_scenarios;
 mod eventual_soak;
 mod kv_scenarios;
 mod raft_soak;
-mod saga_scenarios;
 mod scenario;
 mod sim_clients;
 mod sim_contract;

@@ -6,6 +6,7 @@
 //! distinguished learner).
 
 use super::{GroupMessage, GroupRecord, GroupTimer, Role};
+use crate::bugs::Bug;
 use crate::node::NodeId;
 use crate::paxos::{Ballot, Group, Slot};
 use crate::replica::{Action, Consensus, Data};
@@ -40,10 +41,9 @@ impl<V: Data> Group<V> {
         first: Slot,
         values: Vec<Option<V>>,
     ) {
-        if ballot < self.acceptor.promised() {
-            return self.refuse(from);
+        if !self.follow(ballot) {
+            return;
         }
-        self.follow(ballot);
         let count = values.len() as u64;
         for (slot, value) in (first.0..).map(Slot).zip(values) {
             if self.acceptor.accept(ballot, slot, value.clone()) {
@@ -62,10 +62,9 @@ impl<V: Data> Group<V> {
         chosen: Slot,
         last: Slot,
     ) {
-        if ballot < self.acceptor.promised() {
-            return self.refuse(from);
+        if !self.follow(ballot) {
+            return;
         }
-        self.follow(ballot);
         while self.chosen < chosen && self.has_accepted(self.chosen.next(), ballot) {
             self.report_chosen();
         }
@@ -81,14 +80,24 @@ impl<V: Data> Group<V> {
         self.acceptor.accepted(slot).is_some_and(|known| known.ballot == ballot)
     }
 
-    /// Follows the leader of this ballot.
-    fn follow(&mut self, ballot: Ballot) {
+    /// Follows the leader of this ballot, unless it is outdated. Returns whether it does.
+    fn follow(&mut self, ballot: Ballot) -> bool {
+        // The bug: followers acknowledge any leader, and a leader yields to none.
+        if self.has(Bug::NoFencing) {
+            if self.is_leader() {
+                return false;
+            }
+        } else if ballot < self.acceptor.promised() {
+            self.refuse(ballot.node);
+            return false;
+        }
         self.round = self.round.max(ballot.round);
         if !matches!(self.role, Role::Follower) {
             self.step_down();
         }
         self.leader = Some(ballot.node);
         self.start_timer(GroupTimer::Silence, 1, 1);
+        true
     }
 
     fn refuse(&mut self, to: NodeId) {

@@ -21,6 +21,9 @@ impl<V: Data> Group<V> {
         if leader.rounds.latest > leader.rounds.confirmed(quorum) + UNANSWERED_MAX {
             return self.step_down();
         }
+        if self.has(Bug::AckBeforeJournal) {
+            self.out.push(Action::Sync);
+        }
         let interval = self.timing.heartbeat;
         self.out.push(Action::SetTimer(GroupTimer::Heartbeat, interval..=interval));
         self.begin_round();

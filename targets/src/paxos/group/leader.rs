@@ -131,16 +131,21 @@ impl<V: Data> Group<V> {
 
     /// Phase 2a: proposes values for the next slots.
     pub(super) fn propose_all(&mut self, values: Vec<Option<V>>) {
+        // The bug: values count at once, but reach disk and followers only with a heartbeat.
+        let is_lazy = self.has(Bug::AckBeforeJournal);
+        let write = if is_lazy { Action::Append } else { Action::Persist };
         let Role::Leader(leader) = &mut self.role else { return };
         let (ballot, first) = (leader.ballot, leader.last.next());
         leader.last = leader.last.plus(values.len());
         for (slot, value) in (first.0..).map(Slot).zip(&values) {
             leader.votes.insert(slot, BTreeSet::from([self.config.id]));
             self.acceptor.accept(ballot, slot, value.clone());
-            self.out.push(Action::Persist(GroupRecord::Accepted(slot, ballot, value.clone())));
+            self.out.push(write(GroupRecord::Accepted(slot, ballot, value.clone())));
         }
         if !values.is_empty() {
-            self.broadcast(&GroupMessage::Accept { ballot, first, values });
+            if !is_lazy {
+                self.broadcast(&GroupMessage::Accept { ballot, first, values });
+            }
             self.count_votes();
         }
     }
@@ -163,7 +168,7 @@ impl<V: Data> Group<V> {
 
     /// Reports chosen values to the replica, up to the first slot that is still open.
     fn count_votes(&mut self) {
-        let quorum = self.accept_quorum;
+        let quorum = if self.has(Bug::AckBeforeJournal) { 1 } else { self.accept_quorum };
         loop {
             let has_bug = self.has(Bug::HalfSeen);
             let Role::Leader(leader) = &mut self.role else { return };

@@ -1,7 +1,7 @@
 //! The commands of scenarios for every target whose nodes agree on a log. With `ms=N`, the cluster
 //! runs for only N milliseconds after a command.
 
-use super::words;
+use super::{saga, words};
 use crate::scenario::{Result, ScenarioCluster, Script, id};
 use goldenscript::Command;
 use quorate_targets::api::kv::{Op, Request, Session};
@@ -104,6 +104,18 @@ impl<N: ScenarioNode> ScenarioCluster<N, Commands> {
             ) => {
                 self.submit_queue_or_log(&command.name, &words, session)?;
             }
+            (name @ ("place" | "cancel" | "stage" | "balance" | "stock"), [node, key, ..]) => {
+                let request = api::Request::Orders(saga::request(name, &words[1..])?);
+                self.submit(node, format!("{node} {name} {key}"), request)?;
+            }
+            (name, words) => self.disturb(name, words)?,
+        }
+        self.run_until_idle(until)
+    }
+
+    /// Injects a fault, or fires a timer.
+    fn disturb(&mut self, name: &str, words: &[&str]) -> Result<()> {
+        match (name, words) {
             ("isolate", [node]) => self.isolate(id(node)?),
             ("cut", [a, b]) => self.both_ways(id(a)?, id(b)?, Gate::Cut),
             ("open", [a, b]) => self.both_ways(id(a)?, id(b)?, Gate::Open),
@@ -115,13 +127,15 @@ impl<N: ScenarioNode> ScenarioCluster<N, Commands> {
             ("heal", []) => self.inject(&Fault::OpenAll),
             ("power-off", nodes) => self.each(nodes, |node| Fault::PowerOff { node })?,
             ("slow-disk", nodes) => self.each(nodes, slow_disk)?,
+            ("pause", nodes) => self.each(nodes, |node| Fault::Pause { node })?,
+            ("resume", nodes) => self.each(nodes, |node| Fault::Resume { node })?,
             ("start", nodes) => self.each(nodes, |node| Fault::Start { node })?,
             (name, nodes) => match N::timer(name) {
                 Some(timer) => self.fire(nodes, &timer)?,
                 None => return Err(format!("no such command: {name} {words:?}").into()),
             },
         }
-        self.run_until_idle(until)
+        Ok(())
     }
 
     /// Sends a request to a queue or a log.

@@ -8,6 +8,7 @@
 mod commands;
 mod paxos;
 mod raft;
+mod saga;
 mod shards;
 mod stream;
 mod words;
@@ -16,6 +17,7 @@ use commands::Commands;
 use quorate_targets::paxos::PaxosKv;
 use quorate_targets::queue::QueueNode;
 use quorate_targets::raft::RaftKv;
+use quorate_targets::saga::SagaOrders;
 use quorate_targets::shards::Shards;
 use quorate_targets::stream::Stream;
 
@@ -150,18 +152,46 @@ scenarios! {
     bug_late_marker,
 }
 
+scenarios! {
+    saga_scenarios, SagaOrders, "saga_":
+    confirmed,
+    compensated,
+    cancelled,
+    replica,
+    takeover,
+    choreography,
+    semantic_lock,
+    bug_no_idempotency,
+    bug_lost_compensation,
+    bug_compensate_unknown,
+    bug_ack_before_journal,
+    bug_no_fencing,
+    bug_outbox_not_atomic,
+    bug_oversell,
+    bug_stuck_saga,
+    bug_out_of_order_compensation,
+}
+
 #[test]
+#[expect(clippy::disallowed_methods, reason = "a test reads its own files")]
 fn every_bug_has_a_scenario() {
     for (target, scenarios) in [
         ("raft-kv", raft_scenarios::SCENARIOS),
         ("paxos-kv", paxos_scenarios::SCENARIOS),
         ("shards", shards_scenarios::SCENARIOS),
+        ("saga-orders", saga_scenarios::SCENARIOS),
         ("queue", queue_scenarios::SCENARIOS),
         ("stream", stream_scenarios::SCENARIOS),
     ] {
         for bug in quorate_targets::bugs::of(target) {
             let scenario = format!("bug_{}", bug.name.replace('-', "_"));
             assert!(scenarios.contains(&scenario.as_str()), "{target} has no {scenario}");
+            let prefix = target.split('-').next().unwrap_or(target);
+            let text = std::fs::read_to_string(format!("tests/scenarios/{prefix}_{scenario}"))
+                .expect("the scenario is a file");
+            let shown =
+                text.contains(&format!("beside={}", bug.name)) && text.contains("[correct]");
+            assert!(shown, "{scenario} does not show what {} changes", bug.name);
         }
     }
 }

@@ -74,6 +74,7 @@ pub(crate) fn answer(response: api::Response) -> String {
             txn::Response::Refused { reason } => format!("refused: {reason}"),
             txn::Response::Unknown { reason } => format!("unknown: {reason}"),
         },
+        api::Response::Orders(response) => super::saga::response(&response),
         api::Response::Queue(response) => match response {
             queue::Response::Done => "done".to_owned(),
             queue::Response::Empty => "empty".to_owned(),
