@@ -8,7 +8,7 @@ use quorate_targets::bugs;
 /// text.
 const HEADLINES: &[(&str, u64, &str)] = &[
     ("follower-read", 1, "A read of k... returned ..., but ... had been written ... earlier."),
-    ("keep-vote", 1, "After all faults had ended, n1, n2, n3, n4 and n5 did not answer."),
+    ("keep-vote", 2, "After all faults had ended, n1, n2, n3, n4 and n5 did not answer."),
     (
         "dirty-read",
         1,
@@ -19,10 +19,10 @@ const HEADLINES: &[(&str, u64, &str)] = &[
         1,
         "Transaction T1 did not see T2's append of ..., although T2 ended before T1 began.",
     ),
-    ("no-idempotency", 1, "Order o... was reserved twice."),
+    ("no-idempotency", 5, "Order o... was reserved twice."),
     ("compensate-unknown", 3, "Order o... is refused, but it was charged and never refunded."),
-    ("oversell", 2, "The stock of i... fell to -... when order o... was reserved."),
-    ("stuck-saga", 1, "Order o... never completed: it has been shipping since ... s."),
+    ("oversell", 3, "The stock of i... fell to -... when order o... was reserved."),
+    ("stuck-saga", 3, "Order o... never completed: it has been shipping since ... s."),
     ("no-dedup", 2, "Message ... is in log ... twice, at offsets ... and ..."),
     ("lww-drops-concurrent", 1, "... was added to s..., but it is gone."),
     ("resurrect-deleted", 1, "... was removed from s..., but it is back."),
