@@ -8,7 +8,12 @@ from http.client import HTTPConnection
 def send(method, path, body=None, headers={}):
     connection = HTTPConnection(sys.argv[1])
     connection.request(method, path, body, headers)
-    return json.load(connection.getresponse())
+    response = connection.getresponse()
+    if response.status == 409:  # many services refuse a copy while another one is in progress
+        raise ConnectionRefusedError(response.reason)
+    if response.status // 100 != 2:
+        sys.exit(f"status {response.status}")
+    return json.load(response)
 
 
 def execute(f, key, amount):
@@ -16,8 +21,8 @@ def execute(f, key, amount):
         if f == "request":
             return {"type": "ok", "value": send("POST", "/charges", str(amount), {"Idempotency-Key": key})}
         return {"type": "ok", "value": len(send("GET", f"/charges/{key}"))}
-    except ConnectionRefusedError:  # after any other error the client exits, which means "outcome unknown"
-        return {"type": "fail", "error": "connection refused"}
+    except ConnectionRefusedError as error:  # after any other error the client exits, which means "outcome unknown"
+        return {"type": "fail", "error": str(error)}
 
 
 for line in sys.stdin:

@@ -1,6 +1,6 @@
 """A payment service. A request that repeats an idempotency key should get the first receipt, and not be charged.
 
-POST /charges         with the header Idempotency-Key and an amount; returns the number of the receipt
+POST /charges         with the header Idempotency-Key and an amount; returns a receipt
 GET  /charges/KEY     returns the receipts of all charges that were made for a key
 """
 
@@ -20,12 +20,12 @@ def charge(db, key, amount):
     if repair == "transaction":  # the check, the charge and its record happen together or not at all
         db.execute("begin immediate")
     if known := db.execute("select receipt from idempotency where key = ?", [key]).fetchone():
-        return known[0]
+        return f"receipt-{known[0]}"
     time.sleep(0.002)  # the fraud check
     receipt = db.execute("insert into charges (key, amount) values (?, ?)", [key, amount]).lastrowid
     db.execute("insert or ignore into idempotency values (?, ?)", [key, receipt])
     db.commit()
-    return receipt
+    return f"receipt-{receipt}"
 
 
 def receipts(db, key):

@@ -6,7 +6,7 @@
 //! table needs only two queries. [`quorate_checkers::invariants::feed`] defines the operations.
 
 use crate::completion::{error, failed, mismatch, ok, unanswered};
-use crate::finale::{FinalPhase, Progress, Task, until_ok};
+use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::options::{OptionError, OptionSpec, Options};
@@ -69,7 +69,8 @@ impl Workload for Feed {
             feed: self.clone(),
             rng: self.seed.stream("feed"),
             turn: RoundRobin::default(),
-            appended: 0,
+            // So that nobody mistakes an event for its position.
+            appended: 1000,
             newest: 0,
             positions: [0; READERS],
             versions: BTreeMap::new(),
@@ -82,7 +83,8 @@ impl Workload for Feed {
         let missing: BTreeMap<i64, Option<i64>> = acknowledged
             .filter_map(|end| Some((field(&end.value, "event")?, field(&end.value, "position"))))
             .collect();
-        let view = |node: &NodeId| until_ok(Invocation::new("view").key(FEED).value(0).at(*node));
+        let newest = missing.values().max().copied().flatten().unwrap_or(0);
+        let view = |node: &NodeId| Box::new(AwaitView { node: *node, newest }) as Box<dyn Task>;
         let read = |node: &NodeId| {
             Box::new(ReadAll { node: *node, after: 0, missing: missing.clone() }) as Box<dyn Task>
         };
@@ -133,7 +135,7 @@ pub(crate) fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
         Response::View { position, sum } => ok([position, sum]),
         Response::Version { version } => ok(version),
         Response::Conflict => fail("precondition-failed", "the stream has another version"),
-        Response::Aborted => fail("aborted", "the transaction was open for too long"),
+        Response::Aborted => fail("aborted", "the transaction was overtaken, or open for too long"),
         Response::Error { definite, reason } => {
             error(invocation, EventType::Info, definite, reason)
         }
@@ -158,7 +160,8 @@ pub(crate) fn result(sent: &Invocation, returned: Value) -> Result<Value, &'stat
             fits.then_some(returned).ok_or("[position,sum], or [0,0] for an empty feed")
         }
         _ => {
-            let [position, version] = ["position", "version"].map(|it| returned.get(it).cloned());
+            let [position, version] = ["position", "version"]
+                .map(|it| returned.get(it).filter(|it| !it.is_null()).cloned());
             let fits = (returned.is_null() || returned.as_map().is_some())
                 && position.iter().chain(&version).all(|number| number.as_int() > Some(0));
             let result = fits.then(|| appended(&sent.value, position, version));
@@ -245,6 +248,26 @@ impl Generator for Load {
             self.newest = self.newest.max(field(&event.value, "position").unwrap_or(0));
         } else if let Some(last) = self.positions.get_mut(thread) {
             *last = polled(&event.value).map(|(position, _)| position).fold(*last, i64::max);
+        }
+    }
+}
+
+/// Reads the view on one node until it has reached the newest acknowledged position.
+struct AwaitView {
+    node: NodeId,
+    newest: i64,
+}
+
+impl Task for AwaitView {
+    fn next(&mut self, _: Process) -> Invocation {
+        Invocation::new("view").key(FEED).value(0).at(self.node)
+    }
+
+    fn update(&mut self, event: &Event) -> Progress {
+        match event.value.as_list() {
+            Some([position, _]) if position.as_int() < Some(self.newest) => Progress::Same,
+            Some(_) => Progress::Complete,
+            None => Progress::Failed,
         }
     }
 }

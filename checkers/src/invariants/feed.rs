@@ -63,8 +63,7 @@ pub fn check(history: &History) -> CheckerReport {
     let final_phase = final_phase::complete(history).map(|event| event.index);
     for feed in &feeds {
         deliveries::check(feed, final_phase, &mut findings);
-        folds::check(feed, &mut findings);
+        folds::check(feed, final_phase, &mut findings);
     }
-    let polled = feeds.iter().flat_map(|feed| &feed.sightings).filter(|seen| seen.is_polled);
-    findings.report(polled.count(), "no poll returned an event")
+    findings.report(feeds.iter().map(|feed| feed.polls.len()).sum(), "no poll succeeded")
 }

@@ -48,7 +48,10 @@ pub fn check(history: &History) -> CheckerReport {
         }
         request.check_at_most_once(&counts, &mut findings);
         request.check_at_least_once(&counts, final_phase, &mut findings);
-        request.check_answers(&mut findings);
+        // Two effects have two answers, which is not worth a second report.
+        if counts.iter().all(|(_, count)| *count < 2) {
+            request.check_answers(&mut findings);
+        }
     }
     findings.report(repeated, "no request was sent more than once")
 }

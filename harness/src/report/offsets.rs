@@ -106,6 +106,11 @@ fn logs<'a>(history: &'a History, feeds: &[Feed<'a>], frame: &Frame) -> BTreeMap
     for seen in feeds.iter().flat_map(|feed| &feed.sightings) {
         mark(&seen.op, seen.op.key().unwrap_or(&Value::Null), seen.position, !seen.is_polled);
     }
+    // Appends need not return their position, so polled events count too.
+    for feed in feeds {
+        let count = feed.sightings.chunk_by(|a, b| a.event == b.event).count() as u64;
+        logs.entry(feed.key.unwrap_or(&Value::Null)).and_modify(|log| log.count = count);
+    }
     logs
 }
 

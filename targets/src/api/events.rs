@@ -78,7 +78,7 @@ pub enum Response {
     },
     /// The append was rejected, because its stream does not have the expected version.
     Conflict,
-    /// The append was aborted, because readers had waited too long for it.
+    /// The append was aborted: readers had waited too long, or a later one of its stream won.
     Aborted,
     /// The next events.
     Polled {

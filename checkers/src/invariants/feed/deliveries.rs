@@ -19,11 +19,11 @@ pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mu
     let missed = check_passed(feed, findings);
     check_origins(feed, findings);
     let end = final_phase.and_then(|begin| end_of_feed(feed, begin));
-    let is_missing = |append: &&Append<'_>| {
-        append.op.outcome == EventType::Ok && !append.is_polled && !missed.contains(&append.event)
-    };
-    for Append { op, event, .. } in feed.appends.iter().filter(is_missing) {
-        match end.filter(|_| op.complete.map(|event| event.index) <= final_phase) {
+    let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
+    for Append { op, event, last_poll, .. } in feed.appends.iter().filter(is_due) {
+        let last_seen = op.complete.map(|event| event.index).max(*last_poll);
+        match end.filter(|_| last_seen <= final_phase) {
+            None if last_poll.is_some() => {}
             Some(poll) => findings.add("lost", [*op, poll.op], || {
                 format!(
                     "Event {event} was acknowledged, but the feed ends without it.{} In the final \

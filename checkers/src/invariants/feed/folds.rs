@@ -6,17 +6,26 @@
 use super::observations::{Append, Feed, Sighting, View};
 use crate::final_phase::key_text;
 use crate::findings::Findings;
-use crate::history::OpView;
+use crate::history::{OpIndex, OpView};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-/// Checks the versions and views of a feed.
-pub(super) fn check(feed: &Feed<'_>, findings: &mut Findings) {
+/// Checks the versions and views of a feed, whose complete final phase begins at `final_phase`.
+pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
     let known = known_up_to(feed);
     check_unique_versions(feed, findings);
     check_consecutive_versions(feed, known, findings);
     check_views(feed, known, findings);
+    // A view that never moves is the sum of its events too, but has hardly been tested.
+    let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);
+    let newest =
+        feed.sightings.iter().rfind(|seen| !seen.is_polled).map_or(0, |seen| seen.position);
+    if let Some(reached) = feed.views.iter().filter(is_final).map(|view| view.position).max()
+        && reached < newest
+    {
+        findings.undecided(|| format!("the view stayed at position {reached} of {newest}"));
+    }
 }
 
 /// Returns the position up to which all events are known.

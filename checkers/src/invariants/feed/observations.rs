@@ -1,6 +1,6 @@
 //! Reads the operations on a feed: where clients saw each event, and how far they read.
 
-use crate::history::{EventType, Nanos, OpView};
+use crate::history::{EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -71,8 +71,8 @@ pub(super) struct Append<'a> {
     pub(super) version: Option<i64>,
     /// Whether the event was seen at any position.
     pub(super) is_placed: bool,
-    /// Whether any poll returned the event.
-    pub(super) is_polled: bool,
+    /// The beginning of the last poll that returned the event.
+    pub(super) last_poll: Option<OpIndex>,
 }
 
 /// A value that does not have the expected form.
@@ -113,8 +113,10 @@ impl<'a> Feed<'a> {
         feed.sightings.sort_by_key(|seen| (seen.position, seen.event));
         for seen in &feed.sightings {
             if let Some(number) = feed.numbers.get(&seen.event) {
-                feed.appends[*number].is_placed = true;
-                feed.appends[*number].is_polled |= seen.is_polled;
+                let append = &mut feed.appends[*number];
+                append.is_placed = true;
+                append.last_poll =
+                    append.last_poll.max(seen.is_polled.then_some(seen.op.invoke.index));
             }
         }
         Ok(feed)
@@ -131,10 +133,10 @@ impl<'a> Feed<'a> {
         }
         let implied = op.output().and(expected).map(|expected| expected.saturating_add(1));
         let version = optional(result.get("version"))?.or(implied);
-        let (is_placed, is_polled) = (false, false);
-        self.appends.push(Append { op, event, stream, expected, version, is_placed, is_polled });
+        let (is_placed, last_poll) = (false, None);
+        self.appends.push(Append { op, event, stream, expected, version, is_placed, last_poll });
         let Some(position) = optional(result.get("position"))? else { return Ok(()) };
-        self.add_sighting(Sighting { op, is_polled, position, event, version })
+        self.add_sighting(Sighting { op, is_polled: false, position, event, version })
     }
 
     fn add_poll(&mut self, op: OpView<'a>, result: &Value) -> Result<(), Malformed> {

@@ -82,18 +82,27 @@ fn random_feed(rng: &mut ChaCha8Rng) -> History {
     })
 }
 
+fn event(append: &OpView<'_>) -> i64 {
+    field(append.input(), "event").unwrap()
+}
+
+fn entries(poll: &OpView<'_>) -> Vec<Vec<i64>> {
+    poll.output().unwrap().as_list().unwrap().iter().map(numbers).collect()
+}
+
+fn after(read: &OpView<'_>) -> i64 {
+    read.input().as_int().unwrap()
+}
+
+fn passes(poll: &OpView<'_>, position: i64) -> bool {
+    after(poll) < position && entries(poll).iter().any(|entry| entry[0] >= position)
+}
+
 /// Checks a feed by comparing everything with everything.
 fn feed_by_definition(history: &History) -> Valid {
     let is_append = |op: &OpView<'_>| op.f().as_str() == "append" && op.outcome != EventType::Fail;
     let appends: Vec<_> = history.ops().filter(is_append).collect();
-    let event = |op: &OpView<'_>| field(op.input(), "event").unwrap();
     let polls = done(history, "poll");
-    let entries = |poll: &OpView<'_>| -> Vec<Vec<i64>> {
-        poll.output().unwrap().as_list().unwrap().iter().map(numbers).collect()
-    };
-    let after = |op: &OpView<'_>| op.input().as_int().unwrap();
-    let passes =
-        |poll: &OpView<'_>, at| after(poll) < at && entries(poll).iter().any(|e| e[0] >= at);
     let polled: Vec<Vec<i64>> = polls.iter().flat_map(entries).collect();
     let claim = |op: &OpView<'_>, name| Some((field(op.output()?, name)?, event(op)));
     let mut feed: BTreeSet<_> = appends.iter().filter_map(|op| claim(op, "position")).collect();
@@ -108,7 +117,7 @@ fn feed_by_definition(history: &History) -> Valid {
     versions.extend(polled.iter().map(|entry| (entry[2], entry[1])));
     let clash =
         |(v, a): &(i64, i64)| versions.iter().any(|(w, b)| (v, a % 2) == (w, b % 2) && a != b);
-    let (mut is_violated, mut is_open) = (versions.iter().any(clash), polled.is_empty());
+    let (mut is_violated, mut is_open) = (versions.iter().any(clash), polls.is_empty());
     versions.extend(appends.iter().filter_map(required));
     for &(at, placed) in &feed {
         is_violated |= feed.iter().any(|other| other.1 == placed && other.0 != at);
@@ -128,16 +137,27 @@ fn feed_by_definition(history: &History) -> Valid {
         is_violated |= at < after(&view) || is_wrong && is_known(at);
         is_open |= is_wrong;
     }
+    verdict(is_violated, is_open).and(end_by_definition(history))
+}
+
+/// Checks that the polls and views of the final phase have all acknowledged events.
+fn end_by_definition(history: &History) -> Valid {
+    let finals = |f| done(history, f).into_iter().filter(|op| is_final(history, interval(op).0));
     let (mut read, mut has_ended) = (0, false);
-    for poll in polls.iter().filter(|poll| is_final(history, interval(poll).0)) {
-        has_ended |= after(poll) == read;
-        while passes(poll, read + 1) {
+    for poll in finals("poll") {
+        has_ended |= after(&poll) == read;
+        while passes(&poll, read + 1) {
             (read, has_ended) = (read + 1, false);
         }
     }
-    for op in done(history, "append").iter().filter(|op| polled.iter().all(|e| e[1] != event(op))) {
-        is_violated |= has_ended && !is_final(history, interval(op).1);
-        is_open = true;
+    let viewed = finals("view").map(|view| numbers(view.output().unwrap())[0]).max();
+    let (mut is_violated, mut is_open) = (false, false);
+    for op in done(history, "append") {
+        let has_it = |poll| entries(&poll).iter().any(|entry| entry[1] == event(&op));
+        is_violated |=
+            has_ended && !is_final(history, interval(&op).1) && !finals("poll").any(has_it);
+        is_open |= !done(history, "poll").into_iter().any(has_it);
+        is_open |= viewed.is_some() && viewed < field(op.output().unwrap(), "position");
     }
     verdict(is_violated, is_open)
 }
@@ -221,6 +241,8 @@ fn each_anomaly_has_its_name() {
         ("+7@1; +8@2; poll 0 [[1,7]]; poll 0 [[2,8]]", "False lost"),
         ("+7@1; poll 0 []", "Unknown"),
         ("+7@1; final; poll 0 []", "False lost"),
+        ("+7@1; poll 0 [[1,7]]; final; poll 0 []", "False lost"),
+        ("+7@1; final; view 0 [0,0]; poll 0 [[1,7]]", "Unknown"),
         ("+7@1; poll 0 [[1,7],[2,7]]", "False duplicate"),
         ("poll 0 [[1,7]]; +7@1", "False unexpected"),
         ("+7@1; +8@2; poll 0 [[1,7,1],[2,8,3]]", "False version-gap"),
@@ -232,7 +254,8 @@ fn each_anomaly_has_its_name() {
         ("request 5 1; request 5 1; effects null 1", "True"),
         ("request 5 1; effects null 1", "Unknown"),
         ("request 5 1; request 5 1; effects null [1]", "Unknown"),
-        ("request 5 1; request 5 2; effects null 2", "False duplicate-effect different-answers"),
+        ("request 5 1; request 5 2; effects null 2", "False duplicate-effect"),
+        ("request 5 1; request 5 2; effects null 1", "False different-answers"),
         ("request 5 1; final; effects null 0", "False lost-effect"),
         ("effects null 1", "False unexpected-effect"),
     ] {
