@@ -15,6 +15,7 @@
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
 use super::describe::describe;
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
+use super::objects::outcome;
 use super::options::Unknown;
 use super::register::{self, Action, INITIAL, RegisterCall, RegisterCalls, ValueId};
 use super::values::Numbers;
@@ -54,7 +55,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
             return None;
         }
         let known = appends.entry(op.input()).or_insert(op);
-        if known.outcome == EventType::Fail {
+        if outcome(known) == EventType::Fail {
             *known = op;
         }
     }
@@ -70,7 +71,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
                     );
                     return Some(context.anomaly("thin-air-read", &[read], &text));
                 }
-                Some(append) if append.outcome == EventType::Fail => {
+                Some(append) if outcome(append) == EventType::Fail => {
                     let text = format!(
                         "{} contains {element}, but {} failed.",
                         describe(&read),
@@ -82,7 +83,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
             }
         }
         let earlier = |append: &&OpView<'_>| {
-            append.outcome == EventType::Ok
+            outcome(append) == EventType::Ok
                 && append.complete.is_some_and(|end| end.index < read.invoke.index)
         };
         if !named.contains(&read.invoke.index) {
@@ -109,7 +110,7 @@ fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendList<Value>>>, Unknown> {
         let output = op.output().map(|_| ListOutput::Done);
         let list = |value| items(value).map(<[Value]>::to_vec);
-        Ok(match (op.f().as_str(), op.outcome) {
+        Ok(match (op.f().as_str(), outcome(op)) {
             (_, EventType::Fail) | ("read", EventType::Info | EventType::Invoke) => None,
             ("append", _) => Some((ListInput::Append(op.input().clone()), output)),
             ("write", _) => {
@@ -195,7 +196,7 @@ impl<'a> Lists<'a> {
     /// Returns whether each element is added by at most one operation.
     fn is_unique(&mut self, context: &KeyContext<'a, '_>) -> bool {
         let mut added = vec![false; self.numbers.values.len()];
-        for op in context.group.ops().filter(|op| op.outcome != EventType::Fail) {
+        for op in context.group.ops().filter(|op| outcome(op) != EventType::Fail) {
             let elements = match op.f().as_str() {
                 "append" => std::slice::from_ref(op.input()),
                 "write" => items(op.input()).unwrap_or_default(),
@@ -219,7 +220,7 @@ impl<'a> Lists<'a> {
         }
         let mut calls = Vec::with_capacity(context.group.positions.len());
         for (at, op) in context.group.ops().enumerate() {
-            let happened = matches!(op.outcome, EventType::Ok | EventType::Info);
+            let happened = matches!(outcome(&op), EventType::Ok | EventType::Info);
             let action = match (op.f().as_str(), op.outcome) {
                 ("read", EventType::Ok) => op.output().map(|list| Action::Read(self.last(list))),
                 ("write", _) if happened => Some(Action::Write(self.last(op.input()))),

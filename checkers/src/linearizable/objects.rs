@@ -87,6 +87,7 @@ pub(crate) fn semaphore(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, U
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Semaphore>>, Unknown> {
         let input = match (op.f().as_str(), op.outcome) {
             (_, EventType::Fail) => return Ok(None),
+            ("release", _) if success(op) == Some(false) => return Ok(None),
             ("release", _) => PermitInput::Release(permits(op)?),
             ("acquire", _) => PermitInput::Acquire(permits(op)?),
             _ => return Err(unsupported(op, "a semaphore")),
@@ -212,5 +213,14 @@ pub(super) fn success(op: &OpView<'_>) -> Option<bool> {
         (_, Some([element, Value::Bool(result)])) if element == op.input() => Some(*result),
         (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
         _ => None,
+    }
+}
+
+/// Returns the outcome of an operation on a list or a string. An append that returns false failed.
+pub(super) fn outcome(op: &OpView<'_>) -> EventType {
+    if op.f().as_str() == "append" && success(op) == Some(false) {
+        EventType::Fail
+    } else {
+        op.outcome
     }
 }

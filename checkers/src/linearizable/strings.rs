@@ -9,6 +9,7 @@
 
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
 use super::key::{KeyContext, KeyReport};
+use super::objects::outcome;
 use super::options::Unknown;
 use crate::history::{Event, EventType, History, KeyGroup, OpView};
 use crate::model::{AppendString, StringInput};
@@ -102,7 +103,7 @@ fn text(value: &Value) -> Option<&str> {
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendString>>, Unknown> {
         let owned = |value| text(value).map(str::to_owned);
-        Ok(match (op.f().as_str(), op.outcome) {
+        Ok(match (op.f().as_str(), outcome(op)) {
             (_, EventType::Fail) | ("get" | "read", EventType::Info | EventType::Invoke) => None,
             ("get" | "read", EventType::Ok) => {
                 let seen = op.output().and_then(owned);

@@ -320,6 +320,10 @@ fn initial_values_and_unusual_results_count() {
         - null True 0 inc null 1; 0 add 5 5; 0 inc null 7
         - null Unknown 0 inc null 1; 1 inc null 1
         - null True 0 dec null false; 0 read null 0
+        - null True 0 append 1 false; 0 read null []
+        - null aborted-read 0 append 1 false; 0 read null [1]
+        - null True 0 append "a" false; 0 append "ab" true; 0 get null "ab"
+        semaphore null True 0 release 1 false; 0 acquire 1 false
         lock null True 0 acquire null 0; 0 release null 0; 1 acquire null 0
         queue null True 0 offer 1 false; 0 poll null null
         queue null Unknown 0 enqueue null null; 0 dequeue null null
