@@ -33,6 +33,7 @@ pub use model_options::{ModelOptions, models};
 
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
+use quorate_checkers::transactions::Workload;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
@@ -94,7 +95,7 @@ pub fn check(history: &History, request: &Request) -> Verdict {
         && let Some((assumed, value)) = history.with_earlier_writes()
         && Verdict::merge(run_checkers(&assumed, request, &stop)).valid != Valid::False
     {
-        let why = earlier_writes(&value);
+        let why = earlier_writes(history, &value);
         return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
     }
     simplest::sort_for_display(history, &mut verdict.anomalies);
@@ -105,9 +106,12 @@ pub fn check(history: &History, request: &Request) -> Verdict {
 }
 
 /// Explains that the database may have had this value before the history began.
-fn earlier_writes(value: &Value) -> String {
+fn earlier_writes(history: &History, value: &Value) -> String {
     let remedy = match value {
-        Value::List(_) => {
+        _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
+            "Then list its rows in an operation `init`, or check the whole history".to_owned()
+        }
+        Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
             "Then check the whole history; for linearizability, --initial can list them".to_owned()
         }
         _ => format!("Then say what it held, as in --initial {value}, or check the whole history"),

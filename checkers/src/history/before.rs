@@ -26,6 +26,10 @@ impl History {
             if self.nemesis().any(|event| event.f.as_str() == MAIN_PHASE) {
                 return None;
             }
+            let texts = contents::old_texts(self);
+            if let Some(text) = texts.values().next() {
+                return Some((self.after(&texts), text.clone()));
+            }
             return contents::without_old_counters(self).or_else(|| contents::with_old_items(self));
         };
         let (_, value) = earlier.first_key_value()?;
@@ -64,8 +68,10 @@ impl History {
     /// Returns the values that each register had at first, or `None` if there are other objects.
     fn earlier_values(&self) -> Option<BTreeMap<Object<'_>, Value>> {
         let mut accesses: Vec<Access<'_>> = Vec::new();
+        let has_lists =
+            self.ops().any(|op| op.verb() == "write" && op.input().as_items().is_some());
         for op in self.ops().filter(|op| !is_setup(op)) {
-            collect(&op, &mut accesses)?;
+            collect(&op, has_lists, &mut accesses)?;
         }
         // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
         let keys = accesses.iter().filter_map(|access| access.object.1);
@@ -86,7 +92,9 @@ impl History {
         }
         let mut earlier: BTreeMap<Object<'_>, Value> = BTreeMap::new();
         for read in accesses.iter().filter(|access| !access.writes && !access.value.is_null()) {
-            let is_first = ended.get(&read.object).is_none_or(|end| read.begin < *end);
+            // A stale read may return the empty list at any time.
+            let is_first = ended.get(&read.object).is_none_or(|end| read.begin < *end)
+                || matches!(read.value.as_items(), Some([]));
             let write = begun.get(&(read.object, read.value));
             if is_first && write.is_none_or(|begin| read.end.is_some_and(|end| end < *begin)) {
                 earlier.entry(read.object).or_insert_with(|| read.value.clone());
@@ -154,7 +162,8 @@ struct Access<'a> {
 }
 
 /// Adds what an operation read and wrote. Returns `None` if it is not an operation of registers.
-fn collect<'a>(op: &OpView<'a>, accesses: &mut Vec<Access<'a>>) -> Option<()> {
+/// A read of a list is one only if lists are written too.
+fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>) -> Option<()> {
     let end = op.complete.filter(|_| op.outcome == EventType::Ok).map(|event| event.index);
     let mut add = |register, value, writes| {
         if writes || end.is_some() {
@@ -164,7 +173,9 @@ fn collect<'a>(op: &OpView<'a>, accesses: &mut Vec<Access<'a>>) -> Option<()> {
     };
     let output = op.output().unwrap_or(op.input());
     match op.verb() {
-        "read" if output.as_items().is_none() => add(None, output, false),
+        "read" if output.as_items().is_none() || (has_lists && op.input().is_null()) => {
+            add(None, output, false);
+        }
         "write" => add(None, op.input(), true),
         "cas" => {
             let [old, new] = op.input().as_list()? else { return None };

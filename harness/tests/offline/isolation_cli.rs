@@ -362,10 +362,18 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-m stack", 2, "push 1 1; pop nil 1; pop nil 7; pop nil 8"),
         ("-m append-list", 2, "append 1 1; read nil [8,7,1]"),
         ("-m append-list", 1, "append 1 1; read nil [1,7]"),
+        ("-m causal", 2, "read nil []; write [1] [1]; read nil [1]"),
+        ("-m causal", 1, "read nil []; write [1] [1]; read nil [7]"),
+        ("-m counter", 2, "inc nil 101; inc nil 102"),
+        ("-m counter", 1, "inc nil 1; inc nil 3"),
+        ("-m append-text", 2, r#"append "a" "a"; get nil "xa""#),
+        ("-m append-text", 1, r#"append "a" "a"; get nil "ax""#),
         ("-w log", 2, "poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]"),
     ] {
         fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
         let options: Vec<&str> = options.split(' ').collect();
         expect(&path, &options, code, if code == 2 { "--initial" } else { "INVALID" });
     }
+    fs::write(&path, events("txn [[:rp,true,nil]] [[:rp,true,{1,2}]]").concat()).unwrap();
+    expect(&path, &[], 2, "`init`");
 }

@@ -1,8 +1,8 @@
-//! What counters, sets, queues, lists and logs held before a history began.
+//! What counters, texts, sets, queues, lists and logs held before a history began.
 
 use super::Object;
 use crate::final_phase::key_text;
-use crate::history::{Event, EventType, History, Nanos, OpView, Process};
+use crate::history::{Event, EventType, History, KeyGroup, Nanos, OpView, Process};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,8 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
     }
     let counters = history.by_key();
     let old = counters.groups().filter_map(|group| {
-        let reads = group.ops().filter(|op| op.verb() == "read");
+        let sums = return_sums(&group);
+        let reads = group.ops().filter(|op| op.verb() == "read" || sums.contains(op.f().as_str()));
         let (end, read) = reads.filter_map(|op| Some((op.complete?.index, op.output()?))).min()?;
         let (mut low, mut high) = (0, 0);
         for add in group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end) {
@@ -27,6 +28,43 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
     let old: BTreeMap<_, _> = old.collect();
     let value = (*old.values().next()?).clone();
     Some((history.part(|op| !old.contains_key(&op.key()), |_| true), value))
+}
+
+/// Returns the names of the adds that also read: they return neither their argument nor a status.
+fn return_sums<'a>(group: &KeyGroup<'a>) -> BTreeSet<&'a str> {
+    let (mut names, mut results) = (BTreeSet::new(), BTreeSet::new());
+    for add in group.ops().filter(|op| op.verb() == "add") {
+        let Some(result) = add.output().and_then(Value::as_int) else { continue };
+        results.insert(result);
+        if result.unsigned_abs() != add.input().as_int().map_or(1, i64::unsigned_abs) {
+            names.insert(add.f().as_str());
+        }
+    }
+    if results.len() > 1 { names } else { BTreeSet::new() }
+}
+
+/// Returns what the first read of each text shows before the appended pieces, if nobody wrote it.
+pub(super) fn old_texts(history: &History) -> BTreeMap<Object<'_>, Value> {
+    if !history.ops().all(|op| matches!(op.verb(), "append" | "read" | "write")) {
+        return BTreeMap::new();
+    }
+    let texts = history.by_key();
+    let old = texts.groups().filter_map(|group| {
+        let reads = group.ops().filter(|op| op.verb() == "read");
+        let read = reads
+            .filter(|op| op.outcome == EventType::Ok)
+            .min_by_key(|op| op.complete.map(|event| event.index))?;
+        let mut rest = read.output()?.as_str()?;
+        let appends = group.ops().filter(|op| op.verb() == "append" && !read.precedes(op));
+        let mut pieces: Vec<&str> = appends.filter_map(|op| op.input().as_str()).collect();
+        while let Some(at) = pieces.iter().rposition(|piece| rest.ends_with(*piece)) {
+            rest = rest.strip_suffix(pieces.remove(at))?;
+        }
+        let is_old = !rest.is_empty()
+            && group.ops().all(|op| op.verb() == "read" || op.input().as_str() != Some(rest));
+        is_old.then_some(((history.op(read.position).key(), None), Value::str(rest)))
+    });
+    old.collect()
 }
 
 /// The operations of a set, a queue, a list or a log.
