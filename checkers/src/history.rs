@@ -33,7 +33,7 @@ mod pairing;
 mod partition;
 mod read_error;
 
-pub(crate) use declarations::{INITIAL, REAL_TIME};
+pub(crate) use declarations::{INITIAL, REAL_TIME, TIES};
 pub use error::HistoryError;
 pub(crate) use jsonl::Names;
 pub use jsonl::ParsedHistory;

@@ -6,8 +6,8 @@
 //! (`choice`), or from the operations (`guess`). Each checker knows which claims it decides.
 //!
 //! The worst report wins: invalid, then unknown, then valid. So a checker that exceeds its budget
-//! never hides violations that others found. [`check`] adds two doubts of its own: a history
-//! without answers is not valid, and one whose beginning may be missing is not invalid.
+//! never hides violations that others found. [`check`] adds doubts of its own: a history without
+//! answers is not valid, and one that is ambiguous or may lack its beginning is not invalid.
 
 mod choice;
 mod claims;
@@ -98,11 +98,45 @@ pub fn check(history: &History, request: &Request) -> Verdict {
         let why = earlier_writes(history, &value);
         return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
     }
+    if verdict.valid == Valid::False
+        && !request.starts_empty
+        && let Some(why) = ambiguity(history, request, &stop)
+    {
+        return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
+    }
     simplest::sort_for_display(history, &mut verdict.anomalies);
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
         add_longest_prefixes(history, *object, &mut verdict, &stop);
     }
     verdict
+}
+
+/// Returns why a violation may be due only to the way in which the history was recorded.
+fn ambiguity(
+    history: &History,
+    request: &Request,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Option<String> {
+    let lacks_argument = |op: &OpView<'_>| {
+        matches!(op.f().as_str(), "add" | "append" | "broadcast" | "enqueue" | "insert" | "push")
+            && op.input().is_null()
+            && op.output().is_some_and(|value| !matches!(value, Value::Null | Value::Bool(_)))
+    };
+    if !request.claims.guarantees.contains(&&checker::MONOTONIC)
+        && let Some(op) = history.ops().find(lacks_argument)
+    {
+        return Some(format!(
+            "The {} at index {} has a value only in its completion, so it is unclear what it \
+             added. Record the argument in the invocation",
+            op.f(),
+            op.invoke.index
+        ));
+    }
+    let overlapping = history.with_ties_overlapping()?;
+    let why = "Several clients end one operation and begin the next at the same time, and the \
+               verdict may depend on the order of these events. Record times with a finer clock";
+    (Verdict::merge(run_checkers(&overlapping, request, stop)).valid != Valid::False)
+        .then(|| why.to_owned())
 }
 
 /// Explains that the database may have had this value before the history began.

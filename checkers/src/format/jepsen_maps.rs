@@ -27,7 +27,7 @@ use super::Options;
 use crate::history::fields::{self, F, NODE, PROCESS, TYPE};
 use crate::history::{
     Builder, Event, EventType, INITIAL, Names, Nanos, OpIndex, ParsedHistory, Process, REAL_TIME,
-    ReadErrorKind,
+    ReadErrorKind, TIES,
 };
 use crate::value::{Name, Value};
 use std::collections::BTreeMap;
@@ -214,20 +214,33 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     if is_indexed || drafts.is_sorted_by_key(|draft| draft.time) {
         return;
     }
-    let (mut latest, mut places, mut previous) = (BTreeMap::new(), Vec::new(), None);
+    // At equal times, operations begin (0) before others end (2). In between (1) are the events of
+    // a client that ends one operation and begins the next. If several do, no order is right.
+    let mut places: Vec<(Option<Nanos>, u8)> = Vec::new();
+    let (mut latest, mut turning) = (BTreeMap::new(), BTreeMap::new());
+    let (mut previous, mut has_ties) = (None, false);
     for Draft { time, process, kind, .. } in &*drafts {
         let ends = *kind != EventType::Invoke && *process != Some(Process::Nemesis);
-        let before = latest.insert(process, *time).flatten();
+        let last: Option<usize> = latest.insert(process, places.len());
+        let before = last.and_then(|at| places[at].0);
         if time.is_none() || *time < before || ends && previous != Some(process) {
             return;
         }
         previous = Some(process);
-        // At equal times, operations begin before others end, but a process keeps its order.
-        places.push((*time, ends || *time == before));
+        if let Some(at) = last.filter(|_| *kind == EventType::Invoke && *time == before) {
+            has_ties |= *turning.entry(*time).or_insert(*process) != *process;
+            places[at].1 = 1;
+            places.push((*time, 1));
+        } else {
+            places.push((*time, if ends { 2 } else { 0 }));
+        }
     }
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
     placed.sort_by_key(|(place, _)| *place);
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));
+    if has_ties {
+        drafts[0].extra.push((TIES.into(), Value::Bool(true)));
+    }
     notes.add("the file lists operations one after the other, so events were sorted by time");
 }
 

@@ -1,12 +1,14 @@
 //! Fields of the first event that concern the whole history, and that its parts inherit.
 
-use super::{Event, History, OpIndex, OpView};
+use super::{Event, EventType, History, OpIndex, OpView, Process};
 use crate::value::Value;
 
 /// The field that shows whether the order of events is that of real time.
 pub(crate) const REAL_TIME: &str = "real-time";
 /// The field with the value that each object had at first.
 pub(crate) const INITIAL: &str = "initial";
+/// The field that shows that some events with equal times are in an arbitrary order.
+pub(crate) const TIES: &str = "arbitrary-ties";
 
 impl History {
     /// Returns a history of only these operations and events of the nemesis. What the first event
@@ -52,6 +54,20 @@ impl History {
     /// order within each process counts.
     pub fn has_real_time(&self) -> bool {
         self.declared(REAL_TIME) != Some(&Value::Bool(false))
+    }
+
+    /// Returns a history in which operations that touch in time overlap, each with its own process,
+    /// or `None` unless some events with equal times are in an arbitrary order.
+    pub fn with_ties_overlapping(&self) -> Option<History> {
+        self.declared(TIES)?;
+        let mut events = self.events.clone();
+        for event in &mut events {
+            if let Some(op) = self.op_at(event.index) {
+                event.process = Process::Client(op.position as u64);
+            }
+        }
+        events.sort_by_key(|event| (event.time, event.kind != EventType::Invoke));
+        Some(self.with_events(events.into_iter()))
     }
 
     /// Returns the value that each object had at first, unless it was written: `null`, or the field

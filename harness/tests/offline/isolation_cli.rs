@@ -376,4 +376,23 @@ fn contents_from_before_an_excerpt_are_no_violation() {
     }
     fs::write(&path, events("txn [[:rp,true,nil]] [[:rp,true,{1,2}]]").concat()).unwrap();
     expect(&path, &[], 2, "`init`");
+    fs::write(&path, ["append nil 1", "read nil [1]"].map(events).concat().concat()).unwrap();
+    expect(&path, &[], 2, "argument");
+}
+
+#[test]
+fn operations_that_only_touch_are_not_ordered() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("clients.edn");
+    let op = |process: u32, f: &str, value: &str, begin: u32| {
+        let rest = format!(":process {process} :f :{f} :value {value}");
+        format!("{{:time {begin} :type :invoke {rest}}} {{:time {} :type :ok {rest}}}\n", begin + 1)
+    };
+    for (next, stale, code, said) in [(3, 2, 0, "valid"), (2, 2, 2, "clock"), (2, 3, 1, "INVALID")]
+    {
+        let writer = [op(0, "write", "1", 1), op(0, "read", "1", next)];
+        let reader = [op(1, "read", "nil", 1), op(1, "read", "nil", stale)];
+        fs::write(&path, [writer, reader].concat().concat()).unwrap();
+        expect(&path, &[], code, said);
+    }
 }
