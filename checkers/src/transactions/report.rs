@@ -133,7 +133,7 @@ impl Report<'_, '_> {
             _ => open
                 .or_else(timeless)
                 .or_else(|| self.unsettled(&requested, &holds))
-                .or_else(|| self.hidden_cycle(possible)),
+                .or_else(|| self.hidden_cycle(possible, &holds)),
         };
         match how {
             Some(IfOrderUnknown::Pass) => holds.only_implied_by(&requested),
@@ -316,12 +316,21 @@ impl Report<'_, '_> {
     }
 
     /// Returns the reason why a cycle of a `possible` kind may exist although none was found.
-    fn hidden_cycle(&self, possible: KindSet) -> Option<String> {
+    fn hidden_cycle(&self, possible: KindSet, holds: &ModelVerdicts) -> Option<String> {
         // Every kind of cycle includes one of these two.
         let cycles = AnomalyKind::G0.implies().or(AnomalyKind::GSingleItem.implies());
-        let kind = possible.and(cycles).iter().next()?;
+        // Lists hide only the order of unread appends, unless the search has decided that too.
+        let open = Family::Transactions.models().filter(|model| {
+            self.inference.unknown_order == UnknownOrder::Writes
+                && model.is_exact()
+                && holds.of(*model) == Valid::Unknown
+                && !self.lacks_real_time(model.forbids())
+        });
+        let open = open.map(Model::contradicted_by).fold(KindSet::EMPTY, KindSet::or);
+        let hidden = if self.workload == Workload::Append { cycles.and(open) } else { cycles };
+        let kind = possible.and(hidden).iter().next()?;
         let searched = self.options.if_order_unknown == IfOrderUnknown::Search;
-        (searched && self.workload != Workload::Append).then(|| {
+        searched.then(|| {
             format!(
                 "Undecided whether the history has {kind}: the reads leave the order of versions \
                  open, and no model that forbids it is known to hold."

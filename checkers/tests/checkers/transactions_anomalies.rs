@@ -425,3 +425,13 @@ fn initial_elements_are_no_garbage() {
     assert_eq!(check(&lists, &Options::default()).valid, Valid::Unknown);
     assert_eq!(check_causal_lists(&lists, &|| false).valid, Valid::Unknown);
 }
+
+#[test]
+fn unread_appends_may_hide_an_anomaly_until_their_order_is_found() {
+    let appends = history("0 ok [\"append\",1,1]\n1 ok [\"append\",1,2]");
+    for (everything, valid) in [(true, Valid::True), (false, Valid::Unknown)] {
+        let (anomalies, if_order_unknown) = (KindSet::EMPTY.with(Kind::G2), IfOrderUnknown::Search);
+        let options = Options { anomalies, if_order_unknown, everything, ..Options::default() };
+        assert_eq!(check(&appends, &options).valid, valid);
+    }
+}
