@@ -69,7 +69,22 @@ fn with_sums(
     results.retain(|(at, ..)| names.contains(op(*at).f().as_str()));
     // A number that never changes is a status, such as the number of changed rows.
     if results.windows(2).all(|pair| pair[0].2 == pair[1].2) {
-        return None;
+        let total: u128 = calls
+            .calls
+            .iter()
+            .map(|call| match call.input {
+                CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
+                CounterInput::Read => 0,
+            })
+            .sum();
+        let may_be_sum = (2..=total).contains(&u128::from(results.get(1)?.2.unsigned_abs()));
+        let why = "several additions return the same number, which may be a status or a wrong sum";
+        let outcome = Outcome::Unknown(Unknown::Input(why.into()));
+        return may_be_sum.then_some(KeyReport {
+            outcome,
+            algorithm: Algorithm::Levels,
+            anomaly: None,
+        });
     }
     let mut check = |is_before: bool| {
         for (at, delta, result) in &results {

@@ -320,6 +320,7 @@ fn initial_values_and_unusual_results_count() {
         - null True 0 inc null 1; 0 add 5 5; 0 inc null 7
         - null Unknown 0 inc null 1; 1 inc null 1
         - null True 0 dec null false; 0 read null 0
+        counter 5 Unknown 0 inc null 6; 0 inc null 6; 0 read null 7
         - null True 0 append 1 false; 0 read null []
         - null aborted-read 0 append 1 false; 0 read null [1]
         - null True 0 append "a" false; 0 append "ab" true; 0 get null "ab"
