@@ -10,9 +10,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// How many numbered keys a run may use without reaching those of a run that starts a second
-/// later.
-const KEYS_PER_SECOND: i64 = 100_000;
+/// How many numbered keys a run may use without reaching those of another run.
+const KEYS_PER_RUN: i64 = 1_000_000;
 
 /// The prefix and the offset that make the keys of a run unique. Clones share the set of used
 /// keys.
@@ -30,9 +29,8 @@ impl RunKeys {
     /// Creates unique names for a run that begins now.
     pub fn now() -> RunKeys {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        // A random digit separates runs that begin in the same second.
-        let salt = i64::from(rand::random::<u16>() % 10);
-        let base = (since.as_secs() as i64 * 10 + salt) * KEYS_PER_SECOND;
+        // Random, because runs may begin together. Below 2^53, so exact in every JSON parser.
+        let base = (1 + i64::from(rand::random::<u32>())) * KEYS_PER_RUN;
         RunKeys { prefix: format!("quorate-{:x}-", since.as_micros()), base, ..RunKeys::default() }
     }
 
@@ -195,6 +193,12 @@ mod tests {
         assert_eq!(keys.operation(&txn), Invocation::new("txn").value(vec![op(103)]));
         let cas = Invocation::new("cas").key("k1").value(vec![Value::Int(1), Value::Int(2)]);
         assert_eq!(keys.operation(&cas).value, cas.value);
+    }
+
+    #[test]
+    fn runs_that_begin_together_have_different_numbered_keys() {
+        let bases: BTreeSet<i64> = (0..30).map(|_| RunKeys::now().base).collect();
+        assert_eq!(bases.len(), 30);
     }
 
     #[test]
