@@ -74,6 +74,9 @@ mod tests {
         for script in &scripts {
             assert!(!script.about.is_empty() && script.steps.len() >= 4, "{}", script.anomaly);
             assert!(script.steps.iter().all(|step| (1..=3).contains(&step.session)));
+            // Otherwise transactions that ran one after the other would count as the anomaly.
+            let mut reads = script.steps.iter().filter(|step| step.sql.starts_with("select"));
+            assert!(reads.all(|step| !step.anomalous.is_empty()), "{}", script.anomaly);
             let ends = script.steps.iter().any(|step| step.sql == "commit");
             assert!(ends, "{}: nothing commits", script.anomaly);
         }
