@@ -76,7 +76,10 @@ impl Open {
             let create = format!("CREATE TABLE IF NOT EXISTS {table} ({})", sql.columns(dialect));
             if let Err(stop) = connection.run(&create).await {
                 let known = |state: &str| ALREADY.contains(&state);
-                if !stop.state.as_deref().is_some_and(known) {
+                // The error of a MySQL replica has no SQLSTATE of its own.
+                let is_expected = stop.state.as_deref().is_some_and(known)
+                    || (stop.is_refusal && follows(connection.as_mut(), dialect).await == Ok(true));
+                if !is_expected {
                     return Err(stop);
                 }
             }
@@ -92,8 +95,7 @@ impl Open {
 
     /// Returns whether the server is a replica.
     pub(super) async fn follows(&mut self) -> Result<bool, SqlError> {
-        let found = self.connection.run(self.dialect.follows).await?;
-        Ok(found.concat() == ["true"])
+        follows(self.connection.as_mut(), self.dialect).await
     }
 
     pub(super) async fn begin(&mut self) -> Result<(), SqlError> {
@@ -241,6 +243,10 @@ impl Open {
             Kind::None => Err(SqlError::refused(format!("keys with the prefix {key} exist"))),
         }
     }
+}
+
+async fn follows(connection: &mut dyn Driver, dialect: &Dialect) -> Result<bool, SqlError> {
+    Ok(connection.run(dialect.follows).await?.concat() == ["true"])
 }
 
 fn parse(text: &str) -> Result<Value, SqlError> {
