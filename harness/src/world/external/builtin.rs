@@ -191,6 +191,13 @@ impl Client {
         if !schemes::reports_leader(self.scheme) {
             return None;
         }
+        #[cfg(feature = "databases")]
+        if let Some(url) = self.urls.get(&node)
+            && self.scheme == schemes::REDIS
+            && option(url, "sentinel").is_some()
+        {
+            return super::redis::sentinel_status(url).await;
+        }
         let mut connection = self.take(node, self.limit).await.ok()?;
         let status = connection.status().await?;
         locked(&self.idle).insert(node, connection);

@@ -40,7 +40,6 @@ const RELEASE: &str =
 /// The client of one node.
 pub(super) struct Client {
     connection: MultiplexedConnection,
-    url: Url,
     /// The number of replicas that must have each write.
     wait: u8,
 }
@@ -76,6 +75,11 @@ async fn primary(url: &Url) -> RedisResult<Option<Url>> {
     if set { Ok(Some(url)) } else { Err(unknown().into()) }
 }
 
+/// Asks a sentinel whether the server on its host leads. The primary need not answer for this.
+pub(super) async fn sentinel_status(url: &Url) -> Option<Status> {
+    Some(common::role(primary(url).await.ok()??.host_str() == url.host_str()))
+}
+
 impl Connection for Client {
     fn ask(&mut self, request: api::Request, deadline: Instant) -> Pending<'_, Response> {
         Box::pin(within(deadline, async {
@@ -95,14 +99,8 @@ impl Connection for Client {
         error.is_none()
     }
 
-    /// Sentinels know which server leads.
     fn status(&mut self) -> BoxFuture<'_, Option<Status>> {
-        Box::pin(async {
-            Some(common::role(match primary(&self.url).await.ok()? {
-                Some(primary) => primary.host_str() == self.url.host_str(),
-                None => self.is_primary().await.ok()?,
-            }))
-        })
+        Box::pin(async { Some(common::role(self.is_primary().await.ok()?)) })
     }
 
     fn delete<'a>(&'a mut self, keys: &'a RunKeys) -> Pending<'a, ()> {
@@ -119,7 +117,7 @@ impl Client {
         let wait = common::number(url, "wait", 0..=u8::MAX)?;
         let primary = primary(url).await?;
         let connection = connect(primary.as_ref().unwrap_or(url)).await?;
-        let mut client = Client { connection, url: url.clone(), wait };
+        let mut client = Client { connection, wait };
         if primary.is_some() && !client.is_primary().await? {
             let why = "the sentinel named a server that is not the primary";
             return Err(CallError::Refused(why.into()));
