@@ -394,7 +394,8 @@ impl State {
         if let Some(inbox) = self.inboxes.get_mut(&node)
             && let Some(held_back) = &mut inbox.held_back
             && from != Endpoint::Client(inbox.init_client)
-            && !is_reply()
+            // Replies to its previous process must not come before `init`.
+            && !(inbox.has_spoken && is_reply())
         {
             if held_back.len() < INBOX_MAX {
                 held_back.push((number, line));
@@ -423,7 +424,6 @@ impl State {
     /// Delivers a message to a client if it is the reply to the client's request. Ignores late
     /// replies, and records any other message as a protocol error.
     fn answer(&mut self, client: u64, from: Endpoint, envelope: Envelope) {
-        let Endpoint::Node(node) = from else { return };
         let request = self.requests.get_mut(&client);
         let of = envelope.body.get("in_reply_to").cloned();
         let reply = request.filter(|request| of == Some(request.msg_id.into()));
@@ -440,6 +440,7 @@ impl State {
             (None, None) => "it has no `in_reply_to`, so no client can match it to a request",
             (None, Some(_)) => return, // the reply to a request that was given up
         };
+        let Endpoint::Node(node) = from else { return };
         self.report_message(protocol::IGNORED_MESSAGE, node, why, &envelope.line(0));
     }
 
@@ -476,5 +477,15 @@ mod tests {
         let ask = |node| network.ask(7, node, |_| Value::Null, Duration::from_mins(1));
         assert!(tokio::join!(ask(NodeId(1)), node).0.is_ok());
         assert!(matches!(ask(NodeId(2)).await, Err(RpcError::Refused(_))));
+        // A service answers a forwarded request directly.
+        let node = async {
+            inbox.recv().await;
+            network.take(NodeId(1), r#"{"src":"c7","dest":"lin-tso","body":{"msg_id":3}}"#);
+        };
+        assert!(tokio::join!(ask(NodeId(1)), node).0.is_ok());
+        // A reply waits until the new process has read `init`.
+        let mut restarted = network.open(NodeId(2), 8);
+        network.take(NodeId(1), r#"{"src":"n1","dest":"n2","body":{"in_reply_to":1}}"#);
+        assert!(restarted.try_recv().is_err());
     }
 }
