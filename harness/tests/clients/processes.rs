@@ -69,6 +69,18 @@ fn the_final_phase_replaces_processes_that_refuse_everything() {
     assert!(end.contains(r#""f":"run-ended","value":null"#), "{end}");
 }
 
+/// Only new processes work, and there are more old ones than the final phase has attempts.
+#[test]
+fn old_processes_do_not_use_up_the_recovery_time() {
+    let client = r#"[ -e moved ] && type=ok || type=fail
+        read -r first; echo '{"type":"ok","value":null}'
+        while read -r next; do : > moved; echo '{"type":"'$type'","value":null}'; done"#;
+    let lines = "recovery = 2\nworkload_options = { write = 0, cas = 0, keys = 1 }";
+    let (folder, ..) = run_with(client, lines, "-t 100ms --concurrency 30");
+    let history = fs::read_to_string(folder.path().join("results/latest/history.jsonl")).unwrap();
+    assert!(history.contains(r#""f":"run-ended","value":null"#), "{history}");
+}
+
 /// The node starts only once, and its clients are refused after its second attempt.
 #[test]
 fn a_database_that_needs_a_person_to_recover_is_not_invalid() {

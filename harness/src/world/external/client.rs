@@ -10,7 +10,8 @@
 //! After an `info`, a new process replaces the old one, so that a late answer cannot be mistaken
 //! for the answer to the next operation. It first gets a harmless operation. The next operation
 //! begins when that is answered, so its duration does not include the start of the process. In the
-//! final phase, a process is replaced after a `fail` as well.
+//! final phase, a process is replaced after a `fail` as well. Then the other clients replace
+//! theirs once, too: otherwise each retry could meet another process with a useless connection.
 
 mod logs;
 
@@ -113,6 +114,8 @@ pub struct CommandClient {
     patience: Duration,
     /// The longest time in which a new process has answered.
     startup: Option<Duration>,
+    /// Whether it has replaced the processes that it had during the faults.
+    is_renewed: bool,
     is_ready: bool,
 }
 
@@ -252,6 +255,7 @@ impl CommandClient {
             probe,
             running: BTreeMap::new(),
             unready: None,
+            is_renewed: false,
             is_ready: true,
         }
     }
@@ -364,6 +368,13 @@ impl Caller for CommandClient {
         Operation { node, process, invocation, request }: Operation,
     ) -> Answer {
         let job = Job::new(process, invocation, request);
+        if !self.is_renewed && self.deployment.has_stale_clients() {
+            self.is_renewed = true;
+            self.running.clear();
+            self.unready = None;
+            self.prepare(node).await;
+        }
+        let had_process = self.running.contains_key(&node);
         let unready = self.unready.take().filter(|(unready, _)| *unready == node);
         let unready = unready.map(|(_, error)| error).or_else(|| {
             let needs_process = wire(&job).is_some() && !self.running.contains_key(&node);
@@ -376,6 +387,9 @@ impl Caller for CommandClient {
                 Err(error) => self.failed(job, &error, true),
             },
         };
+        if had_process && !self.running.contains_key(&node) && self.deployment.is_healed() {
+            self.deployment.set_stale_clients();
+        }
         self.is_ready = self.running.contains_key(&node) && !self.deployment.is_down(node);
         answer
     }

@@ -76,6 +76,8 @@ struct Inner {
     down: Mutex<BTreeSet<NodeId>>,
     /// Whether all faults have ended.
     is_healed: AtomicBool,
+    /// Whether a client process has failed since then.
+    has_stale_clients: AtomicBool,
     /// Checks when a restarted node can serve. Missing until the first clients are ready.
     probe: OnceLock<Probe>,
     network: NodeNetwork,
@@ -169,6 +171,7 @@ impl Deployment {
             unready: Mutex::default(),
             down: Mutex::default(),
             is_healed: AtomicBool::new(false),
+            has_stale_clients: AtomicBool::new(false),
             probe: OnceLock::new(),
             network,
             epoch,
@@ -259,6 +262,16 @@ impl Deployment {
     /// Returns whether all faults have ended.
     pub fn is_healed(&self) -> bool {
         self.0.is_healed.load(Ordering::Relaxed)
+    }
+
+    /// Records that a client process has failed although all faults have ended.
+    pub(super) fn set_stale_clients(&self) {
+        self.0.has_stale_clients.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether that has happened. The others may then have useless connections, too.
+    pub(super) fn has_stale_clients(&self) -> bool {
+        self.0.has_stale_clients.load(Ordering::Relaxed)
     }
 
     fn unready(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
