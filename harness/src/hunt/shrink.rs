@@ -1,6 +1,6 @@
 //! Shrinks a failing run until a person can follow it, while it still fails for the same reason.
 //!
-//! The run is first recorded as a script, so that single operations can be removed. Then
+//! If possible, the run is first recorded as a script, so that operations can be removed. Then
 //! everything after the failure is removed, followed by faults, operations, clients, conditions,
 //! options, nodes and time. Every smaller run still has the final phase of its workload, because
 //! without it any store seems to lose data. Lists are reduced by delta debugging ([`ddmin()`]). A
@@ -15,6 +15,7 @@ use crate::hunt::trial::{self, Failure};
 use crate::plan::Plan;
 use crate::plan::nemesis::{Action, Scheduled};
 use crate::plan::script::Script;
+use crate::run::Run;
 use crate::world::sim::default_conditions;
 use anyhow::{Result, bail};
 use quorate_checkers::ddmin::ddmin;
@@ -119,7 +120,11 @@ pub fn shrink(
     };
     let script = Script::record(&trial.history, plan.concurrency);
     let before = Size { operations: script.operations.len(), ..Size::of(plan) };
-    shrinker.apply_script(script, final_phase::main_begin(&trial.history));
+    // Operations that depend on earlier answers could make a correct database fail in a script.
+    if plan.script.is_none() && Run::new(plan.clone(), None)?.workload.can_be_replayed() {
+        shrinker.attempt(Plan { script: Some(script), ..plan.clone() });
+    }
+    shrinker.end_at_failure(final_phase::main_begin(&trial.history));
     let mut size = None;
     for round in 0..6 {
         shrinker.other_seeds = if round == 0 { 0 } else { OTHER_SEEDS };
@@ -132,7 +137,12 @@ pub fn shrink(
     }
     let Shrinker { mut best, failure, runs, .. } = shrinker;
     "quorate sim --plan minimal.plan.json".clone_into(&mut best.command);
-    Ok(ShrunkRun { after: Size::of(&best), plan: best, failure, before, runs })
+    let mut after = Size::of(&best);
+    if best.script.is_none() {
+        let history = trial::carry_out(&best, Detail::Digest)?.history;
+        after.operations = Script::record(&history, best.concurrency).operations.len();
+    }
+    Ok(ShrunkRun { after, plan: best, failure, before, runs })
 }
 
 impl Size {
@@ -183,14 +193,8 @@ impl Shrinker<'_> {
         false
     }
 
-    /// Replaces the randomly generated operations with a script, and removes what follows the
-    /// failure. The main phase began at `begin`.
-    fn apply_script(&mut self, script: Script, begin: Nanos) {
-        if self.best.script.is_none()
-            && !self.attempt(Plan { script: Some(script), ..self.best.clone() })
-        {
-            return; // the script leads to a different run
-        }
+    /// Removes what follows the failure. The main phase began at `begin`.
+    fn end_at_failure(&mut self, begin: Nanos) {
         let end = self.failure.at.saturating_sub(begin.0);
         // Cut right after the failure, else a little later.
         for room_ms in [1, 100, 1_000] {
@@ -332,16 +336,12 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Removes options that do not matter.
+    /// Removes options of the target that do not matter. Those of the workload stay, because the
+    /// script and the final phase rely on them: a bank with another total is always wrong.
     fn options(&mut self) {
         for name in self.best.target_options.clone().into_keys() {
             let mut plan = self.best.clone();
             plan.target_options.remove(&name);
-            self.attempt(plan);
-        }
-        for name in self.best.workload_options.clone().into_keys() {
-            let mut plan = self.best.clone();
-            plan.workload_options.remove(&name);
             self.attempt(plan);
         }
     }

@@ -197,3 +197,20 @@ fn invalid_arguments_are_explained() {
         assert!(stderr.contains(expected), "{args:?}: {stderr}");
     }
 }
+
+#[test]
+fn a_shrunk_run_has_no_anomaly_without_its_bug() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    let sim = "sim raft-kv -w bank -n 1 --bug fractured-read -t 200ms --nemesis none --seed 1 \
+               --target-opt isolation=snapshot --shrink";
+    for option in ["total=50", "negative-balances=yes"] {
+        expect(&run(&format!("{sim} --workload-opt {option}")), 1);
+        let plan = file(bench.path(), "results", "minimal.plan.json");
+        let mut plan: Value = serde_json::from_slice(&plan).unwrap();
+        assert_eq!(plan["script"].is_null(), option != "total=50");
+        plan["bugs"] = Value::Array(Vec::new());
+        fs::write(bench.path().join("correct.json"), plan.to_string()).unwrap();
+        assert!(matches!(run("sim --plan correct.json").status.code(), Some(0 | 2)), "{option}");
+    }
+}
