@@ -196,6 +196,10 @@ fn check(args: &Args, fixed: &FixedParameters) -> Result<()> {
         return Err(usage_error("--rate must be greater than 0"));
     }
     let plan = hunt::parameters::random_plan(fixed, quorate_targets::seed::Seed(args.from))?;
+    if let Some(fault) = fixed.faults.iter().flatten().find(|fault| !plan.schedules(**fault)) {
+        let nodes = text::count(plan.nodes.into(), "node");
+        return Err(usage_error(format!("--nemesis {fault} has no effect on {nodes}")));
+    }
     Run::new(plan, None).map(drop)
 }
 

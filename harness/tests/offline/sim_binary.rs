@@ -189,6 +189,7 @@ fn invalid_arguments_are_explained() {
         (&["hunt", "null"], "no nodes to simulate"),
         (&["hunt", "raft-kv", "--bug", "forget-votes"], "forget-vote"),
         (&["hunt", "raft-kv", "--nodes", "0"], "--nodes"),
+        (&["hunt", "raft-kv", "-n", "1", "--nemesis", "partition"], "has no effect"),
         (&["hunt", "raft-kv", "--target-opt", "snapshot-evry=4"], "snapshot-every"),
     ] {
         let output = quorate(bench.path(), args);
