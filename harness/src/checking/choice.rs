@@ -34,10 +34,17 @@ impl Request {
         let mut request = match (workload, plan) {
             (Some(name), _) => for_workload(history, plan, name, requested)?.into(),
             (None, _) if requested.names_anything() => for_models(history, plan, requested)?,
-            (None, Some(plan)) => return Request::of_plan(plan),
+            (None, Some(plan)) => Request::of_plan(plan)?,
             (None, None) if history.operations().is_empty() => for_empty_history(requested)?.into(),
             (None, None) => guess(history, requested)?,
         };
+        // The user's rules for versions add to those that the promise of a run implies.
+        if let Some(options) = &mut request.claims.transactions {
+            options.keys.sequential |= requested.sequential_keys;
+            options.keys.linearizable |= requested.linearizable_keys;
+            options.keys.reads_before_writes |= requested.wfr_keys;
+            options.transaction_order.clone_from(&requested.transaction_order);
+        }
         match plan {
             Some(plan) => request.claims = with_run(request.claims, plan),
             None => request.starts_empty = false,

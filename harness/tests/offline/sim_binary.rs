@@ -215,3 +215,11 @@ fn a_shrunk_run_has_no_anomaly_without_its_bug() {
         assert!(matches!(run("sim --plan correct.json").status.code(), Some(0 | 2)), "{option}");
     }
 }
+
+#[test]
+fn options_of_check_apply_to_the_transactions_of_a_run() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    expect(&run("sim raft-kv -w long-fork -t 1 -r 60 -n 3 --nemesis none --seed 1"), 0);
+    expect(&run("check results/latest --transaction-order missing"), 2);
+}
