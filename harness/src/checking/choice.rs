@@ -15,7 +15,7 @@ use quorate_checkers::checker::Claims;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{DecidedBy, Family, Model};
-use quorate_checkers::transactions::{IfOrderUnknown, Options, isolation};
+use quorate_checkers::transactions::{IfOrderUnknown, Options, is_transactional, isolation};
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry::{self, Entry};
 use std::collections::BTreeSet;
@@ -160,6 +160,7 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
     if let Some(registers) = requested.models_of(Family::Registers)
         && registers.iter().any(|model| *model != Model::Linearizable)
         && linearizable::guess(history).contains(&ModelKind::Register)
+        && !is_transactional(history)
     {
         return Some(Claims { registers, ..Claims::default() }.into());
     }

@@ -68,7 +68,10 @@ pub(super) fn guess_transactions(history: &History, options: Options) -> Result<
 pub(super) fn guess_objects(history: &History) -> Result<Request> {
     let objects = linearizable::guess(history);
     let names: Vec<&str> = objects.iter().map(|object| object.name()).collect();
-    if names.is_empty() || linearizable::has_rows(history) {
+    // Transactions can be called `read` and `write` too, as in `long-fork`.
+    let is_wrong =
+        objects.contains(&ModelKind::Register) && transactions::is_transactional(history);
+    if names.is_empty() || is_wrong || linearizable::has_rows(history) {
         return Err(usage_error(format!(
             "cannot infer the object type from the operations ({}); set it with --model \
              (`quorate list models`)",

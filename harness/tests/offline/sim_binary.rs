@@ -222,4 +222,5 @@ fn options_of_check_apply_to_the_transactions_of_a_run() {
     let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
     expect(&run("sim raft-kv -w long-fork -t 1 -r 60 -n 3 --nemesis none --seed 1"), 0);
     expect(&run("check results/latest --transaction-order missing"), 2);
+    expect(&run("check results/latest --model sequential"), 0);
 }
