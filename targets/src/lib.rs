@@ -31,3 +31,4 @@ mod sessions;
 pub mod shards;
 pub mod sim;
 pub mod stream;
+pub mod words;

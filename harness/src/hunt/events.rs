@@ -9,13 +9,13 @@
 use crate::hunt::trial::{self, Trial};
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::{self, FaultEvent};
-use crate::run::messages::readable;
 use crate::text;
 use anyhow::Result;
 use quorate_checkers::history::{Event, EventType, Process};
 use quorate_targets::node::NodeId;
 use quorate_targets::sim::Detail;
 use quorate_targets::sim::trace::{Entry, EventKind};
+use quorate_targets::words::readable;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 

@@ -5,16 +5,13 @@
 //! text, which works for any target: debug text in a simulation, the beginning of a JSON frame in a
 //! proxy.
 
-mod words;
-
-pub use words::readable;
-
 use crate::run::results;
 use crate::world::network;
 use anyhow::Result;
 use quorate_targets::node::NodeId;
 use quorate_targets::sim::MessageRecord;
 use quorate_targets::sim::message_log::MessageOutcome;
+use quorate_targets::words;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 

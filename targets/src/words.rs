@@ -2,7 +2,7 @@
 
 /// Parses debug text: `Append(Append { term: Term(3) })` has the kind `append` and the content
 /// `term 3`.
-pub(super) fn of_debug(text: &str) -> (String, String) {
+pub fn of_debug(text: &str) -> (String, String) {
     let text = readable(text);
     let kind = word(&text);
     let content = text[kind.len()..].trim_start();
@@ -13,7 +13,7 @@ pub(super) fn of_debug(text: &str) -> (String, String) {
 
 /// Parses the beginning of a frame as hosts write it: a checksum, then
 /// `{"from":1,"message":{"type":"append","term":3}}`.
-pub(super) fn of_json(head: &[u8]) -> (String, String) {
+pub fn of_json(head: &[u8]) -> (String, String) {
     let text = String::from_utf8_lossy(head);
     let Some((_, message)) = text.split_once("\"message\":") else {
         return ("message".to_owned(), text.into_owned());
