@@ -77,6 +77,8 @@ pub struct Tally {
     pub runs: u64,
     /// The number of runs in which a checker could not decide.
     pub undecided: u64,
+    /// The number of those in which faults let no operation of some kind succeed.
+    pub starved: u64,
     /// The command line of the first undecided run, and why it is undecided.
     pub first_undecided: Option<(String, String)>,
     /// The total virtual time in nanoseconds.
@@ -99,6 +101,7 @@ struct Outcome {
     failure: Option<Failure>,
     /// Why a checker could not decide.
     undecided: Option<String>,
+    is_starved: bool,
     end: u64,
     events: u64,
     operations: u64,
@@ -156,6 +159,7 @@ impl Tally {
         self.runs += 1;
         if let Some(why) = outcome.undecided {
             self.undecided += 1;
+            self.starved += u64::from(outcome.is_starved);
             self.first_undecided.get_or_insert_with(|| (plan.command.clone(), why));
         }
         self.virtual_ns += u128::from(outcome.end);
@@ -210,6 +214,7 @@ fn outcome(plan: &Plan) -> Outcome {
     Outcome {
         failure: trial.failure(),
         undecided: trial.undecided(),
+        is_starved: trial.is_starved(),
         end: trial.end.0,
         events: trial.counts.events,
         operations: trial.history.operations().len() as u64,

@@ -280,7 +280,10 @@ fn print(tally: &Tally, saved: &[SavedFailure], took: Duration) {
     );
     if let Some((command, why)) = &tally.first_undecided {
         let runs = text::count(tally.undecided as usize, "run");
-        outln!("  {runs} could not be decided; the first one:");
+        outln!(
+            "  {runs} could not be decided ({} with too few successes); the first one:",
+            tally.starved
+        );
         outln!("{}", summary::wrap(why, 4));
         outln!("{}", style.dim(&summary::wrap(command, 4)));
     }

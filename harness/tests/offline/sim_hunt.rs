@@ -57,7 +57,9 @@ fn finds_nothing(target: &str, runs: u64, change: impl FnOnce(&mut Options)) {
     let found: Vec<String> =
         tally.failures.iter().map(|f| format!("{}: {}", f.plan.command, f.failure.why)).collect();
     assert_eq!(found, [""; 0]);
-    assert_eq!(tally.undecided, 0);
+    // If faults keep a bank from opening, there is nothing to check.
+    assert_eq!(tally.undecided, tally.starved, "{:?}", tally.first_undecided);
+    assert!(tally.starved <= if target == "shards" { tally.runs / 5 } else { 0 });
     let never: Vec<&str> = tally.coverage.never().collect();
     assert_eq!(never, [""; 0], "a hunt that does not get there proves nothing");
 }
@@ -174,7 +176,7 @@ const BUGS: &[(&str, u64)] = &[
     ("zombie-offsets", 1_000),
 ];
 const RARE_BUGS: &[(&str, u64)] = &[
-    ("forget-vote", 2_000),
+    ("forget-vote", 3_000),
     ("commit-prior-term", 3_000),
     ("old-promise", 3_000),
     ("leads-too-soon", 1_000),

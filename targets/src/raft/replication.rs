@@ -227,7 +227,7 @@ impl<V: Data> Raft<V> {
         self.confirm_reads();
     }
 
-    /// Handles a match up to `matched`. Answers may come out of order, so progress only grows.
+    /// Handles a match up to `matched`. Answers may be reordered, so progress only grows.
     fn on_accepted(&mut self, from: NodeId, matched: Index) {
         let base = self.log.base();
         let Role::Leader(leader) = &mut self.role else { return };
