@@ -332,6 +332,10 @@ const useReport = async (browser, name) => {
   await usePhone(browser);
   if (name === 'hostile-orders.html') await openOrders(browser);
   if (name === 'orders.html') await useOrders(browser, url);
+  if (name === 'feed.html') {
+    const shown = await browser.run(() => document.body.textContent);
+    assert.match(shown, /begins to append event.*without the event.*how far each feed.*Lag of the view/s);
+  }
   if (name === 'stale-read.html') await print(browser);
   if (name === 'clocks.html') assert.equal(await browser.run(count, 'svg .clock'), 4, 'a piece for each clock');
   if (!name.startsWith('hostile')) {
