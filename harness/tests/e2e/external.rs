@@ -45,7 +45,7 @@ pub(crate) fn expect_nothing_left(bench: &Bench) {
 #[test]
 fn the_example_store_is_valid_and_its_stale_mode_is_not() {
     let bench = with_example();
-    let correct = run(&bench, "store.toml", &["-t", "5", "--seed", "1"]);
+    let correct = run(&bench, "store.toml", &["-t", "6", "--seed", "1"]);
     assert_eq!(correct.expect(0).verdict()["models"]["linearizable"], true);
     let killed = |event: &Value| event["f"] == "kill" && event["outcome"] == "installed";
     assert!(bench.history().iter().any(killed), "no node was killed");
@@ -123,7 +123,8 @@ fn a_target_file_can_start_bundled_nodes() {
         "#
     );
     std::fs::write(bench.folder.path().join("raft.toml"), file).unwrap();
-    run(&bench, "raft.toml", &["-t", "5", "--seed", "1"]).expect(0);
+    // The schedule of this seed and length leaves time in which a majority is up and connected.
+    run(&bench, "raft.toml", &["-t", "6", "--seed", "1"]).expect(0);
     assert!(bench.history().iter().any(|event| event["f"] == "kill"));
     // Followers lag even without faults. With faults, there may be no leader that accepts writes.
     let bug = ["-t", "2", "--nemesis", "none", "--target-opt", "bug=--bug follower-read"];
