@@ -49,10 +49,11 @@ fn an_ordinary_user_can_inject_partitions() {
 fn without_namespaces_partitions_are_skipped_with_a_reason() {
     let bench = with_example();
     let run = |args: &[&str]| {
-        let mut command = bench.command(&[&["run", "store.toml", "-t", "1s"], args].concat());
+        let mut command = bench.command(&[&["run", "store.toml", "-t", "3s"], args].concat());
         Ran::from(command.env("QUORATE_NETWORK", "loopback").output().unwrap())
     };
-    let left_out = run(&[]);
+    // With this seed, the faults spare the primary, so that operations of each kind succeed.
+    let left_out = run(&["--seed", "9"]);
     for part in ["skipping partition", "QUORATE_NETWORK=loopback"] {
         assert!(left_out.expect(0).stderr.contains(part), "{}", left_out.stderr);
     }

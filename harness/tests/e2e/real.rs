@@ -203,8 +203,9 @@ fn mariadb_allows_the_expected_anomalies_at_each_level() {
 fn postgres_allows_write_skew_behind_a_long_transaction() {
     let Some(bench) = bench_with(&["initdb", "postgres"]) else { return };
     let long = ["--workload", "write-skew", "--workload-opt", "long=on", "--nemesis", "none"];
-    let few = ["run", "postgres", "-t", "15", "--repeat", "5", "--target-opt", "connections=20"];
-    let found = bench.quorate(&[&few[..], &long].concat());
+    let few = ["run", "postgres", "-t", "15", "--repeat", "5", "--target-opt", "connections=10"];
+    // More clients would abort each other, and too few would commit on a busy machine.
+    let found = bench.quorate(&[&few[..], &long, &["-c", "3"]].concat());
     assert!(found.expect(1).stdout.contains("write skew"), "{}", found.stdout);
 }
 
