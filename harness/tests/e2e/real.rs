@@ -161,7 +161,7 @@ fn mariadb_satisfies_its_isolation_levels_except_repeatable_read() {
         bench.quorate(&[&run[..], &["--repeat", repeat], &options].concat())
     };
     let weak = run("5", &["isolation=repeatable-read"]);
-    assert!(weak.expect(1).stdout.contains("lost updates"), "{}", weak.stdout);
+    assert!(weak.expect(1).stdout.contains("lost-update: 1 of"), "{}", weak.stdout);
     assert!(weak.stdout.contains("update kv set v = concat(v"), "{}", weak.stdout);
     run("1", &["isolation=repeatable-read", "snapshot=ON"]).expect(0);
     run("1", &["index=true", "update=true", "tables=3"]).expect(0);
