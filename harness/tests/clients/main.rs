@@ -7,6 +7,7 @@
 mod cutter;
 mod processes;
 mod server;
+mod sessions;
 #[path = "../common/skip.rs"]
 mod skip;
 

@@ -1,12 +1,14 @@
 //! The built-in clients. Each accepts the API requests that its database supports, and classifies
 //! every outcome as answered, refused or unknown.
 //!
-//! No client retries an operation: a hidden second attempt would falsify the history.
+//! No client retries an operation: a hidden second attempt would falsify the history. The final
+//! phase uses new connections, because old ones may lead to a dead process or a former leader.
 
 use super::common::{CONNECT_MAX, CallError, Connection, option, within};
 use super::deployment::Deployment;
 use super::run_keys::RunKeys;
-use super::{etcd, http, nats, schemes, secret, sql};
+use super::{etcd, http, nats, schemes, sql};
+use crate::secret;
 use crate::sync::locked;
 use quorate_targets::api::{Outcome, Request, Response, txn};
 use quorate_targets::node::{NodeId, Status};
@@ -35,6 +37,8 @@ pub struct Client {
     run_keys: Option<RunKeys>,
     /// The pause before the client connects again; `None` if it is ready for the next operation.
     pause: Option<Duration>,
+    /// Says when the faults have ended; `None` once the client has replaced its connections then.
+    deployment: Option<Deployment>,
 }
 
 impl Client {
@@ -54,7 +58,11 @@ impl Client {
         let urls = nodes.iter().map(|node| Ok((*node, url(*node)?)));
         let urls = urls.collect::<Result<_, String>>()?;
         let limit = deployment.file().timeout;
-        (0..count).map(|_| Client::at(&urls, limit, run_keys)).collect::<Result<_, _>>().map(Some)
+        let client = |_| {
+            let client = Client::at(&urls, limit, run_keys)?;
+            Ok(Client { deployment: Some(deployment.clone()), ..client })
+        };
+        (0..count).map(client).collect::<Result<_, _>>().map(Some)
     }
 
     /// Creates a client for the servers at these URLs. Its operations take at most `limit`.
@@ -67,14 +75,12 @@ impl Client {
         let scheme = schemes::scheme(&format!("{}://", first.scheme()));
         let scheme = scheme.map_or(http::SCHEME, |scheme| scheme.name);
         let mut urls = urls.clone();
-        if let Some(host) = option(first, "writes").filter(|_| scheme != http::SCHEME) {
-            let known = urls.values().find(|url| url.host_str() == Some(&host));
-            let mut writer = known.unwrap_or(first).clone();
-            writer.set_host(Some(&host)).map_err(|_| format!("`{host}` is not a host"))?;
-            urls.insert(WRITER, writer);
+        if let Some(address) = option(first, "writes").filter(|_| scheme != http::SCHEME) {
+            let writer = writer_url(&urls, &address);
+            urls.insert(WRITER, writer.ok_or(format!("`{address}` is not HOST or HOST:PORT"))?);
         }
-        let run_keys = run_keys.cloned();
-        Ok(Client { scheme, urls, limit, idle: Mutex::default(), run_keys, pause: None })
+        let (run_keys, idle) = (run_keys.cloned(), Mutex::default());
+        Ok(Client { scheme, urls, limit, idle, run_keys, pause: None, deployment: None })
     }
 
     async fn open(&self, node: NodeId) -> Result<Box<dyn Connection>, CallError> {
@@ -140,11 +146,14 @@ impl Client {
         }
     }
 
-    async fn exchange(&self, node: NodeId, request: Request) -> Result<Response, CallError> {
+    async fn exchange(&mut self, node: NodeId, request: Request) -> Result<Response, CallError> {
         let deadline = Instant::now() + self.limit;
         if let Request::Watch(_) = request {
             // A client has only one watch, so one at another node must not be continued later.
             locked(&self.idle).retain(|other, _| *other == node);
+        } else if self.deployment.take_if(|deployment| deployment.is_healed()).is_some() {
+            // Not for watches: a new one would hide the changes that the old one has missed.
+            locked(&self.idle).clear();
         }
         let mut connection = self.take(node, self.limit).await?;
         let answer = connection.ask(request, deadline).await;
@@ -208,5 +217,37 @@ impl Client {
     pub async fn delete_keys(&mut self, node: NodeId) -> Result<(), String> {
         let Some(run_keys) = &self.run_keys else { return Ok(()) };
         Ok(self.take(self.writer(node), self.limit).await?.delete(run_keys).await?)
+    }
+}
+
+/// Returns the URL of the server at `HOST` or `HOST:PORT`. Its other parts are those of the node on
+/// that host, or else of the first.
+fn writer_url(urls: &BTreeMap<NodeId, Url>, address: &str) -> Option<Url> {
+    let address = Url::parse(&format!("any://{address}")).ok()?;
+    let known = urls.values().find(|url| url.host_str() == address.host_str());
+    let mut writer = known.or(urls.values().next())?.clone();
+    writer.set_host(Some(address.host_str()?)).ok()?;
+    writer.set_port(address.port().or(writer.port())).ok()?;
+    Some(writer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn writes_go_to_the_given_host_and_port() {
+        let url = |text| Url::parse(&format!("mysql://{text}/db")).unwrap();
+        let urls = BTreeMap::from([(NodeId(1), url("u@a:1")), (NodeId(2), url("v@b:2"))]);
+        for (address, expected) in [
+            ("b", Some("v@b:2")),
+            ("c", Some("u@c:1")),
+            ("a:7", Some("u@a:7")),
+            ("[::1]:7", Some("u@[::1]:7")),
+            ("a:x", None),
+            ("", None),
+        ] {
+            assert_eq!(writer_url(&urls, address), expected.map(url), "{address}");
+        }
     }
 }

@@ -372,7 +372,10 @@ impl Source<'_> {
         };
         let fits = |seconds: &f64| *seconds > 0.0 && *seconds <= TIMEOUT_MAX_S;
         seconds.filter(fits).map(Duration::from_secs_f64).ok_or_else(|| {
-            let why = format!("`{name}` must be a number of seconds above 0, such as 5 or 0.5");
+            let why = format!(
+                "`{name}` must be a number of seconds above 0 and up to {TIMEOUT_MAX_S}, such as 5 \
+                 or 0.5"
+            );
             self.error(&value.span(), why)
         })
     }

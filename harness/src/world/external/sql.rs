@@ -50,7 +50,7 @@ pub const OPTIONS: &[(&str, &str)] = &[
         "read-uncommitted, read-committed, repeatable-read or serializable (the default)",
     ),
     ("tables", "the number of tables for the keys, 1 to 9"),
-    ("writes", "the host for all transactions that write, if the others only answer reads"),
+    ("writes", "HOST or HOST:PORT for all transactions that write, if the others only read"),
     ("batch", "true: successive reads in a transaction are one SELECT"),
     ("lock", "true: reads lock their rows (SELECT … FOR UPDATE)"),
     ("index", "true: keys are found through an index other than the primary key"),

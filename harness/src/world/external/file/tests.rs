@@ -60,6 +60,7 @@ fn errors_name_the_place_and_the_fix() {
         ("client = 'c'\nnodes = '3'", ["my.toml:2:9", "whole number", "25"]),
         ("client = 7", ["my.toml:1:10", "`client`", "text in quotes"]),
         ("client = 'c'\ntimeout = 0", ["my.toml:2:11", "`timeout`", "seconds"]),
+        ("client = 'c'\nrecovery = 7200", ["my.toml:2:12", "`recovery`", "up to 3600"]),
         ("client = 'c'\n[options]\nstart = 'x'", ["my.toml:3:1", "`start`", "above `[options]`"]),
         ("client = 'c'\n[node.first]\nstart = 'x'", ["my.toml:2:7", "`first`", "[node.rest]"]),
         ("start = 'c'", ["my.toml", "`client` is missing", "JSON lines"]),

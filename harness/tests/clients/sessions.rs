@@ -1,0 +1,65 @@
+//! Nothing may depend on the state of an old connection: neither the final phase, nor the names
+//! of tables behind a pooler.
+
+use crate::server::Server;
+use quorate::world::external::sql;
+use reqwest::Url;
+use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::process::Command;
+use std::sync::mpsc;
+
+/// The server answers like an empty etcd, and reports the connection of each read.
+#[test]
+fn the_final_phase_uses_new_connections() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("etcd://{}", listener.local_addr().unwrap());
+    let (reads, connections) = mpsc::channel();
+    std::thread::spawn(move || {
+        for (number, mut stream) in listener.incoming().flatten().enumerate() {
+            let (reads, mut request, mut part) = (reads.clone(), String::new(), [0; 999]);
+            std::thread::spawn(move || {
+                while let Ok(length @ 1..) = stream.read(&mut part) {
+                    request.push_str(str::from_utf8(&part[..length]).unwrap());
+                    if request.ends_with('}') {
+                        if std::mem::take(&mut request).contains("kv/range") {
+                            reads.send(number).unwrap();
+                        }
+                        let answer = "HTTP/1.1 200 OK\r\ncontent-length: 13\r\n\r\n{\"header\":{}}";
+                        let _ = stream.write_all(answer.as_bytes());
+                    }
+                }
+            });
+        }
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    run.args(["run", &url, "-c", "1", "-t", "300ms", "-r", "100"]).current_dir(&folder);
+    run.args(["--workload-opt", "write=0", "--workload-opt", "cas=0"]);
+    let ran = run.output().unwrap();
+    assert!(connections.try_iter().collect::<BTreeSet<_>>().len() >= 2, "{ran:?}");
+}
+
+/// The pooler forgets the settings of a session after each transaction, such as its search path.
+#[test]
+fn isolation_leaves_the_tables_of_the_user_alone_behind_a_pooler() {
+    let Some(server) = Server::start("postgres", 0) else { return };
+    let Some(pooler) = Server::start("pgbouncer", server.port) else { return };
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let run = |url: &str, statement: &str| {
+        runtime.block_on(async {
+            sql::connect(&Url::parse(url).unwrap()).await?.0.run(statement).await
+        })
+    };
+    let (direct, pooled) = (server.url(server.port), pooler.url(pooler.port));
+    // The port is open before the server has started.
+    (0..9999).find_map(|_| run(&direct, "select 1").ok()).unwrap();
+    run(&direct, "create table test as select 7 a; create table other as select 8 b").unwrap();
+    let console = format!("postgres://pgbouncer@127.0.0.1:{}/pgbouncer", pooler.port);
+    run(&console, "set server_reset_query_always = 1").unwrap();
+    let mut isolation = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let ran = isolation.args(["isolation", &pooled]).output().unwrap();
+    assert!(ran.status.success(), "{ran:?}");
+    assert_eq!(run(&direct, "select * from test, other").unwrap(), [["7", "8"]]);
+}
