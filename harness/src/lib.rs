@@ -9,6 +9,7 @@ pub mod levels;
 pub mod plan;
 pub mod report;
 pub mod run;
+pub mod secret;
 pub mod serve;
 mod sync;
 pub mod terminal;

@@ -97,10 +97,11 @@ impl Run {
         }
         let check = object.filter(|_| self.plan.fail_fast || !quiet).map(LiveCheck::new);
         let mut recorder = Recorder::create(folder.join(file::HISTORY), check)?;
-        let _limit =
-            (!self.subject.is_simulated()).then(|| LogLimit::start(&folder)).transpose()?;
+        let logs = (!self.subject.is_simulated()).then(|| LogLimit::start(&folder)).transpose()?;
         let Remains { messages, sent, links, trace, leftovers } =
             self.record(&folder, &mut recorder, &mut progress)?;
+        // Masks the passwords in the logs, before the report quotes them.
+        drop(logs);
         let history = recorder.finish()?;
         progress.finish();
 

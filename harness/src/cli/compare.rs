@@ -16,10 +16,10 @@ use crate::plan::catalog;
 use crate::plan::duration;
 use crate::plan::script::Script;
 use crate::run::{FinishedRun, Run, machine};
+use crate::secret;
 use crate::terminal::{interrupt, out, output};
 use crate::world::Leftovers;
 use crate::world::external::file::TargetFile;
-use crate::world::external::secret;
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
 use anyhow::{Result, ensure};
@@ -219,7 +219,8 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
         }
         let mut fault_free = Valid::Unknown;
         if !done.plan.schedule.is_empty() {
-            let mut plan = Plan { script: script.clone(), ..done.plan.clone() };
+            let mut plan =
+                Plan { script: script.clone(), command: String::new(), ..done.plan.clone() };
             plan.draw_faults(&[]);
             (_, _, fault_free) = carry_out(args, Run::new(plan, file)?, String::new())?;
         }

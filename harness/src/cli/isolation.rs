@@ -5,10 +5,10 @@ use super::{Format, usage_error, usage_error_from};
 use crate::levels::{self, Database, Server, Table};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::duration;
-use crate::terminal::{interrupt, out};
-use crate::world::external::{schemes, secret, sql};
-use crate::{errln, outln};
-use anyhow::{Context, Result};
+use crate::terminal::{interrupt, out, output};
+use crate::world::external::{schemes, sql};
+use crate::{errln, outln, secret};
+use anyhow::Result;
 use quorate_targets::names::UnknownName;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -75,8 +75,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         table
     })?;
     if let Some(path) = &args.html {
-        std::fs::write(path, levels::page(&table))
-            .with_context(|| format!("cannot write {}", path.display()))?;
+        output::write(path, |out| Ok(write!(out, "{}", levels::page(&table))?))?;
     }
     match (&args.show, args.format) {
         (Some(anomaly), Format::Text) => {

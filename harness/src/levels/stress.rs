@@ -3,8 +3,8 @@
 //!
 //! It starts a separate run and checks its history for serializability at every level.
 
+use crate::secret;
 use crate::world::external::scratch::Scratch;
-use crate::world::external::secret;
 use anyhow::{Context, Result, ensure};
 use reqwest::Url;
 use serde::Serialize;

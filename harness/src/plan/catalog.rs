@@ -3,11 +3,11 @@
 //! unknown names list the valid ones.
 
 use crate::plan::{Plan, known};
+use crate::secret;
 use crate::text;
 use crate::usage::{usage_error, usage_error_from};
 use crate::world::external::file::{NODES_MAX, TargetFile};
 use crate::world::external::schemes;
-use crate::world::external::secret;
 use anyhow::Result;
 use quorate_targets::bugs::{self, Bug};
 use quorate_targets::names::UnknownName;

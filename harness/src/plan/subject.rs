@@ -2,9 +2,9 @@
 
 use crate::plan::maelstrom::Maelstrom;
 use crate::plan::{Plan, catalog};
+use crate::secret;
 use crate::usage::{usage_error, usage_error_from};
 use crate::world::external::file::TargetFile;
-use crate::world::external::secret;
 use anyhow::Result;
 use quorate_targets::registry::Target;
 use quorate_targets::sim::Conditions;

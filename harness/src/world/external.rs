@@ -30,7 +30,6 @@ mod refusals;
 pub mod run_keys;
 pub mod schemes;
 pub mod scratch;
-pub mod secret;
 pub mod shell;
 pub mod sql;
 pub mod supervise;

@@ -122,3 +122,20 @@ fn commands_are_not_visible_as_arguments() {
     let (_folder, _, stderr) = run_with("", lines, "-t 1s");
     assert!(stderr.contains("supervise") && !stderr.contains("s3cret"), "{stderr}");
 }
+
+#[test]
+fn passwords_that_nodes_and_clients_print_are_masked() {
+    let client = r#"read -r first; echo '{"type":"ok","value":null}'; echo "$PASSWORD" >&2
+        read -r second; echo '{"type":"fail","error":["login",{"with":"'$PASSWORD'"}]}'
+        read -r third; echo "$PASSWORD"; exit"#;
+    let lines = "setup = 'echo {token}'\ncleanup = 'echo {token}; false'\nrecovery = 0.1
+        start = 'echo {token}; exec sleep 999'\noptions = { token = 'none' }";
+    let client = format!("PASSWORD=s3cret; {client}");
+    let (folder, _, stderr) =
+        run_with(&client, lines, "-t 200ms -c 1 --nemesis none --target-opt token=s3cret");
+    let read = |name| fs::read_to_string(folder.path().join("results/latest").join(name)).unwrap();
+    let logs = ["nodes/n1/setup.log", "nodes/n1/stdout.log", "nodes/n1/cleanup.log", "clients.log"];
+    for text in logs.into_iter().chain(["history.jsonl"]).map(read).chain([stderr]) {
+        assert!(text.contains("$QUORATE_PASSWORD") && !text.contains("s3cret"), "{text}");
+    }
+}

@@ -10,10 +10,11 @@ use crate::plan::catalog::{self, ExternalTarget, TargetChoice};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::{CONCURRENCY_MAX, External, Limits, Plan, defaults};
 use crate::run::{Run, machine};
+use crate::secret;
 use crate::text;
 use crate::usage::{usage_error, usage_error_from};
 use crate::world::external::file::TargetFile;
-use crate::world::external::{schemes, secret};
+use crate::world::external::schemes;
 use anyhow::Result;
 use quorate_checkers::models::{DecidedBy, Family, Model};
 use quorate_targets::seed::Seed;
@@ -118,6 +119,11 @@ fn external(
              data. Use a target file with `start`"
         )));
     }
+    if args.workload.is_none() && file.promises.len() > 1 && !args.output.quiet {
+        let others = promises.keys().map(String::as_str).filter(|other| *other != wanted);
+        let others = others.collect::<Vec<_>>().join(", ");
+        errln!("running the workload {wanted}; choose another with --workload: {others}");
+    }
     let mut plan =
         Plan::new(name, entry.name, catalog::cluster_size(name, args.nodes, file.nodes)?);
     for (name, value) in target_options {
@@ -219,12 +225,13 @@ pub(in crate::cli) fn pairs(flag: &str, given: &[String]) -> Result<BTreeMap<Str
         match pair.split_once('=') {
             Some((key, value)) if !key.is_empty() => {
                 if let Some(other) = pairs.insert(key.to_owned(), value.to_owned()) {
+                    let [other, value] = [&other, value].map(|it| secret::hide_option(key, it));
                     return Err(usage_error(format!(
                         "{flag} sets {key} twice: to {other:?} and to {value:?}"
                     )));
                 }
             }
-            _ => return Err(usage_error(format!("{flag} {pair:?}: expected K=V"))),
+            _ => return Err(usage_error(format!("{flag} {:?}: expected K=V", secret::hide(pair)))),
         }
     }
     Ok(pairs)

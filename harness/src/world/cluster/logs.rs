@@ -1,6 +1,7 @@
-//! The logs of nodes, clients and commands: limits their size, and reads their last lines for
-//! messages about nodes that crashed.
+//! The logs of nodes, clients and commands: limits their size, masks passwords in them, and reads
+//! their last lines for messages about nodes that crashed.
 
+use crate::secret;
 use anyhow::Context;
 use quorate_targets::node::NodeId;
 use std::fs::{self, File, OpenOptions};
@@ -62,26 +63,46 @@ pub(crate) fn tee(
     });
 }
 
-/// Limits the size of all logs in a run folder until it is dropped.
+/// Limits the size of all logs in a run folder until it is dropped. Then it masks their passwords.
 #[derive(Debug)]
 pub(crate) struct LogLimit {
+    run: PathBuf,
     _stop: Sender<()>,
+}
+
+impl Drop for LogLimit {
+    fn drop(&mut self) {
+        logs(&self.run).for_each(|log| mask(&log));
+    }
+}
+
+/// Masks the passwords in a log whose writers have ended. Filtering their output through a pipe
+/// instead would lose the last lines of a crash, and break servers that outlive the harness.
+pub(crate) fn mask(path: &Path) {
+    let bytes = fs::read(path).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    let masked = secret::mask(&text);
+    if masked != text
+        && let Err(error) = fs::write(path, masked)
+    {
+        crate::errln!("cannot remove a password from {}: {error}", path.display());
+    }
 }
 
 impl LogLimit {
     /// Starts a thread that checks the sizes.
     pub(crate) fn start(run: &Path) -> io::Result<LogLimit> {
         let (stop, stopped) = mpsc::channel();
-        let run = run.to_path_buf();
+        let folder = run.to_path_buf();
         std::thread::Builder::new().name("log-limit".into()).spawn(move || {
             while stopped.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                for log in logs(&run) {
+                for log in logs(&folder) {
                     // Tried again soon, and the log is only for people.
                     let _ = cut(&log, SIZE_MAX);
                 }
             }
         })?;
-        Ok(LogLimit { _stop: stop })
+        Ok(LogLimit { run: run.to_path_buf(), _stop: stop })
     }
 }
 
@@ -126,23 +147,11 @@ pub(crate) fn log_excerpt(folder: &Path) -> String {
 
 /// Returns the last lines of a log with its path; `None` if it is empty.
 pub(crate) fn tail(path: &Path) -> Option<String> {
-    let lines = last_lines(path).unwrap_or_default();
-    let shown = || format!("last lines of {}:\n  {}", path.display(), lines.join("\n  "));
-    (!lines.is_empty()).then(shown)
-}
-
-fn last_lines(path: &Path) -> io::Result<Vec<String>> {
-    let end = end(&mut File::open(path)?)?;
-    let text = String::from_utf8_lossy(&end);
-    let mut lines: Vec<String> = text
-        .lines()
-        .rev()
-        .filter(|line| !line.trim().is_empty())
-        .take(LINES_MAX)
-        .map(Into::into)
-        .collect();
-    lines.reverse();
-    Ok(lines)
+    let end = end(&mut File::open(path).ok()?).ok()?;
+    let text = secret::mask(&String::from_utf8_lossy(&end));
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    let last = lines.rchunks(LINES_MAX).next()?;
+    Some(format!("last lines of {}:\n  {}", path.display(), last.join("\n  ")))
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ use super::deployment::Deployment;
 use super::run_keys::RunKeys;
 use super::shell::NOT_FOUND;
 use super::supervise::Supervised;
+use crate::secret;
 use crate::world::client_threads::Caller;
 use crate::world::cluster::logs as node_logs;
 use crate::world::{Answer, Operation};
@@ -229,12 +230,25 @@ impl ClientProcess {
 }
 
 fn shorten(line: &str) -> String {
-    crate::text::cut(line, SHOWN_MAX)
+    crate::text::cut(&secret::mask(line), SHOWN_MAX)
 }
 
 fn parse(line: &str) -> Result<Reply, CommandError> {
-    serde_json::from_str(line)
-        .map_err(|error| CommandError::InvalidAnswer(shorten(line), error.to_string()))
+    let mut reply: Reply = serde_json::from_str(line).map_err(|error| {
+        CommandError::InvalidAnswer(shorten(line), secret::mask(&error.to_string()))
+    })?;
+    reply.fields.get_mut("error").into_iter().for_each(mask);
+    Ok(reply)
+}
+
+/// Masks the passwords in an error. Drivers often quote their URL.
+fn mask(error: &mut serde_json::Value) {
+    match error {
+        serde_json::Value::String(text) => *text = secret::mask(text),
+        serde_json::Value::Array(parts) => parts.iter_mut().for_each(mask),
+        serde_json::Value::Object(parts) => parts.values_mut().for_each(mask),
+        _ => {}
+    }
 }
 
 impl CommandClient {

@@ -151,8 +151,10 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         drop(self.process.stdin.take());
-        let Some(log) = &self.log else { return drop(self.process.wait()) };
-        let why = match self.process.wait() {
+        let ended = self.process.wait();
+        let Some(log) = &self.log else { return };
+        logs::mask(log);
+        let why = match ended {
             Ok(status) if status.success() => return,
             Ok(status) => status.to_string(),
             Err(error) => error.to_string(),

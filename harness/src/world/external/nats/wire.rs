@@ -1,6 +1,7 @@
 //! The part of the protocol of NATS that requests and their answers need. The manual describes
 //! it under "Client Protocol". Nothing happens in the background, and nothing is sent twice.
 
+use crate::secret::decode;
 use crate::text;
 use crate::world::external::common::{CONNECT_MAX, CallError, within};
 use futures_util::FutureExt;
@@ -57,7 +58,6 @@ impl Wire {
         let address = format!("{}:{}", url.host_str().unwrap_or(""), url.port().unwrap_or(PORT));
         let stream = within(Instant::now() + CONNECT_MAX, TcpStream::connect(address)).await?;
         stream.set_nodelay(true)?;
-        let decode = |part: &str| text::from_url(&part.replace('+', "%2B"));
         let mut login = match (url.username(), url.password().unwrap_or("")) {
             ("", token) | (token, "") => json!({ "auth_token": decode(token) }),
             (user, password) => json!({ "user": decode(user), "pass": decode(password) }),

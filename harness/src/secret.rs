@@ -3,12 +3,12 @@
 //! As soon as a target is read, `$QUORATE_PASSWORD` replaces each password in it. The plan, the
 //! report and the command that repeats the run contain only this variable. The original texts
 //! exist in this process, which looks them up again. Users can set the variable and write it
-//! themselves.
+//! themselves. Nodes and clients know the originals, too, so their output is [masked](mask).
 
 use crate::sync::locked;
 use crate::text;
 use reqwest::Url;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Mutex;
 
@@ -19,7 +19,11 @@ pub const MARK: &str = "$QUORATE_PASSWORD";
 /// Names of options, parameters and variables that contain a password end like this.
 const NAMES: [&str; 7] =
     ["password", "passwd", "pwd", "secret", "token", "requirepass", "masterauth"];
+/// Shorter passwords are not masked, because they also occur in ordinary words and numbers.
+const MASKED_MIN: usize = 4;
 
+/// The passwords that were replaced.
+static PASSWORDS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 /// The original texts, by the texts that replaced them.
 static HIDDEN: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 
@@ -33,10 +37,27 @@ pub fn hide(text: &str) -> String {
     for range in &found {
         shown.extend([&text[at..range.start], MARK]);
         at = range.end;
+        let password = &text[range.clone()];
+        locked(&PASSWORDS).extend([password.to_owned(), decode(password)]);
     }
     shown.push_str(&text[at..]);
     locked(&HIDDEN).insert(shown.clone(), text.to_owned());
     shown
+}
+
+/// Replaces the known passwords in the output of a node or a client, whatever surrounds them.
+pub fn mask(output: &str) -> String {
+    let mut passwords: Vec<String> = locked(&PASSWORDS).iter().cloned().collect();
+    passwords.extend(std::env::var(VARIABLE));
+    passwords.retain(|password| password.len() >= MASKED_MIN);
+    // The longest first, because one may contain another.
+    passwords.sort_by_key(String::len);
+    passwords.iter().rfold(output.to_owned(), |output, password| output.replace(password, MARK))
+}
+
+/// Returns the user or the password of a URL without its escapes.
+pub fn decode(part: &str) -> String {
+    text::from_url(&part.replace('+', "%2B"))
 }
 
 /// Returns the original of a text.
@@ -49,6 +70,7 @@ pub fn hide_option(name: &str, value: &str) -> String {
     if !is_secret(name) || value.is_empty() || value == MARK {
         return hide(value);
     }
+    locked(&PASSWORDS).insert(value.to_owned());
     locked(&HIDDEN).insert(format!("{name}={MARK}"), value.to_owned());
     MARK.to_owned()
 }
@@ -89,8 +111,7 @@ pub fn split(url: &Url) -> (String, Option<String>) {
     let mut shown = url.clone();
     // Cannot fail where there is a password.
     let _ = shown.set_password(None);
-    let password = url.password().map(|password| text::from_url(&password.replace('+', "%2B")));
-    (shown.into(), password)
+    (shown.into(), url.password().map(decode))
 }
 
 fn is_secret(name: &str) -> bool {
