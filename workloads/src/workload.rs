@@ -38,6 +38,13 @@ pub trait Workload: Send {
         true
     }
 
+    /// Returns whether the database is prepared for the load after these events. Faults wait for
+    /// that, because they could keep the load from ever beginning.
+    fn is_prepared(&self, events: &[Event]) -> bool {
+        let _ = events;
+        true
+    }
+
     /// Returns the final phase. It follows from the events of the main phase, whichever generator
     /// its operations came from.
     fn finale(&mut self, main: &[Event]) -> FinalPhase;

@@ -86,7 +86,8 @@ pub enum FaultOutcome {
 /// An action with its time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scheduled {
-    /// Milliseconds since the main phase began. Earlier actions on real nodes delay it.
+    /// Milliseconds since the main phase began. Earlier actions on real nodes delay it, and so
+    /// does a workload that is still preparing the database.
     pub at_ms: u64,
     /// The action.
     #[serde(flatten)]

@@ -176,11 +176,13 @@ impl<'a> Interpreter<'a> {
             let mut until = after(now, TICK).min(deadline);
             if let (None, [next, later @ ..]) = (self.injecting, faults) {
                 let due = after(begin, Duration::from_millis(next.at_ms) + self.delay);
-                if due <= now {
+                if due > now {
+                    until = until.min(due);
+                } else if self.run.workload.is_prepared(&self.recorder.events) {
                     self.inject(&next.action)?;
                     faults = later;
                 } else {
-                    until = until.min(due);
+                    self.delay += TICK;
                 }
             }
             let context = Context { time: now, threads: &self.clients.threads };

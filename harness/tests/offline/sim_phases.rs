@@ -211,3 +211,13 @@ fn a_promise_implies_no_more_than_it_says() {
     assert!(!transactions("wr", "PL-1").unwrap().unwrap().keys.reads_before_writes);
     assert!(transactions("wr", "snapshot").is_err());
 }
+
+#[test]
+fn faults_wait_until_the_bank_is_open() {
+    let mut plan = random_plan(&short("shards", "bank"), Seed(1)).unwrap();
+    plan.schedule[0].at_ms = 0;
+    let trial = carry_out(&plan, Detail::Digest).unwrap();
+    let last_open = trial.history.events().iter().rfind(|event| event.f.as_str() == "open");
+    let first_pause = trial.history.nemesis().find(|event| event.f.as_str() == "pause");
+    assert!(last_open.unwrap().index < first_pause.unwrap().index);
+}

@@ -13,7 +13,7 @@
 //!
 //! A transfer that would make a balance negative aborts, unless the option allows it. At the
 //! beginning, account 0 has all the money. The first operation opens the accounts; if a late
-//! attempt finds them open, it changes nothing.
+//! attempt finds them open, it changes nothing. Faults begin only after that.
 
 use super::{complete, micro_op, read, request};
 use crate::finale::FinalPhase;
@@ -23,7 +23,7 @@ use crate::generator::source::{from_fn, repeat};
 use crate::generator::{Combine, Generator, Invocation};
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::{Completion, Workload};
-use quorate_checkers::history::Event;
+use quorate_checkers::history::{Event, EventType};
 use quorate_checkers::value::Value;
 use quorate_targets::api::txn::{Kind, MicroOp};
 use quorate_targets::api::{Outcome, Request, kv::Session};
@@ -134,6 +134,11 @@ impl Workload for Bank {
     /// A transfer that comes before the accounts are open must abort for lack of money.
     fn can_be_replayed(&self) -> bool {
         !self.negative
+    }
+
+    /// The opening needs every account. In a sharded store, any fault would prevent it.
+    fn is_prepared(&self, events: &[Event]) -> bool {
+        events.iter().any(|event| event.kind == EventType::Ok && event.f.as_str() == "open")
     }
 
     fn finale(&mut self, _: &[Event]) -> FinalPhase {
