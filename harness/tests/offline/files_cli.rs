@@ -376,3 +376,14 @@ fn a_history_is_drawn_as_a_graph() {
     let queue = quorate(bench.path(), &["check", "queue.jsonl", "--dot", "queue.dot"]);
     assert!(complaint(&queue, 254).contains("--dot supports only transactions"));
 }
+
+#[test]
+fn a_run_names_the_promises_that_it_does_not_test() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = "client = \"true\"\npromises = { once = \"exactly-once\", feed = \"feed\" }\n";
+    std::fs::write(folder.path().join("shop.toml"), file).unwrap();
+    // The fault is not possible, so nothing starts.
+    let output = quorate(folder.path(), &["run", "shop.toml", "--nemesis", "kill"]);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("workload feed; choose another with --workload: once"), "{stderr}");
+}
