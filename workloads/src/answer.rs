@@ -5,6 +5,9 @@ use crate::feed;
 use crate::generator::Invocation;
 use quorate_checkers::value::Value;
 
+/// The operations that take effect only if a condition holds.
+const CONDITIONAL: [&str; 4] = ["cas", "acquire", "transfer", "insert"];
+
 /// The form of a value that an operation reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
@@ -104,7 +107,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         || ["watch", "echo", "place"].contains(&sent.f.as_str())
     {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
-    } else if ["cas", "acquire"].contains(&sent.f.as_str()) && returned == Some(false.into()) {
+    } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into()) {
         (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
     } else {
         return Ok(argument.clone());
@@ -151,7 +154,8 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 23] = [
+    const ANSWERS: [Row; 24] = [
+        ("g2", "insert", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "false", Err("must be `fail`")),
         ("lock", "acquire", "1", "false", Err("must be `fail`")),
         ("echo", "echo", "1", "2", Ok("2")),

@@ -52,10 +52,11 @@ struct Acknowledged {
 impl Acknowledged {
     fn learn(&mut self, event: &Event) {
         match (&*event.f, event.kind) {
-            ("remove", EventType::Invoke) => {
+            ("remove", EventType::Info) => {
                 self.added.remove(&event.value);
             }
             ("remove", EventType::Ok) => {
+                self.added.remove(&event.value);
                 self.removed.insert(event.value.clone());
             }
             ("add" | "broadcast", kind) => {

@@ -48,8 +48,8 @@ impl FaultyLinks {
     /// Returns the outcome of healing a fault. It contains the number of messages that faults of
     /// any kind affected while this one was active; 0 means that this fault had no effect.
     fn end(&mut self, kind: &'static str) -> FaultOutcome {
-        let before = self.before.remove(kind).unwrap_or(0);
-        let messages = self.links.disturbed().saturating_sub(before);
+        let now = self.links.disturbed();
+        let messages = self.before.remove(kind).map_or(0, |before| now.saturating_sub(before));
         FaultOutcome::Installed(serde_json::json!({ self.unit: messages }))
     }
 }

@@ -144,6 +144,17 @@ fn finale_after(
     simulate(&mut finale, &setup, &mut Answers(answer))
 }
 
+#[test]
+fn an_element_is_awaited_although_somebody_failed_to_remove_it() {
+    let setup = Setup::clients(1);
+    let mut ops = ["add", "remove"].into_iter().map(|f| Invocation::new(f).key("s").value(1));
+    let only_adds = |sent: &Invocation| (sent.f.as_str() == "add").then(|| sent.value.clone());
+    let main = simulate(&mut from_fn(move |_| ops.next()), &setup, &mut Answers(only_adds));
+    let mut set = Lazy { elements: vec![1.into()], reads: 0, learns_at: 40 };
+    let reads = simulate(&mut construct("set", &[], &[NodeId(1)]).finale(&main), &setup, &mut set);
+    assert_eq!(reads.last().unwrap().value, [1].into());
+}
+
 /// One client needs longer than the recovery time to read all logs once.
 #[test]
 fn logs_are_polled_again_after_the_recovery_time() {
