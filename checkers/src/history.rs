@@ -103,7 +103,7 @@ pub struct Event {
 
 impl Event {
     /// Returns the value of an extra field.
-    pub(crate) fn field(&self, field: &str) -> Option<&Value> {
+    pub fn field(&self, field: &str) -> Option<&Value> {
         let mut extra = self.extra.iter().flatten();
         extra.find(|(name, _)| name.as_str() == field).map(|(_, value)| value)
     }

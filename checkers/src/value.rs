@@ -111,6 +111,11 @@ impl Value {
         Value::List(items.into())
     }
 
+    /// Creates a map whose keys are strings.
+    pub fn object<'a>(fields: impl IntoIterator<Item = (&'a str, impl Into<Value>)>) -> Value {
+        Value::Map(fields.into_iter().map(|(name, value)| (name.into(), value.into())).collect())
+    }
+
     /// Returns an integer value of any size.
     pub fn integer(n: i128) -> Value {
         i64::try_from(n).map_or_else(|_| Value::BigInt(n.to_string().into()), Value::Int)

@@ -95,11 +95,10 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
             _ => false,
         };
         (is(&is_put), format!("[revision,{argument}]"))
-    } else if let Some(ops) = micro_operations(argument) {
-        let fits = |(sent, done): (&Value, &Value)| is_same(sent, done) && has_form(form, done);
+    } else if is_transaction(argument) {
         let all_fit = |returned: &Value| {
-            let done = returned.as_list().filter(|done| done.len() == ops.len());
-            done.is_some_and(|done| ops.iter().zip(done).all(fits))
+            are_same(argument, returned)
+                && returned.as_list().unwrap_or_default().iter().all(|op| has_form(form, op))
         };
         let read = form.describe();
         (is(&all_fit), format!("{argument} in the same order, with {read} for each `r`"))
@@ -115,14 +114,19 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     returned.filter(|_| fits).ok_or(expected)
 }
 
-/// Returns the operations of a transaction, such as `["r",k,null]`.
-fn micro_operations(value: &Value) -> Option<&[Value]> {
+/// Checks whether a value is a list of micro-operations, such as `["r",k,null]`.
+fn is_transaction(value: &Value) -> bool {
     let is_one = |op: &Value| matches!(op.as_list(), Some([Value::Str(_), _, _]));
-    value.as_list().filter(|ops| !ops.is_empty() && ops.iter().all(is_one))
+    value.as_list().is_some_and(|ops| !ops.is_empty() && ops.iter().all(is_one))
 }
 
-/// Checks that a returned micro-operation is the one that was sent. Reads may have any result.
-pub(crate) fn is_same(sent: &Value, returned: &Value) -> bool {
+/// Checks that the returned micro-operations are those that were sent. Reads may have any result.
+pub(crate) fn are_same(sent: &Value, returned: &Value) -> bool {
+    let (Some(sent), Some(done)) = (sent.as_list(), returned.as_list()) else { return false };
+    sent.len() == done.len() && sent.iter().zip(done).all(|(sent, done)| is_same(sent, done))
+}
+
+fn is_same(sent: &Value, returned: &Value) -> bool {
     match (sent.as_list(), returned.as_list()) {
         (Some([f, key, value]), Some([returned_f, returned_key, result])) => {
             let reads = ["r", "rp"].contains(&f.as_str().unwrap_or_default());

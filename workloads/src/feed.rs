@@ -174,11 +174,8 @@ pub(crate) fn result(sent: &Invocation, returned: Value) -> Result<Value, &'stat
 /// Returns the result of an append. It repeats the event, so that a history is easier to read.
 fn appended(argument: &Value, position: Option<Value>, version: Option<Value>) -> Value {
     let [event, stream] = ["event", "stream"].map(|name| (name, argument.get(name).cloned()));
-    object([event, stream, ("position", position), ("version", version)])
-}
-
-fn object<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
-    Value::Map(fields.into_iter().filter_map(|(name, value)| Some((name.into(), value?))).collect())
+    let fields = [event, stream, ("position", position), ("version", version)];
+    Value::object(fields.into_iter().filter(|(_, value)| value.is_some()))
 }
 
 fn field(value: &Value, name: &str) -> Option<i64> {
@@ -212,11 +209,9 @@ impl Load {
         let stream = Value::from(format!("s{}", self.rng.random_range(0..self.feed.streams)));
         let is_conditional = self.feed.has_versions && self.rng.random_ratio(1, 2);
         let version = self.versions.get(&stream).copied().unwrap_or(0);
-        Invocation::new("append").value(object([
-            ("event", Some(self.appended.into())),
-            ("stream", Some(stream)),
-            ("expected", is_conditional.then(|| version.into())),
-        ]))
+        let fields = [("event", self.appended.into()), ("stream", stream)].into_iter();
+        let expected = is_conditional.then(|| ("expected", version.into()));
+        Invocation::new("append").value(Value::object(fields.chain(expected)))
     }
 }
 

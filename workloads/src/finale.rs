@@ -11,7 +11,7 @@
 //! Any free thread can run a task, so a thread that the main phase has left hanging delays none.
 
 use crate::generator::source::RoundRobin;
-use crate::generator::{Context, Generator, Invocation, Next, nanos};
+use crate::generator::{Context, Generator, Invocation, Next, after};
 use quorate_checkers::history::{Event, EventType, Nanos, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
@@ -121,17 +121,15 @@ impl FinalPhase {
         nodes: &[NodeId],
         operations: impl IntoIterator<Item = Invocation>,
     ) -> FinalPhase {
-        let at = |(operation, node): (Invocation, &NodeId)| until_ok(operation.at(*node));
-        let all = operations.into_iter().flat_map(|operation| {
-            nodes.iter().map(move |node| (operation.clone(), node)).collect::<Vec<_>>()
-        });
-        FinalPhase::new(vec![all.map(at).collect()])
+        let at_each = |operation: Invocation| {
+            nodes.iter().map(move |node| until_ok(operation.clone().at(*node)))
+        };
+        FinalPhase::new(vec![operations.into_iter().flat_map(at_each).collect()])
     }
 
     /// Reads each key that the main phase used on each node.
     pub fn reads(nodes: &[NodeId], main: &[Event]) -> FinalPhase {
-        let read = |key: &Value| Invocation::new("read").key(key.clone());
-        FinalPhase::at_each(nodes, keys(main).into_iter().map(read))
+        FinalPhase::at_each(nodes, read_keys(main))
     }
 
     /// Sets how long the database may take to recover.
@@ -286,11 +284,12 @@ pub(crate) fn keys(main: &[Event]) -> BTreeSet<&Value> {
     main.iter().filter_map(|event| event.key.as_ref()).collect()
 }
 
+/// Returns a read of each key that the main phase used.
+pub(crate) fn read_keys(main: &[Event]) -> Vec<Invocation> {
+    keys(main).into_iter().map(|key| Invocation::new("read").key(key.clone())).collect()
+}
+
 /// Returns the pause after an attempt that ended now, if there has been no news since then.
 fn pause(since: Nanos, now: Nanos) -> Duration {
     (Duration::from_nanos(now.0.saturating_sub(since.0)) / 8).clamp(PAUSE_MIN, PAUSE_MAX)
-}
-
-fn after(time: Nanos, duration: Duration) -> Nanos {
-    Nanos(time.0.saturating_add(nanos(duration)))
 }

@@ -40,6 +40,7 @@ pub use combine::Combine;
 use quorate_checkers::history::{Event, Nanos, Process};
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
+use std::time::Duration;
 
 /// Decides which operation comes next.
 ///
@@ -132,11 +133,15 @@ impl Invocation {
         self
     }
 
-    /// Returns the key for targets, whose keys are strings: `7` becomes `"7"`.
+    /// Returns the name of its key in targets.
     pub(crate) fn key_name(&self) -> String {
-        let name = |key: &Value| key.as_str().map_or_else(|| key.to_string(), str::to_owned);
-        self.key.as_ref().map_or_else(String::new, name)
+        self.key.as_ref().map_or_else(String::new, key_name)
     }
+}
+
+/// Returns the name of a key in targets, whose keys are strings: `7` becomes `"7"`.
+pub(crate) fn key_name(key: &Value) -> String {
+    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 
 impl<G: Generator + ?Sized> Generator for Box<G> {
@@ -155,6 +160,11 @@ fn earlier(a: Option<Nanos>, b: Option<Nanos>) -> Option<Nanos> {
 }
 
 /// Converts a duration to nanoseconds, at most `u64::MAX` (584 years).
-pub(crate) fn nanos(duration: std::time::Duration) -> u64 {
+pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// Returns the time that is `duration` later, at most `u64::MAX` nanoseconds.
+pub fn after(time: Nanos, duration: Duration) -> Nanos {
+    Nanos(time.0.saturating_add(nanos(duration)))
 }

@@ -58,15 +58,19 @@ pub fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
         (Kind::Read, Response::Value { value }) => ok(value),
         (Kind::Write | Kind::Cas, Response::Done) => ok(invocation.value.clone()),
         (Kind::Cas, Response::Mismatch { seen }) => {
-            let error = [Some(Value::str(PRECONDITION_FAILED)), seen.map(Value::from)];
-            let error = Some(Value::list(error.into_iter().flatten().collect::<Vec<_>>()));
-            Completion { kind: EventType::Fail, value: invocation.value.clone(), error }
+            precondition_failed(invocation, seen.map(Value::from))
         }
         (_, Response::Error { definite, reason }) => error(invocation, uncertain, definite, reason),
         (_, Response::Value { .. }) => failed(invocation, uncertain, "protocol", "value"),
         (_, Response::Done) => failed(invocation, uncertain, "protocol", "done"),
         (_, Response::Mismatch { .. }) => failed(invocation, uncertain, "protocol", "mismatch"),
     }
+}
+
+/// Returns the completion of a cas that found another value, which is `seen` if it is known.
+pub(crate) fn precondition_failed(invocation: &Invocation, seen: Option<Value>) -> Completion {
+    let error = Value::List([PRECONDITION_FAILED.into()].into_iter().chain(seen).collect());
+    Completion { kind: EventType::Fail, value: invocation.value.clone(), error: Some(error) }
 }
 
 /// Returns the value that its key had according to a completed operation: the value that a read

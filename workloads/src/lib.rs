@@ -27,7 +27,7 @@ pub mod registry;
 pub mod replicas;
 pub mod session;
 pub mod set;
-pub mod store;
+mod store;
 pub mod txn;
 pub mod watch;
 pub mod workload;

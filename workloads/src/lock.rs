@@ -16,7 +16,6 @@ use crate::kv;
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::workload::{Completion, Workload};
 use quorate_checkers::history::{Event, EventType};
-use quorate_checkers::value::Value;
 use quorate_targets::api::{self, Outcome, Request, kv::Session, lock};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -33,10 +32,8 @@ pub const OPTIONS: &[OptionSpec] = &[LOCKS, LEASE, WRITES];
 /// The lock workload.
 #[derive(Debug)]
 pub struct Lock {
-    locks: u64,
+    load: Load,
     lease_ms: u64,
-    writes: u64,
-    seed: Seed,
     nodes: Vec<NodeId>,
 }
 
@@ -47,18 +44,15 @@ impl Lock {
         let locks = options.number(&LOCKS, 1, 10_000)?;
         let lease_ms = 1000 * options.number(&LEASE, 1, 86_400)?;
         let writes = options.number(&WRITES, 1, 10_000)?;
-        Ok(Lock { locks, lease_ms, writes, seed, nodes: nodes.to_vec() })
+        let (rng, turn) = (seed.stream("lock"), RoundRobin::default());
+        let load = Load { locks, writes, rng, turn, holds: 0, next: Vec::new() };
+        Ok(Lock { load, lease_ms, nodes: nodes.to_vec() })
     }
-}
-
-fn name(lock: u64) -> String {
-    format!("l{lock}")
 }
 
 impl Workload for Lock {
     fn main(&mut self) -> Box<dyn Generator> {
-        let (locks, writes, rng) = (self.locks, self.writes, self.seed.stream("lock"));
-        Load { locks, writes, rng, turn: RoundRobin::default(), holds: 0, next: Vec::new() }.boxed()
+        self.load.clone().boxed()
     }
 
     fn can_be_replayed(&self) -> bool {
@@ -73,8 +67,7 @@ impl Workload for Lock {
         let Some(holder) = invocation.value.as_int() else {
             return kv::encode(invocation, session);
         };
-        let key = invocation.key.as_ref().and_then(Value::as_str).unwrap_or_default();
-        let key = format!("{key}.lock");
+        let key = format!("{}.lock", invocation.key_name());
         match &*invocation.f {
             "acquire" => {
                 let lease_ms = self.lease_ms;
@@ -98,9 +91,8 @@ impl Workload for Lock {
 }
 
 /// The next operation of a client.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 enum Step {
-    #[default]
     Acquire,
     /// A write, and the number of writes that follow.
     Write(Invocation, u64),
@@ -108,7 +100,7 @@ enum Step {
 }
 
 /// The generator of the main phase, which never ends.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Load {
     locks: u64,
     writes: u64,
@@ -128,7 +120,7 @@ impl Generator for Load {
             Step::Acquire => {
                 self.holds += 1;
                 let lock = self.rng.random_range(0..self.locks);
-                Invocation::new("acquire").key(name(lock)).value(self.holds)
+                Invocation::new("acquire").key(format!("l{lock}")).value(self.holds)
             }
             Step::Write(invocation, _) | Step::Release(invocation) => invocation.clone(),
         };

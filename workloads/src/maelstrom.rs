@@ -13,9 +13,9 @@ pub use rpc::{Rpc, RpcError};
 use crate::finale::FinalPhase;
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Generator, Invocation};
-use crate::options::{OptionError, Options};
+use crate::options::Options;
 use crate::replicas::converge;
-use crate::workload::Workload;
+use crate::workload::{Constructed, Workload};
 use quorate_checkers::history::Event;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -29,57 +29,28 @@ const PHRASES: u32 = 128;
 type Draw = fn(&mut ChaCha8Rng, &mut i64) -> Invocation;
 
 /// A workload with a single object, which has no name.
-#[derive(Debug)]
-pub struct SingleObject {
+struct SingleObject {
     draw: Draw,
     seed: Seed,
     /// The nodes, if all of them must have the same object in the end.
     nodes: Vec<NodeId>,
 }
 
-impl SingleObject {
-    fn new(
-        draw: Draw,
-        options: &Options,
-        seed: Seed,
-        nodes: &[NodeId],
-    ) -> Result<SingleObject, OptionError> {
-        options.expect_only(&[])?;
-        Ok(SingleObject { draw, seed, nodes: nodes.to_vec() })
-    }
-
-    /// Creates the workload `echo`: nodes must return what they receive.
-    pub fn echo(options: &Options, seed: Seed) -> Result<SingleObject, OptionError> {
-        let draw: Draw = |rng, _| {
-            let phrase = format!("Please echo {}", rng.random_range(0..PHRASES));
-            Invocation::new("echo").value(phrase)
-        };
-        SingleObject::new(draw, options, seed, &[])
-    }
-
-    /// Creates the workload for unique IDs, which nodes must generate.
-    pub fn ids(options: &Options, seed: Seed) -> Result<SingleObject, OptionError> {
-        SingleObject::new(|_, _| Invocation::new("generate"), options, seed, &[])
-    }
-
-    /// Creates the workload `broadcast`: nodes must pass elements on to all others.
-    pub fn broadcast(
-        options: &Options,
-        seed: Seed,
-        nodes: &[NodeId],
-    ) -> Result<SingleObject, OptionError> {
-        SingleObject::new(|rng, next| grow("broadcast", rng, next), options, seed, nodes)
-    }
-
-    /// Creates the workload `g-set`: elements are added to a set.
-    pub fn set(
-        options: &Options,
-        seed: Seed,
-        nodes: &[NodeId],
-    ) -> Result<SingleObject, OptionError> {
-        SingleObject::new(|rng, next| grow("add", rng, next), options, seed, nodes)
-    }
+/// Creates a workload with a single object, which must be the same on all these nodes in the end.
+pub(crate) fn workload(draw: Draw, options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(&[])?;
+    Ok(Box::new(SingleObject { draw, seed, nodes: nodes.to_vec() }))
 }
+
+/// Draws the operations of `echo`: nodes must return what they receive.
+pub(crate) const ECHO: Draw =
+    |rng, _| Invocation::new("echo").value(format!("Please echo {}", rng.random_range(0..PHRASES)));
+/// Draws the operations of `unique-ids`, which nodes must generate.
+pub(crate) const GENERATE: Draw = |_, _| Invocation::new("generate");
+/// Draws the operations of `broadcast`: nodes must pass elements on to all others.
+pub(crate) const BROADCAST: Draw = |rng, next| grow("broadcast", rng, next);
+/// Draws the operations of `g-set`: elements are added to a set.
+pub(crate) const ADD: Draw = |rng, next| grow("add", rng, next);
 
 /// Returns a read or an operation with the next element, with equal probability.
 fn grow(f: &str, rng: &mut ChaCha8Rng, next: &mut i64) -> Invocation {

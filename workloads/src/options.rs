@@ -57,7 +57,7 @@ pub enum OptionError {
     },
     /// The options contradict each other.
     #[error("{0}")]
-    Conflict(String),
+    Conflict(&'static str),
 }
 
 impl From<BTreeMap<String, String>> for Options {
@@ -83,11 +83,6 @@ impl Options {
             }
         }
         Ok(Options { given })
-    }
-
-    /// Returns the given options by name, for plans.
-    pub fn given(&self) -> &BTreeMap<String, String> {
-        &self.given
     }
 
     /// Returns an error if an option is not defined in `specs`.

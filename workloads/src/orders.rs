@@ -23,7 +23,7 @@ use quorate_checkers::recovery::still_open;
 use quorate_checkers::value::Value;
 use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::seed::Seed;
-use shop::{Shop, Weights};
+use shop::{Names, Shop, Weights};
 
 const CUSTOMERS: OptionSpec = OptionSpec::new("customers", "20", "customers in use at once");
 const ITEMS: OptionSpec = OptionSpec::new("items", "3", "items on sale at once");
@@ -42,48 +42,28 @@ const READ: OptionSpec = OptionSpec::new("read", "4", "weight of reads in the mi
 pub const OPTIONS: &[OptionSpec] =
     &[CUSTOMERS, ITEMS, ORDERS_PER_CUSTOMER, ORDERS_PER_ITEM, PLACE, CANCEL, READ];
 
-/// The parsed options of an orders workload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OrdersOptions {
-    customers: usize,
-    items: usize,
-    orders_per_customer: u64,
-    orders_per_item: u64,
-    weights: Weights,
-}
+/// The orders workload.
+#[derive(Debug)]
+pub struct Orders(Shop);
 
-impl OrdersOptions {
-    /// Parses the options. Those that are not given have their defaults from [`OPTIONS`].
-    pub fn from_options(options: &Options) -> Result<OrdersOptions, OptionError> {
+impl Orders {
+    /// Creates the workload.
+    pub fn new(options: &Options, seed: Seed) -> Result<Orders, OptionError> {
         options.expect_only(OPTIONS)?;
         let weight = |spec| options.weight(spec);
         let weights =
             Weights { place: weight(&PLACE)?, cancel: weight(&CANCEL)?, read: weight(&READ)? };
         if weights.place == 0 {
             let nothing = "the weight `place` is 0: there would be no orders to read or cancel";
-            return Err(OptionError::Conflict(nothing.to_owned()));
+            return Err(OptionError::Conflict(nothing));
         }
-        Ok(OrdersOptions {
-            customers: options.number(&CUSTOMERS, 1, 10_000)? as usize,
-            items: options.number(&ITEMS, 1, 10_000)? as usize,
-            orders_per_customer: options.number(&ORDERS_PER_CUSTOMER, 1, u64::MAX)?,
-            orders_per_item: options.number(&ORDERS_PER_ITEM, 1, u64::MAX)?,
-            weights,
-        })
-    }
-}
-
-/// The orders workload.
-#[derive(Debug)]
-pub struct Orders {
-    options: OrdersOptions,
-    seed: Seed,
-}
-
-impl Orders {
-    /// Creates the workload.
-    pub fn new(options: OrdersOptions, seed: Seed) -> Orders {
-        Orders { options, seed }
+        let names = |prefix, at_once, orders| {
+            let at_once = options.number(at_once, 1, 10_000)?;
+            options.number(orders, 1, u64::MAX).map(|orders| Names::new(prefix, at_once, orders))
+        };
+        let customers = names('c', &CUSTOMERS, &ORDERS_PER_CUSTOMER)?;
+        let items = names('i', &ITEMS, &ORDERS_PER_ITEM)?;
+        Ok(Orders(Shop::new(weights, customers, items, seed.stream("main"))))
     }
 }
 
@@ -114,7 +94,7 @@ impl Task for Drain {
 
 impl Workload for Orders {
     fn main(&mut self) -> Box<dyn Generator> {
-        ClientAssignment::new(Shop::new(self.options, self.seed.stream("main"))).boxed()
+        ClientAssignment::new(self.0.clone()).boxed()
     }
 
     fn finale(&mut self, _: &[Event]) -> FinalPhase {

@@ -63,15 +63,11 @@ impl Queue {
     }
 }
 
-fn name(queue: u64) -> String {
-    format!("q{queue}")
-}
-
 impl Workload for Queue {
     fn main(&mut self) -> Box<dyn Generator> {
         let (queues, mut rng, mut sent) = (self.queues, self.seed.stream("queue"), 0);
         from_fn(move |_| {
-            let key = name(rng.random_range(0..queues));
+            let key = format!("q{}", rng.random_range(0..queues));
             Some(if rng.random_ratio(1, 2) {
                 sent += 1;
                 Invocation::new("enqueue").key(key).value(sent)

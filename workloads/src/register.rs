@@ -95,8 +95,7 @@ impl Register {
         };
         let weights = [options.weight(&READ)?, options.weight(&WRITE)?, options.weight(&CAS)?];
         if weights == [0; 3] {
-            let all_zero = "the weights `read`, `write` and `cas` are all 0";
-            return Err(OptionError::Conflict(all_zero.to_owned()));
+            return Err(OptionError::Conflict("the weights `read`, `write` and `cas` are all 0"));
         }
         Ok(Register { bounds, roles: Roles { readers, weights }, seed, nodes: nodes.to_vec() })
     }

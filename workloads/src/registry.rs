@@ -1,22 +1,21 @@
 //! The table of all workloads. To add a workload, add its entry here.
 
-use crate::counter::{self, Counter, Steps};
+use crate::counter::{self, Steps};
 use crate::feed::{self, Feed};
 use crate::lock::{self, Lock};
 use crate::log::{self, Log};
-use crate::maelstrom::{SingleObject, WithoutFinalPhase};
+use crate::maelstrom::{self, WithoutFinalPhase};
 use crate::once::Once;
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::orders::{self, Orders, OrdersOptions};
+use crate::options::{OptionSpec, Options};
+use crate::orders::{self, Orders};
 use crate::queue::{self, Queue};
 use crate::register::{self, Register};
-use crate::session::{self, Session};
-use crate::set::{self, Set};
-use crate::txn::{
-    self, Bank, CausalReverse, ClosedPredicate, G2, LongFork, Monotonic, Random, Style, WriteSkew,
-};
+use crate::txn::bank::{self, Bank};
+use crate::txn::random::{self, Style};
+use crate::txn::{causal_reverse, closed_predicate, g2, long_fork, monotonic, write_skew};
 use crate::watch::{self, Watch};
-use crate::workload::{Check, Workload};
+use crate::workload::{Check, Constructed};
+use crate::{session, set};
 use quorate_checkers::checker;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::Model;
@@ -26,7 +25,7 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 
 /// Creates a workload from its options, the seed of its random choices, and the nodes.
-pub type Construct = fn(&Options, Seed, nodes: &[NodeId]) -> Result<Box<dyn Workload>, OptionError>;
+pub type Construct = fn(&Options, Seed, nodes: &[NodeId]) -> Constructed;
 
 /// A workload in the table.
 #[derive(Clone, Copy, Debug)]
@@ -52,47 +51,41 @@ pub const WORKLOADS: &[Entry] = &[
         api: "kv",
         about: "reads, writes and compare-and-set on several registers",
         options: register::OPTIONS,
-        checks: &[Check::Linearizable(ModelKind::Register), Check::By(&checker::STATS)],
+        checks: &[Check::Linearizable(ModelKind::Register), STATS],
         construct: |options, seed, nodes| Ok(Box::new(Register::new(options, seed, nodes)?)),
     },
     Entry {
         name: "append",
         api: "txn",
         about: "transactions that read lists and append to them",
-        options: txn::RANDOM_OPTIONS,
-        checks: &[Check::Transactions(Transactions::Append), Check::By(&checker::STATS)],
-        construct: |options, seed, nodes| {
-            Ok(Box::new(Random::new(Style::Append, options, seed, nodes)?))
-        },
+        options: random::OPTIONS,
+        checks: &[Check::Transactions(Transactions::Append), STATS],
+        construct: |options, seed, nodes| random::workload(Style::Append, options, seed, nodes),
     },
     Entry {
         name: "wr",
         api: "txn",
         about: "transactions that read and write registers",
-        options: txn::RANDOM_OPTIONS,
-        checks: &[Check::Transactions(Transactions::Register), Check::By(&checker::STATS)],
-        construct: |options, seed, nodes| {
-            Ok(Box::new(Random::new(Style::Wr, options, seed, nodes)?))
-        },
+        options: random::OPTIONS,
+        checks: &[Check::Transactions(Transactions::Register), STATS],
+        construct: |options, seed, nodes| random::workload(Style::Wr, options, seed, nodes),
     },
     Entry {
         name: "mini-txn",
         api: "txn",
         about: "transactions on at most two registers, which read each key before they write it",
-        options: txn::MINI_OPTIONS,
-        checks: &[Check::Transactions(Transactions::Register), Check::By(&checker::STATS)],
-        construct: |options, seed, nodes| {
-            Ok(Box::new(Random::new(Style::Mini, options, seed, nodes)?))
-        },
+        options: random::MINI_OPTIONS,
+        checks: &[Check::Transactions(Transactions::Register), STATS],
+        construct: |options, seed, nodes| random::workload(Style::Mini, options, seed, nodes),
     },
     Entry {
         name: "bank",
         api: "txn",
         about: "transfers between accounts, whose total must never change",
-        options: txn::BANK_OPTIONS,
+        options: bank::OPTIONS,
         checks: &[
             Check::At(&[Model::ConsistentView, Model::RepeatableRead], &checker::BANK),
-            Check::By(&checker::STATS),
+            STATS,
         ],
         construct: |options, seed, nodes| Ok(Box::new(Bank::new(options, seed, nodes)?)),
     },
@@ -101,72 +94,61 @@ pub const WORKLOADS: &[Entry] = &[
         api: "txn",
         about: "single writes, and reads of several keys, which must agree on the order of the \
                 writes",
-        options: txn::LONG_FORK_OPTIONS,
+        options: long_fork::OPTIONS,
         checks: &[
             Check::At(&[Model::SnapshotIsolation, Model::RepeatableRead], &checker::LONG_FORK),
             Check::Transactions(Transactions::Register),
-            Check::By(&checker::STATS),
+            STATS,
         ],
-        construct: |options, seed, nodes| Ok(Box::new(LongFork::new(options, seed, nodes)?)),
+        construct: long_fork::workload,
     },
     Entry {
         name: "write-skew",
         api: "txn",
         about: "pairs of transactions that each read what the other writes",
-        options: txn::WRITE_SKEW_OPTIONS,
-        checks: &[Check::Transactions(Transactions::Register), Check::By(&checker::STATS)],
-        construct: |options, _, nodes| Ok(Box::new(WriteSkew::new(options, nodes)?)),
+        options: write_skew::OPTIONS,
+        checks: &[Check::Transactions(Transactions::Register), STATS],
+        construct: write_skew::workload,
     },
     Entry {
         name: "g2",
         api: "txn",
         about: "pairs of conditional inserts, of which only one may succeed",
         options: &[],
-        checks: &[
-            Check::At(&[Model::UpdateSerializable], &checker::G2),
-            Check::By(&checker::STATS),
-        ],
-        construct: |options, _, nodes| Ok(Box::new(G2::new(options, nodes)?)),
+        checks: &[Check::At(&[Model::UpdateSerializable], &checker::G2), STATS],
+        construct: g2::workload,
     },
     Entry {
         name: "closed-predicate",
         api: "txn",
         about: "inserts and deletes of rows, and reads by key and by predicate",
-        options: txn::CLOSED_PREDICATE_OPTIONS,
-        checks: &[Check::Transactions(Transactions::ClosedPredicate), Check::By(&checker::STATS)],
-        construct: |options, seed, nodes| Ok(Box::new(ClosedPredicate::new(options, seed, nodes)?)),
+        options: closed_predicate::OPTIONS,
+        checks: &[Check::Transactions(Transactions::ClosedPredicate), STATS],
+        construct: closed_predicate::workload,
     },
     Entry {
         name: "causal-reverse",
         api: "txn",
         about: "inserts of rows, which must become visible in order",
-        options: txn::CAUSAL_REVERSE_OPTIONS,
-        checks: &[
-            Check::At(&[Model::StrongSnapshotIsolation], &checker::CAUSAL_REVERSE),
-            Check::By(&checker::STATS),
-        ],
-        construct: |options, seed, nodes| Ok(Box::new(CausalReverse::new(options, seed, nodes)?)),
+        options: causal_reverse::OPTIONS,
+        checks: &[Check::At(&[Model::StrongSnapshotIsolation], &checker::CAUSAL_REVERSE), STATS],
+        construct: causal_reverse::workload,
     },
     Entry {
         name: "monotonic",
         api: "txn",
         about: "counters that must never appear to decrease",
-        options: txn::MONOTONIC_OPTIONS,
-        checks: &[
-            Check::At(&[Model::StrongSnapshotIsolation], &checker::MONOTONIC),
-            Check::By(&checker::STATS),
-        ],
-        construct: |options, seed, nodes| Ok(Box::new(Monotonic::new(options, seed, nodes)?)),
+        options: monotonic::OPTIONS,
+        checks: &[Check::At(&[Model::StrongSnapshotIsolation], &checker::MONOTONIC), STATS],
+        construct: monotonic::workload,
     },
     Entry {
         name: "orders",
         api: "orders",
         about: "customers place, cancel and read orders for a few items",
         options: orders::OPTIONS,
-        checks: &[Check::By(&checker::ORDERS), Check::By(&checker::STATS)],
-        construct: |options, seed, _| {
-            Ok(Box::new(Orders::new(OrdersOptions::from_options(options)?, seed)))
-        },
+        checks: &[Check::By(&checker::ORDERS), STATS],
+        construct: |options, seed, _| Ok(Box::new(Orders::new(options, seed)?)),
     },
     SET,
     G_COUNTER,
@@ -177,7 +159,7 @@ pub const WORKLOADS: &[Entry] = &[
         api: "queue",
         about: "messages sent to queues, which must all be delivered at least once",
         options: queue::OPTIONS,
-        checks: &[Check::By(&checker::TOTAL_QUEUE), Check::By(&checker::STATS)],
+        checks: &[Check::By(&checker::TOTAL_QUEUE), STATS],
         construct: |options, seed, nodes| Ok(Box::new(Queue::new(options, seed, nodes)?)),
     },
     Entry {
@@ -185,7 +167,7 @@ pub const WORKLOADS: &[Entry] = &[
         api: "log",
         about: "messages appended to logs, which consumers must read in order and without gaps",
         options: log::OPTIONS,
-        checks: &[Check::By(&checker::LOG), Check::By(&checker::STATS)],
+        checks: &[Check::By(&checker::LOG), STATS],
         construct: |options, seed, nodes| Ok(Box::new(Log::new(options, seed, nodes)?)),
     },
     Entry {
@@ -193,7 +175,7 @@ pub const WORKLOADS: &[Entry] = &[
         api: "events",
         about: "events in an outbox or an event store, which readers must not skip",
         options: feed::OPTIONS,
-        checks: &[Check::By(&checker::FEED), Check::By(&checker::STATS)],
+        checks: &[Check::By(&checker::FEED), STATS],
         construct: |options, seed, nodes| Ok(Box::new(Feed::new(options, seed, nodes)?)),
     },
     Entry {
@@ -201,7 +183,7 @@ pub const WORKLOADS: &[Entry] = &[
         api: "events",
         about: "repeated requests with an idempotency key, which must take effect exactly once",
         options: &[],
-        checks: &[Check::By(&checker::EXACTLY_ONCE), Check::By(&checker::STATS)],
+        checks: &[Check::By(&checker::EXACTLY_ONCE), STATS],
         construct: |options, seed, nodes| Ok(Box::new(Once::new(options, seed, nodes)?)),
     },
     Entry {
@@ -209,7 +191,7 @@ pub const WORKLOADS: &[Entry] = &[
         api: "lock",
         about: "writes under a lock with a lease, which only one client may hold at a time",
         options: lock::OPTIONS,
-        checks: &[Check::By(&checker::LOCK), Check::By(&checker::STATS)],
+        checks: &[Check::By(&checker::LOCK), STATS],
         construct: |options, seed, nodes| Ok(Box::new(Lock::new(options, seed, nodes)?)),
     },
     Entry {
@@ -217,7 +199,7 @@ pub const WORKLOADS: &[Entry] = &[
         api: "watch",
         about: "watchers must see every change once, in order, and without gaps",
         options: watch::OPTIONS,
-        checks: &[Check::By(&checker::WATCH), Check::By(&checker::STATS)],
+        checks: &[Check::By(&checker::WATCH), STATS],
         construct: |options, seed, nodes| Ok(Box::new(Watch::new(options, seed, nodes)?)),
     },
     ECHO,
@@ -239,30 +221,32 @@ const ECHO: Entry = Entry {
     api: MAELSTROM,
     about: "nodes echo messages",
     options: &[],
-    checks: &[Check::By(&checker::ECHO), Check::By(&checker::STATS)],
-    construct: |options, seed, _| Ok(Box::new(SingleObject::echo(options, seed)?)),
+    checks: &[Check::By(&checker::ECHO), STATS],
+    construct: |options, seed, _| maelstrom::workload(maelstrom::ECHO, options, seed, &[]),
 };
 
 const UNIQUE_IDS: Entry = Entry {
     name: "unique-ids",
     about: "nodes generate unique identifiers",
-    checks: &[Check::By(&checker::UNIQUE_IDS), Check::By(&checker::STATS)],
-    construct: |options, seed, _| Ok(Box::new(SingleObject::ids(options, seed)?)),
+    checks: &[Check::By(&checker::UNIQUE_IDS), STATS],
+    construct: |options, seed, _| maelstrom::workload(maelstrom::GENERATE, options, seed, &[]),
     ..ECHO
 };
 
 const BROADCAST: Entry = Entry {
     name: "broadcast",
     about: "nodes forward messages, which must reach every node",
-    checks: &[Check::By(&checker::SET), CONVERGENCE, Check::By(&checker::STATS)],
-    construct: |options, seed, nodes| Ok(Box::new(SingleObject::broadcast(options, seed, nodes)?)),
+    checks: &[Check::By(&checker::SET), CONVERGENCE, STATS],
+    construct: |options, seed, nodes| {
+        maelstrom::workload(maelstrom::BROADCAST, options, seed, nodes)
+    },
     ..ECHO
 };
 
 const G_SET: Entry = Entry {
     name: "g-set",
     about: "adds to one set, which must reach every node",
-    construct: |options, seed, nodes| Ok(Box::new(SingleObject::set(options, seed, nodes)?)),
+    construct: |options, seed, nodes| maelstrom::workload(maelstrom::ADD, options, seed, nodes),
     ..BROADCAST
 };
 
@@ -270,7 +254,7 @@ const LIN_KV: Entry = Entry {
     name: "lin-kv",
     about: "reads, writes and compare-and-set on several registers",
     options: register::OPTIONS,
-    checks: &[Check::Linearizable(ModelKind::Register), Check::By(&checker::STATS)],
+    checks: &[Check::Linearizable(ModelKind::Register), STATS],
     construct: |options, seed, nodes| {
         let register = Register::new(options, seed, nodes)?;
         Ok(Box::new(WithoutFinalPhase(Box::new(register))))
@@ -281,10 +265,10 @@ const LIN_KV: Entry = Entry {
 const TXN_LIST_APPEND: Entry = Entry {
     name: "txn-list-append",
     about: "transactions that read lists and append to them",
-    options: txn::RANDOM_OPTIONS,
-    checks: &[Check::Transactions(Transactions::Append), Check::By(&checker::STATS)],
+    options: random::OPTIONS,
+    checks: &[Check::Transactions(Transactions::Append), STATS],
     construct: |options, seed, nodes| {
-        Ok(Box::new(WithoutFinalPhase(Box::new(Random::new(Style::Append, options, seed, nodes)?))))
+        Ok(Box::new(WithoutFinalPhase(random::workload(Style::Append, options, seed, nodes)?)))
     },
     ..ECHO
 };
@@ -292,13 +276,15 @@ const TXN_LIST_APPEND: Entry = Entry {
 const TXN_RW_REGISTER: Entry = Entry {
     name: "txn-rw-register",
     about: "transactions that read and write registers",
-    checks: &[Check::Transactions(Transactions::Register), Check::By(&checker::STATS)],
+    checks: &[Check::Transactions(Transactions::Register), STATS],
     construct: |options, seed, nodes| {
-        Ok(Box::new(WithoutFinalPhase(Box::new(Random::new(Style::Wr, options, seed, nodes)?))))
+        Ok(Box::new(WithoutFinalPhase(random::workload(Style::Wr, options, seed, nodes)?)))
     },
     ..TXN_LIST_APPEND
 };
 
+/// Checks that operations of each kind succeed.
+const STATS: Check = Check::By(&checker::STATS);
 /// Checks that all replicas converge.
 const CONVERGENCE: Check = Check::By(&checker::CONVERGENCE);
 
@@ -307,8 +293,8 @@ const SET: Entry = Entry {
     api: "kv",
     about: "adds to sets (with type=or-set also removes), which must reach every node",
     options: set::OPTIONS,
-    checks: &[Check::By(&checker::SET), CONVERGENCE, Check::By(&checker::STATS)],
-    construct: |options, seed, nodes| Ok(Box::new(Set::new(options, seed, nodes)?)),
+    checks: &[Check::By(&checker::SET), CONVERGENCE, STATS],
+    construct: set::workload,
 };
 
 const G_COUNTER: Entry = Entry {
@@ -316,16 +302,14 @@ const G_COUNTER: Entry = Entry {
     api: "kv",
     about: "increments of counters, whose exact sum must reach every node",
     options: counter::OPTIONS,
-    checks: &[Check::By(&checker::COUNTER), CONVERGENCE, Check::By(&checker::STATS)],
-    construct: |options, seed, nodes| Ok(Box::new(Counter::new(Steps::Up, options, seed, nodes)?)),
+    checks: &[Check::By(&checker::COUNTER), CONVERGENCE, STATS],
+    construct: |options, seed, nodes| counter::workload(Steps::Up, options, seed, nodes),
 };
 
 const PN_COUNTER: Entry = Entry {
     name: "pn-counter",
     about: "like g-counter, with decrements",
-    construct: |options, seed, nodes| {
-        Ok(Box::new(Counter::new(Steps::UpAndDown, options, seed, nodes)?))
-    },
+    construct: |options, seed, nodes| counter::workload(Steps::UpAndDown, options, seed, nodes),
     ..G_COUNTER
 };
 
@@ -334,8 +318,8 @@ const SESSION: Entry = Entry {
     api: "kv",
     about: "reads and writes of registers, with session tokens",
     options: session::OPTIONS,
-    checks: &[Check::By(&checker::SESSION), CONVERGENCE, Check::By(&checker::STATS)],
-    construct: |options, seed, nodes| Ok(Box::new(Session::new(options, seed, nodes)?)),
+    checks: &[Check::By(&checker::SESSION), CONVERGENCE, STATS],
+    construct: session::workload,
 };
 
 const KAFKA: Entry = Entry {

@@ -5,7 +5,6 @@ use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::{Invocation, nanos};
 use quorate_checkers::history::{Event, EventType, Nanos, Process};
 use quorate_checkers::value::Value;
-use quorate_targets::api::store::Request;
 use quorate_targets::node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,13 +12,6 @@ use std::time::Duration;
 /// The reads last at least this long, because messages in transit may still change a complete
 /// state.
 const LEAST: Duration = Duration::from_secs(3);
-
-/// Makes a read of the final phase return the state of a single replica.
-pub(crate) fn of_one(request: Request, finale: bool) -> Request {
-    let read_quorum =
-        if finale && request.op.is_read_only() { Some(1) } else { request.read_quorum };
-    Request { read_quorum, ..request }
-}
 
 /// Returns the final phase after a main phase with these events.
 pub(crate) fn converge(main: &[Event], nodes: &[NodeId]) -> FinalPhase {

@@ -6,17 +6,14 @@
 //! `type=or-set`, elements are also removed: only those whose add was acknowledged, once each,
 //! and they are never added again. So if a removed element returns, the store brought it back.
 
-use crate::finale::FinalPhase;
 use crate::generator::source::RoundRobin;
-use crate::generator::{Combine, Context, Generator, Invocation, Next};
+use crate::generator::{Context, Generator, Invocation, Next};
 use crate::options::{OptionError, OptionSpec, Options};
-use crate::replicas::{converge, of_one};
-use crate::store::{self, Object};
-use crate::workload::{Completion, Workload};
+use crate::store::{Object, Store};
+use crate::workload::Constructed;
 use quorate_checkers::history::{Event, EventType};
 use quorate_checkers::value::Value;
 use quorate_targets::api::store::SetKind;
-use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
@@ -36,70 +33,32 @@ pub const OPTIONS: &[OptionSpec] = &[TYPE, ADDS_PER_KEY, ADD, READ, REMOVE];
 /// The number of elements that are remembered for removal.
 const REMEMBERED_MAX: usize = 100;
 
-/// The set workload.
-#[derive(Debug)]
-pub struct Set {
-    kind: SetKind,
-    adds_per_key: u64,
-    weights: [u32; 3],
-    seed: Seed,
-    nodes: Vec<NodeId>,
-    /// Whether the final phase has begun, in which reads return the state of a single replica.
-    finale: bool,
-}
-
-impl Set {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Set, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let kind = options.choice(&TYPE, [("g-set", SetKind::GSet), ("or-set", SetKind::OrSet)])?;
-        let weight = |spec| options.weight(spec);
-        let remove = if kind == SetKind::OrSet { weight(&REMOVE)? } else { 0 };
-        let weights = [weight(&ADD)?, weight(&READ)?, remove];
-        if weights[0] == 0 {
-            let nothing = "the weight `add` is 0: there would be nothing to read";
-            return Err(OptionError::Conflict(nothing.to_owned()));
-        }
-        let adds_per_key = options.number(&ADDS_PER_KEY, 1, u64::MAX)?;
-        let nodes = nodes.to_vec();
-        Ok(Set { kind, adds_per_key, weights, seed, nodes, finale: false })
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let kind = options.choice(&TYPE, [("g-set", SetKind::GSet), ("or-set", SetKind::OrSet)])?;
+    let remove = if kind == SetKind::OrSet { options.weight(&REMOVE)? } else { 0 };
+    let weights = [options.weight(&ADD)?, options.weight(&READ)?, remove];
+    if weights[0] == 0 {
+        return Err(OptionError::Conflict("the weight `add` is 0: there would be nothing to read"));
     }
+    let load = Load {
+        adds_per_key: options.number(&ADDS_PER_KEY, 1, u64::MAX)?,
+        weights,
+        rng: seed.stream("main"),
+        added: 0,
+        turn: RoundRobin::default(),
+        removable: VecDeque::new(),
+    };
+    Ok(Box::new(Store::new(Object::Set(kind), load, nodes)))
 }
 
 fn key_name(number: u64) -> String {
     format!("s{number}")
 }
 
-impl Workload for Set {
-    fn main(&mut self) -> Box<dyn Generator> {
-        Load {
-            adds_per_key: self.adds_per_key,
-            weights: self.weights,
-            rng: self.seed.stream("main"),
-            added: 0,
-            turn: RoundRobin::default(),
-            removable: VecDeque::new(),
-        }
-        .boxed()
-    }
-
-    fn finale(&mut self, main: &[Event]) -> FinalPhase {
-        self.finale = true;
-        converge(main, &self.nodes)
-    }
-
-    fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        let request = store::encode(Object::Set(self.kind), invocation, session);
-        Request::Store(of_one(request, self.finale))
-    }
-
-    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        store::decode(Object::Set(self.kind), invocation, outcome)
-    }
-}
-
 /// The generator of the main phase, which never ends.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Load {
     adds_per_key: u64,
     weights: [u32; 3],
@@ -139,10 +98,8 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, _: &Context<'_>, allowed: &[usize]) -> Next {
-        match self.turn.take(allowed) {
-            Some(thread) => Next::Op { thread, invocation: self.draw() },
-            None => Next::Pending(None),
-        }
+        let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
+        Next::Op { thread, invocation: self.draw() }
     }
 
     fn update(&mut self, _: &Context<'_>, _: usize, event: &Event) {

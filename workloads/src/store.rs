@@ -1,5 +1,5 @@
-//! Converts operations on the sets, counters and registers of an eventually consistent store to
-//! requests, and their outcomes to completions.
+//! What the workloads of an eventually consistent store share: converts operations on its sets,
+//! counters and registers to requests, and their outcomes to completions.
 //!
 //! | object | operation | argument | result |
 //! |---|---|---|---|
@@ -13,16 +13,21 @@
 //! Outcomes and errors are those of [`crate::completion`]: a read without an answer is `fail`.
 
 use crate::completion::{error, mismatch, ok, unanswered, uncertain};
-use crate::generator::Invocation;
-use crate::workload::Completion;
+use crate::finale::FinalPhase;
+use crate::generator::{Combine, Generator, Invocation};
+use crate::replicas::converge;
+use crate::workload::{Completion, Workload};
+use quorate_checkers::history::Event;
 use quorate_checkers::value::Value;
 use quorate_targets::api::kv::Session;
 use quorate_targets::api::store::{Op, Request, Response, SetKind};
 use quorate_targets::api::{self, Outcome};
+use quorate_targets::node::NodeId;
+use std::collections::BTreeMap;
 
 /// The type of the objects that operations use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Object {
+pub(crate) enum Object {
     /// A set of this kind.
     Set(SetKind),
     /// A counter.
@@ -31,6 +36,30 @@ pub enum Object {
     Register,
 }
 
+/// A workload on objects of one type.
+pub(crate) struct Store<G> {
+    object: Object,
+    /// The generator of the main phase, before its first operation.
+    load: G,
+    nodes: Vec<NodeId>,
+    /// The latest session token of each client, if clients send them.
+    tokens: Option<BTreeMap<u64, String>>,
+    /// Whether the final phase has begun, in which reads return the state of a single replica.
+    is_final: bool,
+}
+
+impl<G> Store<G> {
+    pub(crate) fn new(object: Object, load: G, nodes: &[NodeId]) -> Self {
+        Store { object, load, nodes: nodes.to_vec(), tokens: None, is_final: false }
+    }
+
+    /// Sets whether clients send session tokens.
+    pub(crate) fn with_tokens(self, has_tokens: bool) -> Self {
+        Store { tokens: has_tokens.then(BTreeMap::new), ..self }
+    }
+}
+
+/// Converts an operation to one of the store. Unknown operations become reads.
 fn operation(object: Object, invocation: &Invocation) -> Op {
     let key = invocation.key_name();
     let value = || serde_json::Value::from(&invocation.value);
@@ -47,29 +76,51 @@ fn operation(object: Object, invocation: &Invocation) -> Op {
     }
 }
 
-/// Converts an operation to a request. Unknown operations become reads.
-pub fn encode(object: Object, invocation: &Invocation, session: Session) -> Request {
-    let op = operation(object, invocation);
-    Request { op, session: Some(session), token: None, read_quorum: None, write_quorum: None }
-}
+impl<G: Generator + Clone + 'static> Workload for Store<G> {
+    fn main(&mut self) -> Box<dyn Generator> {
+        self.load.clone().boxed()
+    }
 
-/// Converts the outcome of an operation to its completion.
-pub fn decode(object: Object, invocation: &Invocation, outcome: Outcome) -> Completion {
-    let reads = operation(object, invocation).is_read_only();
-    let uncertain = uncertain(reads);
-    let Outcome::Answered(api::Response::Store(response)) = outcome else {
-        return unanswered(invocation, uncertain, outcome);
-    };
-    match (object, reads, response) {
-        (Object::Register, true, Response::Value { value, .. }) => ok(value),
-        (Object::Set(_), true, Response::Elements { elements }) => {
-            ok(Value::list(elements.into_iter().map(Value::from).collect::<Vec<Value>>()))
+    fn finale(&mut self, main: &[Event]) -> FinalPhase {
+        self.is_final = true;
+        converge(main, &self.nodes)
+    }
+
+    fn encode(&self, invocation: &Invocation, session: Session) -> api::Request {
+        let op = operation(self.object, invocation);
+        let token = self
+            .tokens
+            .as_ref()
+            .map(|tokens| tokens.get(&session.client).cloned().unwrap_or_default());
+        let read_quorum = (self.is_final && op.is_read_only()).then_some(1);
+        let session = Some(session);
+        api::Request::Store(Request { op, session, token, read_quorum, write_quorum: None })
+    }
+
+    fn learn(&mut self, client: u64, outcome: &Outcome) {
+        if let Some(tokens) = &mut self.tokens
+            && let Outcome::Answered(api::Response::Store(response)) = outcome
+            && let Response::Value { token, .. } | Response::Done { token } = response
+        {
+            tokens.extend(token.clone().map(|token| (client, token)));
         }
-        (Object::Counter, true, Response::Count { count }) => ok(Value::Int(count)),
-        (_, false, Response::Done { .. }) => ok(invocation.value.clone()),
-        (_, _, Response::Error { definite, reason }) => {
-            error(invocation, uncertain, definite, reason)
+    }
+
+    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
+        let reads = operation(self.object, invocation).is_read_only();
+        let uncertain = uncertain(reads);
+        let Outcome::Answered(api::Response::Store(response)) = outcome else {
+            return unanswered(invocation, uncertain, outcome);
+        };
+        match (self.object, reads, response) {
+            (Object::Register, true, Response::Value { value, .. }) => ok(value),
+            (Object::Set(_), true, Response::Elements { elements }) => ok(elements),
+            (Object::Counter, true, Response::Count { count }) => ok(Value::Int(count)),
+            (_, false, Response::Done { .. }) => ok(invocation.value.clone()),
+            (_, _, Response::Error { definite, reason }) => {
+                error(invocation, uncertain, definite, reason)
+            }
+            _ => mismatch(invocation, uncertain),
         }
-        _ => mismatch(invocation, uncertain),
     }
 }

@@ -1,4 +1,5 @@
-//! Converts transactions to requests of the transactional API, and their outcomes to completions.
+//! What the workloads of transactions share: converts their operations to requests of the
+//! transactional API, and the outcomes to completions.
 //!
 //! The argument of a transaction is a list of micro-operations: `["r",k,null]`, `["w",k,v]`,
 //! `["append",k,v]`, ... The result is the same list with the values that were read. Most
@@ -8,37 +9,105 @@
 //! an answer, because they have no effect that could matter later. Errors are those of
 //! [`crate::completion`].
 
-mod bank;
-mod causal_reverse;
-mod closed_predicate;
-mod g2;
+pub(crate) mod bank;
+pub(crate) mod causal_reverse;
+pub(crate) mod closed_predicate;
+pub(crate) mod g2;
 pub(crate) mod keys;
-mod long_fork;
-mod monotonic;
-mod random;
-mod write_skew;
-
-pub use bank::{Bank, OPTIONS as BANK_OPTIONS};
-pub use causal_reverse::{CausalReverse, OPTIONS as CAUSAL_REVERSE_OPTIONS};
-pub use closed_predicate::{ClosedPredicate, OPTIONS as CLOSED_PREDICATE_OPTIONS};
-pub use g2::G2;
-pub use long_fork::{LongFork, OPTIONS as LONG_FORK_OPTIONS};
-pub use monotonic::{Monotonic, OPTIONS as MONOTONIC_OPTIONS};
-pub use random::{MINI_OPTIONS, OPTIONS as RANDOM_OPTIONS, Random, Style};
-pub use write_skew::{OPTIONS as WRITE_SKEW_OPTIONS, WriteSkew};
+pub(crate) mod long_fork;
+pub(crate) mod monotonic;
+pub(crate) mod random;
+pub(crate) mod write_skew;
 
 use crate::completion::{failed, mismatch, ok, unanswered, uncertain};
-use crate::generator::Invocation;
-use crate::workload::Completion;
-use quorate_checkers::history::EventType;
+use crate::finale::FinalPhase;
+use crate::generator::{Combine, Generator, Invocation, key_name};
+use crate::workload::{Completion, Workload};
+use quorate_checkers::history::{Event, EventType};
 use quorate_checkers::value::Value;
 use quorate_targets::api::kv::Session;
 use quorate_targets::api::txn::{Kind, MicroOp, Op, Request, Response};
 use quorate_targets::api::{self, Outcome};
+use quorate_targets::node::NodeId;
+
+/// A key that no transaction uses, because keys are small numbers.
+const UNUSED_KEY: i64 = 999_999_999;
+
+/// The name of a transaction that stays open before it writes.
+const SLOW: &str = "slow-txn";
+/// How long it stays open. At the default rate, 2,000 others commit meanwhile.
+const PAUSE_MS: u64 = 4000;
+
+/// A workload in which each operation is one transaction.
+struct Transactions<G, R> {
+    /// The generator of the main phase, before its first operation.
+    load: G,
+    /// Returns the reads of the final phase from the events of the main phase.
+    final_reads: R,
+    /// The nodes, each of which gets all final reads.
+    nodes: Vec<NodeId>,
+    probe: Invocation,
+    /// Returns the micro-operations that the target runs for an operation.
+    ops: fn(&Invocation) -> Vec<MicroOp>,
+    /// Returns the result of an operation from those of its micro-operations.
+    result: fn(&Invocation, Vec<MicroOp>) -> Value,
+}
+
+impl<G, R: Fn(&[Event]) -> Vec<Invocation>> Transactions<G, R> {
+    /// Creates a workload whose arguments are lists of micro-operations.
+    fn new(load: G, nodes: &[NodeId], final_reads: R) -> Self {
+        let probe = Invocation::new("txn").value(vec![read_value(UNUSED_KEY)]);
+        Transactions {
+            load,
+            final_reads,
+            nodes: nodes.to_vec(),
+            probe,
+            ops: micro_ops,
+            result: with_results,
+        }
+    }
+
+    /// Changes it to a workload whose operations name their object in the key.
+    fn with_keys(
+        self,
+        ops: fn(&Invocation) -> Vec<MicroOp>,
+        result: fn(&Invocation, Vec<MicroOp>) -> Value,
+    ) -> Self {
+        Transactions { probe: Invocation::new("read").key(UNUSED_KEY), ops, result, ..self }
+    }
+}
+
+impl<G, R> Workload for Transactions<G, R>
+where
+    G: Generator + Clone + 'static,
+    R: Fn(&[Event]) -> Vec<Invocation> + Send,
+{
+    fn main(&mut self) -> Box<dyn Generator> {
+        self.load.clone().boxed()
+    }
+
+    fn finale(&mut self, main: &[Event]) -> FinalPhase {
+        FinalPhase::at_each(&self.nodes, (self.final_reads)(main))
+    }
+
+    fn probe(&self) -> Invocation {
+        self.probe.clone()
+    }
+
+    fn encode(&self, invocation: &Invocation, session: Session) -> api::Request {
+        request(invocation, (self.ops)(invocation), session)
+    }
+
+    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
+        let ops = (self.ops)(invocation);
+        complete(invocation, &ops, outcome, |done| (self.result)(invocation, done))
+    }
+}
 
 /// Returns the request for a transaction.
-fn request(ops: Vec<MicroOp>, session: Session) -> api::Request {
-    api::Request::Txn(Request { op: Op::Txn { ops, pause_ms: 0 }, session: Some(session) })
+fn request(invocation: &Invocation, ops: Vec<MicroOp>, session: Session) -> api::Request {
+    let pause_ms = if invocation.f.as_str() == SLOW { PAUSE_MS } else { 0 };
+    api::Request::Txn(Request { op: Op::Txn { ops, pause_ms }, session: Some(session) })
 }
 
 fn micro_op(kind: Kind, key: impl Into<String>, value: impl Into<serde_json::Value>) -> MicroOp {
@@ -73,11 +142,6 @@ fn complete(
     }
 }
 
-/// Returns the name of a key in the target, where keys are strings: `7` becomes `"7"`.
-fn key_name(key: &Value) -> String {
-    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
-}
-
 /// Returns a read of `key` as in a history.
 fn read_value(key: impl Into<Value>) -> Value {
     Value::list([Value::str("r"), key.into(), Value::Null])
@@ -88,31 +152,29 @@ fn value_of(kind: &str, key: impl Into<Value>, value: impl Into<Value>) -> Value
     Value::list([Value::str(kind), key.into(), value.into()])
 }
 
-/// Converts an operation whose value is a list of micro-operations to a request. Omits items that
-/// are not micro-operations.
-pub fn encode(invocation: &Invocation, session: Session) -> api::Request {
-    request(micro_ops(&invocation.value), session)
+/// Returns the number that is the key of an operation.
+fn key_number(invocation: &Invocation) -> i64 {
+    invocation.key.as_ref().and_then(Value::as_int).unwrap_or(0)
 }
 
-/// Converts the outcome of such an operation to its completion.
-pub fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
-    complete(invocation, &micro_ops(&invocation.value), outcome, |done| {
-        let requested = invocation.value.as_list().unwrap_or_default();
-        let results = requested.iter().filter(|op| micro_op_of(op).is_some()).zip(done);
-        Value::List(results.map(|(requested, done)| with_result(requested, done)).collect())
-    })
-}
-
-/// Converts the outcome of an operation that reads the rows of a table or inserts one.
-fn decode_rows(invocation: &Invocation, ops: &[MicroOp], outcome: Outcome) -> Completion {
-    complete(invocation, ops, outcome, |mut done| match done.pop() {
+/// Returns the result of an operation that reads the rows of a table or inserts one.
+fn rows_or_argument(invocation: &Invocation, mut done: Vec<MicroOp>) -> Value {
+    match done.pop() {
         Some(MicroOp(Kind::Scan, _, rows)) => rows.into(),
         _ => invocation.value.clone(),
-    })
+    }
 }
 
-fn micro_ops(value: &Value) -> Vec<MicroOp> {
-    value.as_list().unwrap_or_default().iter().filter_map(micro_op_of).collect()
+/// Returns the micro-operations in the argument of an operation. Omits other items.
+fn micro_ops(invocation: &Invocation) -> Vec<MicroOp> {
+    invocation.value.as_list().unwrap_or_default().iter().filter_map(micro_op_of).collect()
+}
+
+/// Returns the micro-operations of an operation with the values that were read.
+fn with_results(invocation: &Invocation, done: Vec<MicroOp>) -> Value {
+    let requested = invocation.value.as_list().unwrap_or_default();
+    let results = requested.iter().filter(|op| micro_op_of(op).is_some()).zip(done);
+    Value::List(results.map(|(requested, done)| with_result(requested, done)).collect())
 }
 
 fn micro_op_of(value: &Value) -> Option<MicroOp> {
@@ -135,12 +197,4 @@ fn with_result(requested: &Value, done: MicroOp) -> Value {
         }
         _ => requested.clone(),
     }
-}
-
-/// A key that no transaction uses, because keys are small numbers.
-const UNUSED_KEY: i64 = 999_999_999;
-
-/// Returns a transaction that reads an unused key.
-fn probe(f: &str) -> Invocation {
-    Invocation::new(f).value(vec![read_value(UNUSED_KEY)])
 }

@@ -6,6 +6,7 @@ pub use crate::completion::Completion;
 use crate::finale::FinalPhase;
 use crate::generator::{Generator, Invocation};
 use crate::kv;
+use crate::options::OptionError;
 use quorate_checkers::checker::Checker;
 use quorate_checkers::history::Event;
 use quorate_checkers::linearizable::ModelKind;
@@ -26,6 +27,9 @@ pub enum Check {
     /// The same, if the target promises at least one of these models of transactions.
     At(&'static [Model], &'static Checker),
 }
+
+/// A new workload, or the reason why its options are invalid.
+pub type Constructed = Result<Box<dyn Workload>, OptionError>;
 
 /// A workload in use.
 pub trait Workload: Send {

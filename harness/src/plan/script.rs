@@ -106,7 +106,7 @@ impl Generator for ScriptGenerator {
         let begin = *self.begin.get_or_insert(context.time);
         let passed = context.time.0 - begin.0;
         let end = self.length.as_nanos() as u64;
-        if passed >= end || (self.rest.is_empty() && end == 0) {
+        if passed >= end {
             return Next::Done;
         }
         // The first operation that can start now, or else the first one that is not due yet.
@@ -115,15 +115,10 @@ impl Generator for ScriptGenerator {
             .rest
             .iter()
             .position(|next| next.at_ns > passed || allowed.binary_search(&next.thread).is_ok());
-        match place.map(|place| (place, self.rest[place].at_ns)) {
-            Some((place, at_ns)) if at_ns <= passed => match self.rest.remove(place) {
-                Some(TimedOperation { thread, operation, .. }) => {
-                    Next::Op { thread, invocation: operation.invocation() }
-                }
-                None => Next::Done,
-            },
-            Some((_, at_ns)) => Next::Pending(Some(Nanos(begin.0 + at_ns.min(end)))),
-            None => Next::Pending(Some(Nanos(begin.0 + end))),
+        let due = place.map_or(end, |place| self.rest[place].at_ns);
+        match place.filter(|_| due <= passed).and_then(|place| self.rest.remove(place)) {
+            Some(next) => Next::Op { thread: next.thread, invocation: next.operation.invocation() },
+            None => Next::Pending(Some(Nanos(begin.0 + due.min(end)))),
         }
     }
 

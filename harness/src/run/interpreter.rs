@@ -31,7 +31,7 @@ use quorate_checkers::protocol::NOT_STARTED;
 use quorate_checkers::value::Value;
 use quorate_targets::api::Outcome;
 use quorate_workloads::generator::stagger::gap_at_rate;
-use quorate_workloads::generator::{Combine, Context, Generator, Next};
+use quorate_workloads::generator::{Combine, Context, Generator, Next, after};
 use std::time::Duration;
 
 /// The longest wait of the loop, and the interval at which the observer is called.
@@ -252,9 +252,8 @@ impl<'a> Interpreter<'a> {
                 self.note(f, value)?;
             }
             WorldEvent::NodeDied { node, reason } => {
-                let node = Value::str(node.to_string());
-                let value = [("node".into(), node), ("reason".into(), Value::str(reason))];
-                self.note(NODE_DIED, Value::Map(value.into()))?;
+                let fields = [("node", node.to_string()), ("reason", reason)];
+                self.note(NODE_DIED, Value::object(fields))?;
             }
             WorldEvent::Stopped(value) => {
                 self.stopped = true;
@@ -319,8 +318,4 @@ impl<'a> Interpreter<'a> {
         }
         Ok(now)
     }
-}
-
-fn after(time: Nanos, duration: Duration) -> Nanos {
-    Nanos(time.0.saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
 }

@@ -1,14 +1,14 @@
 //! Prepares the database with one operation before the load begins.
 
 use super::source::RoundRobin;
-use super::{Context, Generator, Invocation, Next, nanos};
+use super::{Context, Generator, Invocation, Next, after};
 use quorate_checkers::history::{Event, EventType, Nanos};
 use std::time::Duration;
 
 /// The generator that [`opening`] returns.
 pub struct Opening<G> {
     operation: Invocation,
-    gap: u64,
+    gap: Duration,
     due: Option<Nanos>,
     turn: RoundRobin,
     /// Whether an attempt is in flight.
@@ -20,7 +20,7 @@ pub struct Opening<G> {
 /// Repeats an operation until it succeeds, then runs `load`. There is one attempt at a time, and
 /// they begin at least `gap` apart. A late attempt does not delay later ones, which catch up.
 pub fn opening<G: Generator>(operation: Invocation, gap: Duration, load: G) -> Opening<G> {
-    let (turn, gap) = (RoundRobin::default(), nanos(gap));
+    let turn = RoundRobin::default();
     Opening { operation, gap, due: None, turn, is_running: false, is_open: false, load }
 }
 
@@ -37,7 +37,7 @@ impl<G: Generator> Generator for Opening<G> {
             return Next::Pending(None);
         }
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
-        self.due = Some(Nanos(due.0.saturating_add(self.gap)));
+        self.due = Some(after(due, self.gap));
         Next::Op { thread, invocation: self.operation.clone() }
     }
 

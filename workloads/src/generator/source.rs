@@ -24,7 +24,7 @@ impl RoundRobin {
 }
 
 /// A source that calls a function for each operation; see [`from_fn`].
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct FromFn<F> {
     make: F,
     turn: RoundRobin,
@@ -50,41 +50,16 @@ where
         if self.done {
             return Next::Done;
         }
-        if allowed.is_empty() {
-            return Next::Pending(None);
-        }
-        let Some(invocation) = (self.make)(context) else {
-            self.done = true;
-            return Next::Done;
-        };
-        match self.turn.take(allowed) {
-            Some(thread) => Next::Op { thread, invocation },
-            None => Next::Pending(None),
-        }
+        let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
+        let invocation = (self.make)(context);
+        self.done = invocation.is_none();
+        invocation.map_or(Next::Done, |invocation| Next::Op { thread, invocation })
     }
 
     fn update(&mut self, _: &Context<'_>, _: usize, _: &Event) {}
-}
-
-/// A source that repeats an operation; see [`repeat`].
-#[derive(Clone, Debug)]
-pub struct Repeat {
-    invocation: Invocation,
-    turn: RoundRobin,
 }
 
 /// Repeats the same operation forever.
-pub fn repeat(invocation: Invocation) -> Repeat {
-    Repeat { invocation, turn: RoundRobin::default() }
-}
-
-impl Generator for Repeat {
-    fn next(&mut self, _: &Context<'_>, allowed: &[usize]) -> Next {
-        match self.turn.take(allowed) {
-            Some(thread) => Next::Op { thread, invocation: self.invocation.clone() },
-            None => Next::Pending(None),
-        }
-    }
-
-    fn update(&mut self, _: &Context<'_>, _: usize, _: &Event) {}
+pub fn repeat(invocation: Invocation) -> impl Generator + Clone {
+    from_fn(move |_| Some(invocation.clone()))
 }

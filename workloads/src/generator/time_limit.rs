@@ -1,6 +1,6 @@
 //! Ends a generator after a duration.
 
-use super::{Context, Generator, Next, earlier, nanos};
+use super::{Context, Generator, Next, after, earlier};
 use quorate_checkers::history::{Event, Nanos};
 use std::time::Duration;
 
@@ -8,27 +8,26 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct TimeLimit<G> {
     generator: G,
-    length: u64,
+    length: Duration,
     end: Option<Nanos>,
 }
 
 impl<G> TimeLimit<G> {
     pub(super) fn new(generator: G, length: Duration) -> Self {
-        TimeLimit { generator, length: nanos(length), end: None }
+        TimeLimit { generator, length, end: None }
     }
 }
 
 impl<G: Generator> Generator for TimeLimit<G> {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
-        if self.length == 0 || self.end.is_some_and(|end| context.time >= end) {
+        if self.length.is_zero() || self.end.is_some_and(|end| context.time >= end) {
             return Next::Done;
         }
         match self.generator.next(context, allowed) {
             // Ask again at the end, to return `Done`.
             Next::Pending(at) => Next::Pending(earlier(at, self.end)),
             op @ Next::Op { .. } => {
-                let end = Nanos(context.time.0.saturating_add(self.length));
-                self.end.get_or_insert(end);
+                self.end.get_or_insert(after(context.time, self.length));
                 op
             }
             Next::Done => Next::Done,

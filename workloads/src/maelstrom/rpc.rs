@@ -3,7 +3,7 @@
 //! Operations with an unknown outcome are `info`, except reads, which are `fail`. The protocol
 //! defines which errors are definite. It uses numbers as the keys of registers: `k7` becomes 7.
 
-use crate::answer::is_same;
+use crate::answer::are_same;
 use crate::completion::{failed, ok, uncertain};
 use crate::generator::Invocation;
 use crate::kv;
@@ -120,8 +120,7 @@ impl Rpc {
     /// Returns the body of the request, with this message number.
     pub fn body(&self, msg_id: u64) -> Value {
         let head = [("type", self.kind.into()), ("msg_id", msg_id.into())];
-        let fields = head.into_iter().chain(self.fields.iter().cloned());
-        Value::Map(fields.map(|(name, value)| (Value::str(name), value)).collect())
+        Value::object(head.into_iter().chain(self.fields.iter().cloned()))
     }
 
     /// Converts the reply to the completion of the operation.
@@ -185,7 +184,7 @@ impl Rpc {
             },
             Form::Transaction => {
                 let done = field("txn")?;
-                let fits = answers(&invocation.value, done);
+                let fits = are_same(&invocation.value, done);
                 let wanted = || "the requested operations in `txn`, in the same order";
                 if fits { Ok(with_nothing(done)) } else { Err(wanted().to_owned()) }
             }
@@ -217,30 +216,17 @@ impl Rpc {
                 return ok(Value::Null);
             }
             ("cas", Some(KEY_DOES_NOT_EXIST)) => {
-                return failed(invocation, EventType::Fail, kv::PRECONDITION_FAILED, ());
+                return kv::precondition_failed(invocation, Some(Value::Null));
             }
-            // The protocol does not return the value that was found. A second element in this
-            // error would be taken for that value.
-            ("cas", Some(PRECONDITION_FAILED)) => {
-                let error = Some(Value::list([Value::str(kv::PRECONDITION_FAILED)]));
-                return Completion {
-                    kind: EventType::Fail,
-                    value: invocation.value.clone(),
-                    error,
-                };
-            }
+            // The protocol does not return the value that was found.
+            ("cas", Some(PRECONDITION_FAILED)) => return kv::precondition_failed(invocation, None),
             _ => {}
         }
         let (name, definite) =
             known.map_or(("unknown-error", false), |(_, name, sure)| (*name, *sure));
         let kind = if definite { EventType::Fail } else { uncertain };
-        let text = reply.get("text").map_or_else(
-            || reply.to_string(),
-            |text| match text.as_str() {
-                Some(text) => text.to_owned(),
-                None => text.to_string(),
-            },
-        );
+        let text = reply.get("text").unwrap_or(reply);
+        let text = text.as_str().map_or_else(|| text.to_string(), str::to_owned);
         failed(invocation, kind, name, text)
     }
 }
@@ -263,13 +249,6 @@ fn messages(value: &Value) -> Option<Value> {
     };
     let lists = if value.is_null() { &[] } else { value.as_map()? };
     Some(Value::Map(lists.iter().map(list).collect::<Option<_>>()?))
-}
-
-/// Checks that the operations are the requested ones. Reads may have any result.
-fn answers(requested: &Value, done: &Value) -> bool {
-    let (Some(requested), Some(done)) = (requested.as_list(), done.as_list()) else { return false };
-    requested.len() == done.len()
-        && requested.iter().zip(done).all(|(requested, done)| is_same(requested, done))
 }
 
 /// Replaces 0 by `null` in the results of reads. No workload writes 0, and some languages return

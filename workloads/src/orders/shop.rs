@@ -1,8 +1,8 @@
 //! Draws random operations for the clients of a shop.
 
-use super::{OrdersOptions, calls};
+use super::calls;
 use crate::generator::Invocation;
-use quorate_checkers::value::{Name, Value};
+use quorate_checkers::value::Value;
 use quorate_targets::saga;
 use quorate_targets::saga::ledger::NOWHERE;
 use rand::RngExt;
@@ -32,16 +32,18 @@ pub(super) struct Weights {
 }
 
 /// The names in use. Each is replaced after `most` orders.
-#[derive(Debug)]
-struct Names {
+#[derive(Clone, Debug)]
+pub(super) struct Names {
     prefix: char,
     most: u64,
+    /// The highest number of a name.
     made: u64,
-    current: Vec<(String, u64)>,
+    /// The number of each name in use, and its orders so far.
+    current: Vec<(u64, u64)>,
 }
 
 /// Draws operations without end.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Shop {
     weights: Weights,
     rng: ChaCha8Rng,
@@ -49,50 +51,30 @@ pub(super) struct Shop {
     items: Names,
     orders: u64,
     recent: VecDeque<String>,
-    f: [Name; 5],
 }
 
 impl Names {
-    fn new(prefix: char, at_once: usize, most: u64) -> Names {
-        let mut names = Names { prefix, most, made: 0, current: Vec::new() };
-        for _ in 0..at_once {
-            let fresh = names.fresh();
-            names.current.push((fresh, 0));
+    pub(super) fn new(prefix: char, at_once: u64, most: u64) -> Names {
+        let current = (1..=at_once).map(|number| (number, 0)).collect();
+        Names { prefix, most, made: at_once, current }
+    }
+
+    /// Returns a random name, and counts this many orders for it.
+    fn draw(&mut self, rng: &mut ChaCha8Rng, orders: u64) -> String {
+        let place = rng.random_range(0..self.current.len());
+        let (number, before) = self.current[place];
+        self.current[place].1 += orders;
+        if before + orders >= self.most {
+            self.made += 1;
+            self.current[place] = (self.made, 0);
         }
-        names
-    }
-
-    fn fresh(&mut self) -> String {
-        self.made += 1;
-        format!("{}{}", self.prefix, self.made)
-    }
-
-    fn draw(&self, rng: &mut ChaCha8Rng) -> usize {
-        rng.random_range(0..self.current.len())
-    }
-
-    /// Returns the name at `place` and counts an order for it.
-    fn use_up(&mut self, place: usize) -> String {
-        let name = self.current[place].0.clone();
-        self.current[place].1 += 1;
-        if self.current[place].1 >= self.most {
-            self.current[place] = (self.fresh(), 0);
-        }
-        name
+        format!("{}{number}", self.prefix)
     }
 }
 
 impl Shop {
-    pub(super) fn new(options: OrdersOptions, rng: ChaCha8Rng) -> Shop {
-        Shop {
-            weights: options.weights,
-            rng,
-            customers: Names::new('c', options.customers, options.orders_per_customer),
-            items: Names::new('i', options.items, options.orders_per_item),
-            orders: 0,
-            recent: VecDeque::new(),
-            f: ["place", "cancel", "read", "balance", "stock"].map(Name::from),
-        }
+    pub(super) fn new(weights: Weights, customers: Names, items: Names, rng: ChaCha8Rng) -> Shop {
+        Shop { weights, rng, customers, items, orders: 0, recent: VecDeque::new() }
     }
 
     /// Returns the next operation for these services; by default for any.
@@ -120,13 +102,9 @@ impl Shop {
 
     fn account(&mut self) -> Invocation {
         if self.rng.random_ratio(1, 2) {
-            let customer = self.customers.draw(&mut self.rng);
-            let name = self.customers.current[customer].0.clone();
-            Invocation::new(self.f[3].clone()).key(name).at(saga::PAYMENTS)
+            Invocation::new("balance").key(self.customers.draw(&mut self.rng, 0)).at(saga::PAYMENTS)
         } else {
-            let item = self.items.draw(&mut self.rng);
-            let name = self.items.current[item].0.clone();
-            Invocation::new(self.f[4].clone()).key(name).at(saga::INVENTORY)
+            Invocation::new("stock").key(self.items.draw(&mut self.rng, 0)).at(saga::INVENTORY)
         }
     }
 
@@ -141,16 +119,15 @@ impl Shop {
         let nearest = self.rng.random_range(0..self.recent.len());
         let place_in_recent = self.rng.random_range(0..=nearest);
         let order = self.recent[place_in_recent].clone();
-        let f = if drawn < 2 * (place + cancel) { 1 } else { 2 };
-        Invocation::new(self.f[f].clone()).key(order).at(node)
+        let f = if drawn < 2 * (place + cancel) { "cancel" } else { "read" };
+        Invocation::new(f).key(order).at(node)
     }
 
     fn place(&mut self) -> Invocation {
         self.orders += 1;
         let order = format!("o{}", self.orders);
-        let customer = self.customers.draw(&mut self.rng);
-        let item = self.items.draw(&mut self.rng);
-        let (customer, item) = (self.customers.use_up(customer), self.items.use_up(item));
+        let customer = self.customers.draw(&mut self.rng, 1);
+        let item = self.items.draw(&mut self.rng, 1);
         let quantity = self.rng.random_range(1..=3);
         let amount = self.rng.random_range(5..=30);
         let has_no_address = self.rng.random_ratio(1, NO_ADDRESS_ONE_IN);
@@ -164,7 +141,6 @@ impl Shop {
             ("amount", Value::Int(amount)),
             ("address", Value::str(address)),
         ];
-        let fields = fields.map(|(name, value)| (Value::str(name), value));
-        Invocation::new(self.f[0].clone()).key(order).value(Value::Map(fields.into()))
+        Invocation::new("place").key(order).value(Value::object(fields))
     }
 }

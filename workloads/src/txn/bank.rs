@@ -40,14 +40,14 @@ const NEGATIVE: OptionSpec =
     OptionSpec::new("negative-balances", "no", "whether balances may be negative: yes or no");
 
 /// The options of this workload.
-pub const OPTIONS: &[OptionSpec] = &[ACCOUNTS, TOTAL, MAX_TRANSFER, NEGATIVE];
+pub(crate) const OPTIONS: &[OptionSpec] = &[ACCOUNTS, TOTAL, MAX_TRANSFER, NEGATIVE];
 
 /// The time between two attempts to open the accounts.
 const OPENING_EVERY: Duration = Duration::from_millis(100);
 
 /// The bank workload.
 #[derive(Debug)]
-pub struct Bank {
+pub(crate) struct Bank {
     accounts: i64,
     total: i64,
     transfer_max: i64,
@@ -58,7 +58,11 @@ pub struct Bank {
 
 impl Bank {
     /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Bank, OptionError> {
+    pub(crate) fn new(
+        options: &Options,
+        seed: Seed,
+        nodes: &[NodeId],
+    ) -> Result<Bank, OptionError> {
         options.expect_only(OPTIONS)?;
         Ok(Bank {
             accounts: options.number(&ACCOUNTS, 2, 10_000)? as i64,
@@ -76,7 +80,7 @@ impl Bank {
             ("accounts", Value::Int(self.accounts)),
             ("negative", Value::Bool(self.negative)),
         ];
-        Invocation::new("open").value(map(fields))
+        Invocation::new("open").value(Value::object(fields))
     }
 
     /// Returns the steps of the transaction for an operation. `Init` writes a key unless it exists,
@@ -108,10 +112,6 @@ fn name(account: i64) -> String {
     format!("account-{account}")
 }
 
-fn map<const N: usize>(fields: [(&str, Value); N]) -> Value {
-    Value::Map(fields.into_iter().map(|(name, value)| (Value::str(name), value)).collect())
-}
-
 impl Workload for Bank {
     fn main(&mut self) -> Box<dyn Generator> {
         let (accounts, most) = (self.accounts, self.transfer_max);
@@ -122,8 +122,7 @@ impl Workload for Bank {
             let to = (from + rng.random_range(1..accounts)) % accounts;
             let amount = rng.random_range(1..=most);
             let fields = [("from", from), ("to", to), ("amount", amount)];
-            let value = map(fields.map(|(name, number)| (name, Value::Int(number))));
-            Some(Invocation::new("transfer").value(value))
+            Some(Invocation::new("transfer").value(Value::object(fields)))
         });
         let reads = repeat(Invocation::new("read"));
         let main = mix(self.seed, vec![reads.boxed(), transfers.boxed()]);
@@ -150,7 +149,7 @@ impl Workload for Bank {
     }
 
     fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        request(self.ops(invocation), session)
+        request(invocation, self.ops(invocation), session)
     }
 
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {

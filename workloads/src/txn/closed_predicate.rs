@@ -15,17 +15,14 @@
 //! order. The number of rows is fixed and small: once all are used, transactions only read and
 //! delete.
 
-use super::{complete, key_name, micro_op, probe, read_value, request, value_of};
-use crate::finale::FinalPhase;
+use super::{Transactions, micro_op, read_value, value_of};
 use crate::generator::source::from_fn;
-use crate::generator::{Combine, Context, Generator, Invocation};
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
-use quorate_checkers::history::Event;
+use crate::generator::{Invocation, key_name};
+use crate::options::{OptionSpec, Options};
+use crate::workload::Constructed;
 use quorate_checkers::transactions::Predicate;
-use quorate_checkers::value::{Name, Value};
+use quorate_checkers::value::Value;
 use quorate_targets::api::txn::{Kind, MicroOp};
-use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
@@ -34,7 +31,7 @@ use rand_chacha::ChaCha8Rng;
 const ROWS: OptionSpec = OptionSpec::new("rows", "500", "total number of rows");
 
 /// The options of this workload.
-pub const OPTIONS: &[OptionSpec] = &[ROWS];
+pub(crate) const OPTIONS: &[OptionSpec] = &[ROWS];
 
 /// The number of different values. Each belongs to a few rows.
 const VALUES: i64 = 40;
@@ -42,25 +39,26 @@ const VALUES: i64 = 40;
 /// The prefix of the rows' keys in the target.
 const PREFIX: &str = "row/";
 
-/// The closed predicate workload.
-#[derive(Debug)]
-pub struct ClosedPredicate {
-    rows: i64,
-    seed: Seed,
-    nodes: Vec<NodeId>,
-}
-
-impl ClosedPredicate {
-    /// Creates the workload for these nodes.
-    pub fn new(
-        options: &Options,
-        seed: Seed,
-        nodes: &[NodeId],
-    ) -> Result<ClosedPredicate, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let rows = options.number(&ROWS, 1, 5_000)? as i64;
-        Ok(ClosedPredicate { rows, seed, nodes: nodes.to_vec() })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let rows = options.number(&ROWS, 1, 5_000)? as i64;
+    let (mut rng, mut fresh) = (seed.stream("closed-predicate"), 0);
+    // Whether each row was deleted, which happens only once.
+    let mut gone = vec![false; rows as usize];
+    let load = from_fn(move |_| {
+        let mut ops = transaction(&mut rng, &mut fresh, rows);
+        ops.retain(|op| match op.as_list() {
+            Some([kind, Value::Int(row), _]) if kind.as_str() == Some("delete") => {
+                !std::mem::replace(&mut gone[*row as usize], true)
+            }
+            _ => true,
+        });
+        Some(Invocation::new("txn").value(ops))
+    });
+    let read_all = Invocation::new("txn").value([value_of("rp", true, ())]);
+    let workload = Transactions::new(load, nodes, move |_| vec![read_all.clone()]);
+    Ok(Box::new(Transactions { ops, result, ..workload }))
 }
 
 /// Returns a read by a random predicate that matches `value`.
@@ -128,45 +126,7 @@ fn ops(invocation: &Invocation) -> Vec<MicroOp> {
     invocation.value.as_list().unwrap_or_default().iter().filter_map(encoded).collect()
 }
 
-impl Workload for ClosedPredicate {
-    fn main(&mut self) -> Box<dyn Generator> {
-        let (name, last) = (Name::from("txn"), self.rows);
-        let mut rng = self.seed.stream("closed-predicate");
-        // Whether each row was deleted, which happens only once.
-        let mut gone = vec![false; last as usize];
-        let mut fresh = 0;
-        let op = move |_: &Context<'_>| {
-            let mut ops = transaction(&mut rng, &mut fresh, last);
-            ops.retain(|op| match op.as_list() {
-                Some([kind, Value::Int(row), _]) if kind.as_str() == Some("delete") => {
-                    !std::mem::replace(&mut gone[*row as usize], true)
-                }
-                _ => true,
-            });
-            Some(Invocation::new(name.clone()).value(ops))
-        };
-        from_fn(op).boxed()
-    }
-
-    fn finale(&mut self, _: &[Event]) -> FinalPhase {
-        let all = Value::list([Value::str("rp"), true.into(), Value::Null]);
-        FinalPhase::at_each(&self.nodes, [Invocation::new("txn").value(vec![all])])
-    }
-
-    fn probe(&self) -> Invocation {
-        probe("txn")
-    }
-
-    fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        request(ops(invocation), session)
-    }
-
-    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        complete(invocation, &ops(invocation), outcome, |done| {
-            let requested = invocation.value.as_list().unwrap_or_default();
-            Value::List(
-                requested.iter().zip(done).map(|(item, done)| decoded(item, done)).collect(),
-            )
-        })
-    }
+fn result(invocation: &Invocation, done: Vec<MicroOp>) -> Value {
+    let requested = invocation.value.as_list().unwrap_or_default();
+    Value::List(requested.iter().zip(done).map(|(item, done)| decoded(item, done)).collect())
 }

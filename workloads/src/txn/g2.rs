@@ -9,35 +9,27 @@
 //! The two insertions of a group are concurrent. Each checks whether the group has any row, and
 //! inserts its own if not. In every serial order, one of them finds the row of the other.
 
-use super::{UNUSED_KEY, decode_rows, micro_op, request};
-use crate::finale::FinalPhase;
+use super::{Transactions, key_number, micro_op, rows_or_argument};
+use crate::generator::Invocation;
 use crate::generator::source::from_fn;
-use crate::generator::{Combine, Context, Generator, Invocation};
-use crate::options::{OptionError, Options};
-use crate::workload::{Completion, Workload};
-use quorate_checkers::history::Event;
-use quorate_checkers::value::{Name, Value};
+use crate::options::Options;
+use crate::workload::Constructed;
 use quorate_targets::api::txn::{Kind, MicroOp};
-use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::node::NodeId;
+use quorate_targets::seed::Seed;
 
-/// The G2 workload.
-#[derive(Debug)]
-pub struct G2 {
-    nodes: Vec<NodeId>,
-}
-
-impl G2 {
-    /// Creates the workload for these nodes. There are no options.
-    pub fn new(options: &Options, nodes: &[NodeId]) -> Result<G2, OptionError> {
-        options.expect_only(&[])?;
-        Ok(G2 { nodes: nodes.to_vec() })
-    }
+/// Creates the workload for these nodes. There are no options.
+pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(&[])?;
+    let mut rows = 0_i64..;
+    let load =
+        from_fn(move |_| rows.next().map(|row| Invocation::new("insert").key(row / 2).value(row)));
+    let workload = Transactions::new(load, nodes, |_| vec![Invocation::new("read").key(0)]);
+    Ok(Box::new(workload.with_keys(ops, rows_or_argument)))
 }
 
 fn ops(invocation: &Invocation) -> Vec<MicroOp> {
-    let group = invocation.key.as_ref().and_then(Value::as_int).unwrap_or(0);
-    let rows = format!("group-{group}/");
+    let rows = format!("group-{}/", key_number(invocation));
     let nothing = serde_json::Value::Null;
     match (&*invocation.f, invocation.value.as_int()) {
         ("insert", Some(row)) => {
@@ -45,34 +37,5 @@ fn ops(invocation: &Invocation) -> Vec<MicroOp> {
             vec![micro_op(Kind::None, rows, nothing), insert]
         }
         _ => vec![micro_op(Kind::Scan, rows, nothing)],
-    }
-}
-
-impl Workload for G2 {
-    fn main(&mut self) -> Box<dyn Generator> {
-        let name = Name::from("insert");
-        let mut fresh = 0i64;
-        let insert = move |_: &Context<'_>| {
-            let invocation = Invocation::new(name.clone()).key(fresh / 2).value(fresh);
-            fresh += 1;
-            Some(invocation)
-        };
-        from_fn(insert).boxed()
-    }
-
-    fn finale(&mut self, _: &[Event]) -> FinalPhase {
-        FinalPhase::at_each(&self.nodes, [Invocation::new("read").key(0)])
-    }
-
-    fn probe(&self) -> Invocation {
-        Invocation::new("read").key(UNUSED_KEY)
-    }
-
-    fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        request(ops(invocation), session)
-    }
-
-    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        decode_rows(invocation, &ops(invocation), outcome)
     }
 }

@@ -11,15 +11,13 @@
 //! In the final phase every key is read on every node, several keys per transaction.
 
 use super::keys::{KEY_COUNT, KEY_DIST, KEY_DIST_BASE, KeyOptions, Keys, MAX_WRITES_PER_KEY};
-use super::{decode, encode, probe, read_value, value_of};
-use crate::finale::FinalPhase;
+use super::{Transactions, read_value, value_of};
+use crate::generator::Invocation;
 use crate::generator::source::from_fn;
-use crate::generator::{Combine, Context, Generator, Invocation};
 use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
+use crate::workload::Constructed;
 use quorate_checkers::history::Event;
-use quorate_checkers::value::{Name, Value};
-use quorate_targets::api::{Outcome, Request, kv::Session};
+use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
@@ -32,18 +30,19 @@ const MAX_TXN_LENGTH: OptionSpec =
     OptionSpec::new("max-txn-length", "4", "maximum operations per transaction");
 
 /// The options of `append` and `wr`.
-pub const OPTIONS: &[OptionSpec] =
+pub(crate) const OPTIONS: &[OptionSpec] =
     &[KEY_DIST, KEY_DIST_BASE, KEY_COUNT, MAX_WRITES_PER_KEY, MIN_TXN_LENGTH, MAX_TXN_LENGTH];
 
 /// The options of `mini-txn`, whose transactions have a fixed length.
-pub const MINI_OPTIONS: &[OptionSpec] = &[KEY_DIST, KEY_DIST_BASE, KEY_COUNT, MAX_WRITES_PER_KEY];
+pub(crate) const MINI_OPTIONS: &[OptionSpec] =
+    &[KEY_DIST, KEY_DIST_BASE, KEY_COUNT, MAX_WRITES_PER_KEY];
 
 /// The number of keys that a transaction of the final phase reads.
 const FINAL_READS: usize = 8;
 
 /// The kind of the transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Style {
+pub(crate) enum Style {
     /// Reads of lists and appends to them.
     Append,
     /// Reads and writes of registers.
@@ -52,39 +51,33 @@ pub enum Style {
     Mini,
 }
 
-/// A workload of random transactions.
-#[derive(Debug)]
-pub struct Random {
+/// Creates a workload of random transactions for these nodes.
+pub(crate) fn workload(
     style: Style,
-    lengths: (u64, u64),
+    options: &Options,
     seed: Seed,
-    nodes: Vec<NodeId>,
-    keys: KeyOptions,
-}
-
-impl Random {
-    /// Creates the workload for these nodes.
-    pub fn new(
-        style: Style,
-        options: &Options,
-        seed: Seed,
-        nodes: &[NodeId],
-    ) -> Result<Random, OptionError> {
-        let lengths = if style == Style::Mini {
-            options.expect_only(MINI_OPTIONS)?;
-            (1, 2)
-        } else {
-            options.expect_only(OPTIONS)?;
-            let least = options.number(&MIN_TXN_LENGTH, 1, 1_000)?;
-            (least, options.number(&MAX_TXN_LENGTH, 1, 1_000)?)
-        };
-        if lengths.0 > lengths.1 {
-            let conflict = "`min-txn-length` is above `max-txn-length`";
-            return Err(OptionError::Conflict(conflict.to_owned()));
-        }
-        let keys = KeyOptions::from_options(options)?;
-        Ok(Random { style, lengths, seed, nodes: nodes.to_vec(), keys })
+    nodes: &[NodeId],
+) -> Constructed {
+    let (least, most) = if style == Style::Mini {
+        options.expect_only(MINI_OPTIONS)?;
+        (1, 2)
+    } else {
+        options.expect_only(OPTIONS)?;
+        (options.number(&MIN_TXN_LENGTH, 1, 1_000)?, options.number(&MAX_TXN_LENGTH, 1, 1_000)?)
+    };
+    if least > most {
+        return Err(OptionError::Conflict("`min-txn-length` is above `max-txn-length`"));
     }
+    let (mut keys, mut rng) = (Keys::new(KeyOptions::from_options(options)?), seed.stream("txn"));
+    let load = from_fn(move |_| {
+        let length = rng.random_range(least..=most);
+        Some(Invocation::new("txn").value(match style {
+            Style::Append => mixed("append", length, &mut keys, &mut rng),
+            Style::Wr => mixed("w", length, &mut keys, &mut rng),
+            Style::Mini => mini(length, &mut keys, &mut rng),
+        }))
+    });
+    Ok(Box::new(Transactions::new(load, nodes, final_reads)))
 }
 
 /// Creates a transaction with reads and writes in equal proportion.
@@ -118,46 +111,15 @@ fn mini(length: u64, keys: &mut Keys, rng: &mut ChaCha8Rng) -> Vec<Value> {
     ops
 }
 
-impl Workload for Random {
-    fn main(&mut self) -> Box<dyn Generator> {
-        let (style, (least, most)) = (self.style, self.lengths);
-        let mut keys = Keys::new(self.keys);
-        let mut rng = self.seed.stream("txn");
-        let name = Name::from("txn");
-        let transaction = move |_: &Context<'_>| {
-            let keys = &mut keys;
-            let length = rng.random_range(least..=most);
-            let ops = match style {
-                Style::Append => mixed("append", length, keys, &mut rng),
-                Style::Wr => mixed("w", length, keys, &mut rng),
-                Style::Mini => mini(length, keys, &mut rng),
-            };
-            Some(Invocation::new(name.clone()).value(ops))
-        };
-        from_fn(transaction).boxed()
-    }
-
-    fn finale(&mut self, main: &[Event]) -> FinalPhase {
-        let transactions = main.iter().filter(|event| event.f.as_str() == "txn");
-        let steps = transactions.filter_map(|event| event.value.as_list()).flatten();
-        let keys = steps.filter_map(|step| step.as_list()?.get(1));
-        let keys: Vec<&Value> = keys.collect::<BTreeSet<_>>().into_iter().collect();
-        let read = |some: &[&Value]| {
-            let reads = some.iter().map(|key| read_value((*key).clone()));
-            Invocation::new("txn").value(reads.collect::<Vec<_>>())
-        };
-        FinalPhase::at_each(&self.nodes, keys.chunks(FINAL_READS).map(read))
-    }
-
-    fn probe(&self) -> Invocation {
-        probe("txn")
-    }
-
-    fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        encode(invocation, session)
-    }
-
-    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        decode(invocation, outcome)
-    }
+/// Returns transactions that read every key of the main phase.
+fn final_reads(main: &[Event]) -> Vec<Invocation> {
+    let transactions = main.iter().filter(|event| event.f.as_str() == "txn");
+    let steps = transactions.filter_map(|event| event.value.as_list()).flatten();
+    let keys = steps.filter_map(|step| step.as_list()?.get(1));
+    let keys: Vec<&Value> = keys.collect::<BTreeSet<_>>().into_iter().collect();
+    let read = |some: &[&Value]| {
+        let reads = some.iter().map(|key| read_value((*key).clone()));
+        Invocation::new("txn").value(reads.collect::<Vec<_>>())
+    };
+    keys.chunks(FINAL_READS).map(read).collect()
 }

@@ -9,84 +9,38 @@
 //! before it writes (`slow-txn`), while others commit. In this case, `PostgreSQL` 15 and 18
 //! forget what it has read.
 
-use super::{decode, encode, probe, read_value, value_of};
-use crate::finale::FinalPhase;
+use super::{SLOW, Transactions, read_value, value_of};
+use crate::generator::Invocation;
 use crate::generator::source::from_fn;
-use crate::generator::{Combine, Context, Generator, Invocation};
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
-use quorate_checkers::history::Event;
-use quorate_checkers::value::Name;
-use quorate_targets::api::{Outcome, Request, kv::Session, txn};
+use crate::options::{OptionSpec, Options};
+use crate::workload::Constructed;
 use quorate_targets::node::NodeId;
+use quorate_targets::seed::Seed;
 
 const LONG: OptionSpec =
     OptionSpec::new("long", "off", "on: some transactions stay open for 4 s (SQL databases)");
 
 /// The options of this workload.
-pub const OPTIONS: &[OptionSpec] = &[LONG];
+pub(crate) const OPTIONS: &[OptionSpec] = &[LONG];
 
-/// The name of a transaction that stays open.
-const SLOW: &str = "slow-txn";
-/// How long it stays open. At the default rate, 2,000 others commit meanwhile.
-const PAUSE_MS: u64 = 4000;
-/// The interval between two of them, in nanoseconds.
+/// The interval between two transactions that stay open, in nanoseconds.
 const SLOW_EVERY: u64 = 5_000_000_000;
 
-/// The write skew workload.
-#[derive(Debug)]
-pub struct WriteSkew {
-    nodes: Vec<NodeId>,
-    long: bool,
-}
-
-impl WriteSkew {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, nodes: &[NodeId]) -> Result<WriteSkew, OptionError> {
-        options.expect_only(OPTIONS)?;
-        Ok(WriteSkew { nodes: nodes.to_vec(), long: options.switch(&LONG)? })
-    }
-}
-
-impl Workload for WriteSkew {
-    fn main(&mut self) -> Box<dyn Generator> {
-        let name = Name::from("txn");
-        let mut fresh = 0;
-        let mut next_slow = if self.long { 0 } else { u64::MAX };
-        let transaction = move |context: &Context<'_>| {
-            let pair = [fresh - fresh % 2, fresh - fresh % 2 + 1];
-            let ops = vec![read_value(pair[0]), read_value(pair[1]), value_of("w", fresh, 1)];
-            let is_slow = fresh % 2 == 0 && context.time.0 >= next_slow;
-            fresh += 1;
-            if is_slow {
-                next_slow = context.time.0 + SLOW_EVERY;
-                return Some(Invocation::new(SLOW).value(ops));
-            }
-            Some(Invocation::new(name.clone()).value(ops))
-        };
-        from_fn(transaction).boxed()
-    }
-
-    fn finale(&mut self, _: &[Event]) -> FinalPhase {
-        let reads = vec![read_value(0), read_value(1)];
-        FinalPhase::at_each(&self.nodes, [Invocation::new("txn").value(reads)])
-    }
-
-    fn probe(&self) -> Invocation {
-        probe("txn")
-    }
-
-    fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        let mut request = encode(invocation, session);
-        if let Request::Txn(txn::Request { op: txn::Op::Txn { pause_ms, .. }, .. }) = &mut request
-            && invocation.f.as_str() == SLOW
-        {
-            *pause_ms = PAUSE_MS;
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let mut next_slow = if options.switch(&LONG)? { 0 } else { u64::MAX };
+    let mut fresh = 0_i64;
+    let load = from_fn(move |context| {
+        let pair = [fresh - fresh % 2, fresh - fresh % 2 + 1];
+        let ops = vec![read_value(pair[0]), read_value(pair[1]), value_of("w", fresh, 1)];
+        let is_slow = fresh % 2 == 0 && context.time.0 >= next_slow;
+        fresh += 1;
+        if is_slow {
+            next_slow = context.time.0 + SLOW_EVERY;
         }
-        request
-    }
-
-    fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
-        decode(invocation, outcome)
-    }
+        Some(Invocation::new(if is_slow { SLOW } else { "txn" }).value(ops))
+    });
+    let read = Invocation::new("txn").value([read_value(0), read_value(1)]);
+    Ok(Box::new(Transactions::new(load, nodes, move |_| vec![read.clone()])))
 }

@@ -5,7 +5,7 @@
 
 use crate::plan::nemesis::{FaultKind, Inactivity};
 use crate::text;
-use quorate_checkers::history::{Event, History, Process};
+use quorate_checkers::history::{Event, History};
 use quorate_checkers::value::Value;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -64,8 +64,7 @@ pub(crate) fn inactivity(kind: &str) -> Option<Inactivity> {
 
 /// Returns the outcome of an event's action; `None` if the event only announces it.
 pub(crate) fn outcome(event: &Event) -> Option<&str> {
-    let extra = event.extra.as_deref()?;
-    extra.iter().find(|(name, _)| name.as_str() == "outcome").and_then(|(_, value)| value.as_str())
+    event.field("outcome")?.as_str()
 }
 
 /// The field with the number of messages that a network fault lost, delayed, duplicated or
@@ -80,7 +79,7 @@ pub(crate) fn any_took_effect(history: &History) -> bool {
     let count = |end: &Event, unit| end.value.get(unit).and_then(Value::as_int);
     let is_idle = |end: &Event| [MESSAGES, PACKETS].iter().any(|unit| count(end, unit) == Some(0));
     let mut open: BTreeSet<String> = BTreeSet::new();
-    for event in history.events().iter().filter(|event| event.process == Process::Nemesis) {
+    for event in history.nemesis() {
         match (fault_event(&event.f), outcome(event)) {
             (FaultEvent::Begins(kind), Some("installed" | "indeterminate")) => {
                 open.insert(kind);
@@ -101,7 +100,7 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
     let last = end_of(history);
     let mut windows: Vec<Window> = Vec::new();
     let mut announced: Option<&Event> = None;
-    for event in history.events().iter().filter(|event| event.process == Process::Nemesis) {
+    for event in history.nemesis() {
         let Some(outcome) = outcome(event) else {
             announced = Some(event);
             continue;
