@@ -40,7 +40,7 @@ const SERVERS: [Recipe; 8] = [
         program: "pgbouncer",
         start: "printf '%s\n' '[databases]' \"postgres = host=127.0.0.1 port=$u user=postgres\" \
                 '[pgbouncer]' listen_addr=127.0.0.1 listen_port=$p unix_socket_dir= auth_type=any \
-                pool_mode=transaction server_login_retry=0 \
+                pool_mode=transaction server_login_retry=0 admin_users=pgbouncer \
                 > $d/pool.ini; exec pgbouncer $d/pool.ini",
         url: "postgres://postgres@127.0.0.1:PORT/postgres",
         farewell: b"",
