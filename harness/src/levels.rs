@@ -68,18 +68,15 @@ pub async fn table(database: &Database, report: impl Fn(&str)) -> Result<Table> 
     let mut levels = Vec::new();
     for name in session::LEVELS {
         report(name);
-        let mut anomalies: Vec<Cell> = Vec::new();
-        for script in &scripts {
-            let result = play::play(database, name, script).await?;
-            // The scripts for one anomaly follow each other.
-            if anomalies.last().is_none_or(|cell| cell.anomaly != script.anomaly) {
-                let (anomaly, name) = (script.anomaly.clone(), script.name.clone());
-                anomalies.push(Cell { anomaly, name, happened: 0, scripts: Vec::new() });
+        let mut anomalies = Vec::new();
+        for scripts in scripts.chunk_by(|one, next| one.anomaly == next.anomaly) {
+            let mut results = Vec::new();
+            for script in scripts {
+                results.push(play::play(database, name, script).await?);
             }
-            if let Some(cell) = anomalies.last_mut() {
-                cell.happened += usize::from(result.happened);
-                cell.scripts.push(result);
-            }
+            let (anomaly, name) = (scripts[0].anomaly.clone(), scripts[0].name.clone());
+            let happened = results.iter().filter(|result| result.happened).count();
+            anomalies.push(Cell { anomaly, name, happened, scripts: results });
         }
         levels.push(Level { name: name.to_owned(), anomalies, random: None });
     }

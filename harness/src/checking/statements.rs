@@ -7,7 +7,6 @@ use crate::plan::Plan;
 use crate::text;
 use crate::world::external::file::TargetFile;
 use crate::world::external::schemes;
-use crate::world::external::sql::{MYSQL, POSTGRES};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
@@ -35,8 +34,7 @@ pub fn of(plan: Option<&Plan>, history: &History, anomaly: &Anomaly) -> Vec<Stri
 fn is_sql(plan: &Plan) -> bool {
     let file = plan.external.as_ref().map(|external| &external.file);
     let file = file.and_then(|text| TargetFile::parse(text, Path::new(&plan.target)).ok());
-    let scheme = file.and_then(|file| schemes::scheme(&file.client_url()?.0));
-    scheme.is_some_and(|scheme| [POSTGRES, MYSQL].contains(&scheme.name))
+    file.and_then(|file| file.client_url()).is_some_and(|(scheme, _)| schemes::is_sql(&scheme))
 }
 
 /// Returns the name that the anomaly's explanation gives to a transaction.

@@ -6,7 +6,7 @@ use crate::levels::{self, Database, Server, Table};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::duration;
 use crate::terminal::{interrupt, out, output};
-use crate::world::external::{schemes, sql};
+use crate::world::external::schemes;
 use crate::{errln, outln, secret};
 use anyhow::Result;
 use quorate_targets::names::UnknownName;
@@ -60,7 +60,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         return Err(not_sql(&args.target));
     };
     let (scheme, _) = target.file.client_url().unwrap_or_default();
-    if !schemes::scheme(&scheme).is_some_and(|it| [sql::POSTGRES, sql::MYSQL].contains(&it.name)) {
+    if !schemes::is_sql(&scheme) {
         return Err(not_sql(&target.argument));
     }
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;

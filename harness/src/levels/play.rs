@@ -32,7 +32,7 @@ pub struct ScriptResult {
 }
 
 /// A statement and its result.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct StatementResult {
     /// The number of the transaction.
     pub transaction: usize,
@@ -59,12 +59,11 @@ struct Execution<'a> {
     level: &'a str,
     sessions: BTreeMap<usize, Arc<Session>>,
     /// The waiting steps by session, each with its index in `results`.
-    waiting: BTreeMap<usize, (usize, Answer)>,
+    waiting: BTreeMap<usize, (&'a Step, usize, Answer)>,
     /// Sessions whose transaction failed. Their other steps are skipped, because some databases
     /// would still execute them.
     failed: BTreeSet<usize>,
-    /// The steps that were started, and the result of each.
-    steps: Vec<&'a Step>,
+    /// The result of each step that was started.
     results: Vec<StatementResult>,
 }
 
@@ -81,7 +80,6 @@ pub(super) async fn play(
         sessions: BTreeMap::new(),
         waiting: BTreeMap::new(),
         failed: BTreeSet::new(),
-        steps: Vec::new(),
         results: Vec::new(),
     };
     // Postpone the steps of sessions that wait for a lock.
@@ -96,11 +94,7 @@ pub(super) async fn play(
     for session in execution.waiting.keys().copied().collect::<Vec<_>>() {
         execution.finish(session).await?;
     }
-    let mut results = execution.results;
-    for (result, step) in results.iter_mut().zip(execution.steps) {
-        let is_anomaly = || step.anomalous.contains(&result.result);
-        result.anomalous = (!step.anomalous.is_empty()).then(is_anomaly);
-    }
+    let results = execution.results;
     let matches_anomaly =
         |result: &StatementResult| result.error.is_none() && result.anomalous != Some(false);
     let happened = results.iter().all(matches_anomaly);
@@ -109,7 +103,7 @@ pub(super) async fn play(
 
 impl<'a> Execution<'a> {
     fn is_waiting(&self, session: usize) -> bool {
-        self.waiting.get(&session).is_some_and(|(_, answer)| !answer.is_finished())
+        self.waiting.get(&session).is_some_and(|(.., answer)| !answer.is_finished())
     }
 
     /// Starts a step, and returns when it is done or waits for a lock.
@@ -138,15 +132,8 @@ impl<'a> Execution<'a> {
         });
         let sql =
             if times == 1 { step.sql.clone() } else { format!("{times} times: {}", step.sql) };
-        self.steps.push(step);
-        self.results.push(StatementResult {
-            transaction: step.session,
-            sql,
-            waited: false,
-            result: String::new(),
-            error: None,
-            anomalous: None,
-        });
+        let transaction = step.session;
+        self.results.push(StatementResult { transaction, sql, ..StatementResult::default() });
         let place = self.results.len() - 1;
         // Some databases do not report that a statement waits.
         let deadline = Instant::now() + STEP_MAX;
@@ -158,7 +145,7 @@ impl<'a> Execution<'a> {
             }
             sleep(POLL_INTERVAL).await;
         }
-        self.waiting.insert(step.session, (place, answer));
+        self.waiting.insert(step.session, (step, place, answer));
         if !self.results[place].waited {
             self.finish(step.session).await?;
         }
@@ -167,7 +154,7 @@ impl<'a> Execution<'a> {
 
     /// Waits for the last step of a session and records its result.
     async fn finish(&mut self, session: usize) -> Result<()> {
-        let Some((place, answer)) = self.waiting.remove(&session) else { return Ok(()) };
+        let Some((step, place, answer)) = self.waiting.remove(&session) else { return Ok(()) };
         let statement = &mut self.results[place];
         let answer = timeout(STEP_MAX, answer).await;
         let answer = answer.with_context(|| format!("`{}` did not finish", statement.sql))??;
@@ -182,6 +169,8 @@ impl<'a> Execution<'a> {
                 self.failed.insert(session);
             }
         }
+        let is_anomaly = step.anomalous.contains(&statement.result);
+        statement.anomalous = (!step.anomalous.is_empty()).then_some(is_anomaly);
         Ok(())
     }
 }

@@ -237,9 +237,7 @@ impl Cluster {
         }
         let until = Instant::now() + KILL_MAX;
         for node in result.nodes.clone() {
-            if let Some(member) = self.nodes.get(&node) {
-                result.fail(member.child.wait_end(until).await);
-            }
+            result.fail(self.nodes[&node].child.wait_end(until).await);
         }
         result
     }

@@ -46,7 +46,7 @@ impl Links {
     pub(super) fn new(members: &[NodeId], epoch: Instant, messages: usize) -> Links {
         let pairs = members.iter().flat_map(|from| members.iter().map(move |to| (*from, *to)));
         let ids: Vec<LinkId> = pairs.filter(|(from, to)| from != to).collect();
-        let remembered = traffic::share_of_a_link(messages, ids.len());
+        let remembered = (messages / ids.len().max(1)).min(traffic::LINK_MESSAGES_MAX);
         let link = |id: LinkId| Link {
             behaviour: watch::Sender::new(Behaviour::default()),
             traffic: Arc::new(Traffic::new(id, epoch, remembered)),

@@ -7,7 +7,6 @@ use crate::errln;
 use crate::plan::Plan;
 use crate::terminal::interrupt::AtExit;
 use crate::usage::{usage_error, with_sources};
-use crate::world::client_threads::Caller;
 use crate::world::cluster::{Cluster, preflight};
 use crate::world::external::builtin;
 use crate::world::external::client::{CommandClient, CommandError, Job, with_log};
@@ -15,7 +14,7 @@ use crate::world::external::deployment::{Deployment, Probe};
 use crate::world::external::run_keys::RunKeys;
 use crate::world::processes::{NodeKind, Processes, StartError};
 use crate::world::statuses::StatusSource;
-use crate::world::{Answer, Leftovers, Operation};
+use crate::world::{Answer, Leftovers};
 use futures_util::future::try_join_all;
 use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
@@ -49,14 +48,11 @@ fn delete_keys(deployment: &Deployment, node: NodeId, run_keys: &RunKeys) -> Res
     let delete = || {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
-        let clients = builtin::Client::of(deployment, &[node], 1, Some(run_keys))?;
-        let deleting = async {
-            for mut client in clients.into_iter().flatten() {
-                client.delete_keys(node).await?;
-            }
-            Ok(())
+        let Some(client) = builtin::Client::of(deployment, &[node], Some(run_keys))? else {
+            return Ok(());
         };
-        let deleted = runtime.block_on(async { timeout(DELETE_MAX, deleting).await });
+        let deleted =
+            runtime.block_on(async { timeout(DELETE_MAX, client.delete_keys(node)).await });
         let deleted = deleted.unwrap_or_else(|_| Err(format!("no answer within {DELETE_MAX:?}")));
         // Does not wait for tasks that hang, such as the search for a host name.
         runtime.shutdown_background();
@@ -72,22 +68,19 @@ pub(super) fn open(
     plan: &Plan,
     workload: &dyn Workload,
 ) -> anyhow::Result<Processes> {
-    let probe = workload.probe();
-    let request = workload.encode(&probe, Session { client: 0, seq: 0 });
-    start(deployment, plan, (probe, request)).map_err(|error| match error {
+    start(deployment, plan, workload).map_err(|error| match error {
         // The target file does not work on this machine: an error of the user, not of Quorate.
         StartError::Cluster(_) | StartError::FirstOperation(_) => usage_error(with_sources(&error)),
         error => error.into(),
     })
 }
 
-/// `probe` is an operation that changes nothing, in both of its forms.
 fn start(
     deployment: &Deployment,
     plan: &Plan,
-    probe: (Invocation, Request),
+    workload: &dyn Workload,
 ) -> Result<Processes, StartError> {
-    let (members, count, workload) = (plan.members(), plan.concurrency, plan.workload.clone());
+    let (members, count) = (plan.members(), plan.concurrency);
     preflight(deployment.folder(), &members, count)?;
     let keys = (!deployment.file().starts_nodes()).then(RunKeys::now);
     let served = Arc::new(AtomicBool::new(false));
@@ -108,7 +101,10 @@ fn start(
     world.nodes = NodeKind::External(deployment.clone());
     world.links = deployment.links().cloned();
     let (exits, exit_events) = mpsc::unbounded_channel();
-    let (launch, nodes, own) = (deployment.clone(), members.clone(), keys.clone());
+    let (probe, run_keys) = (workload.probe(), keys.clone());
+    let request = workload.encode(&probe, Session { client: 0, seq: 0 });
+    let factory = ClientFactory { run_keys, workload: plan.workload.clone(), probe, request };
+    let (launch, nodes) = (deployment.clone(), members.clone());
     let (cluster, clients) = world.launch(async move {
         let cluster = if launch.file().starts_nodes() {
             Some(Cluster::launch(Arc::new(launch.clone()), exits).await?)
@@ -119,18 +115,26 @@ fn start(
             None
         };
         launch.bootstrap().await?;
-        let clients =
-            Clients::start(&launch, &nodes, count, own.as_ref(), &workload, &probe).await?;
+        let clients = (0..count).map(|thread| factory.start(&launch, &nodes, thread));
+        let clients = try_join_all(clients).await.map_err(StartError::FirstOperation)?;
         launch.sync_disks()?;
-        launch.set_probe(probe_of_restarted_nodes(own, workload, probe));
+        launch.set_probe(Probe(Box::new(move |deployment, node| {
+            Box::pin(factory.clone().await_service(deployment, node))
+        })));
         Ok::<_, StartError>((cluster, clients))
     })??;
     served.store(true, Ordering::Relaxed);
-    match clients {
-        Clients::Processes(all) => world.threads.add(all),
-        Clients::BuiltIn(all) => world.threads.add(all),
+    for client in clients {
+        match client {
+            Client::Command(client) => world.threads.add([*client]),
+            Client::BuiltIn(client) => world.threads.add([*client]),
+        }
     }
-    let source = Arc::new(status_source(deployment, &members, keys.as_ref())?);
+    let client = builtin::Client::of(deployment, &members, keys.as_ref());
+    let source = Arc::new(match client.map_err(StartError::FirstOperation)? {
+        Some(client) if !deployment.reports_leader() => StatusSource::BuiltIn(client),
+        _ => StatusSource::Commands(deployment.clone()),
+    });
     world.threads.runtime.spawn(world.statuses.clone().poll(Arc::clone(&source), members));
     if let Some(cluster) = cluster {
         world.control(cluster, exit_events, source);
@@ -138,115 +142,83 @@ fn start(
     Ok(world)
 }
 
-/// Returns the `leader` command of the file, or else its built-in client.
-fn status_source(
-    deployment: &Deployment,
-    members: &[NodeId],
-    run_keys: Option<&RunKeys>,
-) -> Result<StatusSource, StartError> {
-    let has_command = deployment.reports_leader();
-    let client = if has_command { None } else { builtin(deployment, members, 1, run_keys)?.pop() };
-    let command = || StatusSource::Commands(deployment.clone());
-    Ok(client.map_or_else(command, StatusSource::BuiltIn))
+/// A client of a target file.
+enum Client {
+    /// A client command, which speaks JSON lines.
+    Command(Box<CommandClient>),
+    BuiltIn(Box<builtin::Client>),
 }
 
-/// The clients of a target file.
-enum Clients {
-    /// Client commands, which speak JSON lines.
-    Processes(Vec<CommandClient>),
-    /// Built-in clients.
-    BuiltIn(Vec<builtin::Client>),
-}
-
-/// Creates built-in clients; none if the file has a client command.
-fn builtin(
-    deployment: &Deployment,
-    nodes: &[NodeId],
-    count: usize,
-    run_keys: Option<&RunKeys>,
-) -> Result<Vec<builtin::Client>, StartError> {
-    let clients = builtin::Client::of(deployment, nodes, count, run_keys);
-    clients.map(Option::unwrap_or_default).map_err(StartError::FirstOperation)
-}
-
-impl Clients {
-    /// Creates a client for each thread and completes one operation with each.
-    async fn start(
-        deployment: &Deployment,
-        nodes: &[NodeId],
-        threads: usize,
-        run_keys: Option<&RunKeys>,
-        workload: &str,
-        probe: &(Invocation, Request),
-    ) -> Result<Clients, StartError> {
-        let node = |thread: usize| nodes[thread % nodes.len()];
-        let mut clients = builtin(deployment, nodes, threads, run_keys)?;
-        if !clients.is_empty() {
-            let first = clients.iter_mut().enumerate();
-            try_join_all(first.map(|(thread, client)| async move {
-                let mut first_operation = FirstOperation::of(deployment, node(thread));
-                if let Some(why) = client.permanent_error(first_operation.node).await {
-                    first_operation.retry((why, true)).await?;
-                }
-                while let Err(why) = client.first(first_operation.node, probe.1.clone()).await {
-                    first_operation.retry((why, false)).await?;
-                }
-                Ok(())
-            }))
-            .await
-            .map_err(StartError::FirstOperation)?;
-            return Ok(Clients::BuiltIn(clients));
-        }
-        let client = |thread| command_client(deployment, run_keys, workload, probe, thread);
-        let mut clients: Vec<CommandClient> = (0..threads).map(client).collect();
-        let begun = clients.iter_mut().enumerate().map(|(thread, client)| {
-            run_first_operation(deployment, client, node(thread), thread == 0)
-        });
-        let begun = try_join_all(begun).await;
-        begun.map_err(|why| StartError::FirstOperation(with_log(deployment, &why)))?;
-        Ok(Clients::Processes(clients))
-    }
-}
-
-fn command_client(
-    deployment: &Deployment,
-    run_keys: Option<&RunKeys>,
-    workload: &str,
-    (probe, request): &(Invocation, Request),
-    thread: usize,
-) -> CommandClient {
-    let probe = Job::new(thread as u64, probe.clone(), request.clone());
-    CommandClient::new(deployment.clone(), run_keys.cloned(), workload.to_owned(), probe)
-}
-
-/// Creates the probe that waits until a restarted node serves the harmless operation.
-fn probe_of_restarted_nodes(
+/// Creates the clients of a run. It has no deployment, because the deployment owns it.
+#[derive(Clone)]
+struct ClientFactory {
     run_keys: Option<RunKeys>,
     workload: String,
-    probe: (Invocation, Request),
-) -> Probe {
-    Probe(Box::new(move |deployment, node| {
-        let (run_keys, workload, probe) = (run_keys.clone(), workload.clone(), probe.clone());
-        Box::pin(async move {
-            let run_keys = run_keys.as_ref();
-            let builtin = builtin(&deployment, &[node], 1, run_keys).ok();
-            let mut builtin = builtin.and_then(|mut clients| clients.pop());
-            let mut command = command_client(&deployment, run_keys, &workload, &probe, 0);
-            // Stops if the node was killed meanwhile.
-            while deployment.is_starting(node) {
-                let has_served = if let Some(client) = &mut builtin {
-                    client.first(node, probe.1.clone()).await.is_ok()
-                } else {
-                    let answer = command.try_probe(node).await;
-                    answer.is_ok_and(|answer| failure_of(&answer).is_none())
-                };
-                if has_served {
-                    return;
+    /// An operation that changes nothing, and its request.
+    probe: Invocation,
+    request: Request,
+}
+
+impl ClientFactory {
+    fn create(
+        &self,
+        deployment: &Deployment,
+        nodes: &[NodeId],
+        thread: usize,
+    ) -> Result<Client, String> {
+        if let Some(client) = builtin::Client::of(deployment, nodes, self.run_keys.as_ref())? {
+            return Ok(Client::BuiltIn(Box::new(client)));
+        }
+        let ClientFactory { run_keys, workload, probe, request } = self.clone();
+        let probe = Job::new(thread as u64, probe, request);
+        let client = CommandClient::new(deployment.clone(), run_keys, workload, probe);
+        Ok(Client::Command(Box::new(client)))
+    }
+
+    /// Creates the client of a thread and completes one operation with it.
+    async fn start(
+        &self,
+        deployment: &Deployment,
+        nodes: &[NodeId],
+        thread: usize,
+    ) -> Result<Client, String> {
+        let node = nodes[thread % nodes.len()];
+        let mut client = self.create(deployment, nodes, thread)?;
+        match &mut client {
+            Client::BuiltIn(client) => {
+                let first_operation = FirstOperation::of(deployment, node);
+                if let Some(why) = client.permanent_error(node).await {
+                    first_operation.retry((why, true)).await?;
                 }
-                sleep(FIRST_RETRY).await;
+                while let Err(why) = client.first(node, self.request.clone()).await {
+                    first_operation.retry((why, false)).await?;
+                }
             }
-        })
-    }))
+            Client::Command(client) => {
+                let ran = run_first_operation(deployment, client, node, thread == 0).await;
+                ran.map_err(|why| with_log(deployment, &why))?;
+            }
+        }
+        Ok(client)
+    }
+
+    /// Waits until a restarted node serves the harmless operation, or is killed again.
+    async fn await_service(self, deployment: Deployment, node: NodeId) {
+        // Cannot fail: the clients of the run were created in the same way.
+        let Ok(mut client) = self.create(&deployment, &[node], 0) else { return };
+        while deployment.is_starting(node) {
+            let has_served = match &mut client {
+                Client::BuiltIn(client) => client.first(node, self.request.clone()).await.is_ok(),
+                Client::Command(client) => {
+                    client.try_probe(node).await.is_ok_and(|answer| failure_of(&answer).is_none())
+                }
+            };
+            if has_served {
+                return;
+            }
+            sleep(FIRST_RETRY).await;
+        }
+    }
 }
 
 /// The attempts of a client's first operation.
@@ -264,13 +236,12 @@ impl FirstOperation {
 
     /// Waits before the next attempt. Fails if the time is over, or if `is_permanent` says that
     /// retrying is pointless.
-    async fn retry(&mut self, (why, is_permanent): (String, bool)) -> Result<(), String> {
-        let node = self.node;
+    async fn retry(&self, (why, is_permanent): (String, bool)) -> Result<(), String> {
+        let FirstOperation { node, limit, begun } = self;
         if is_permanent {
             return Err(format!("the client of {node} does not work: {why}"));
         }
-        if self.begun.elapsed() >= self.limit {
-            let limit = self.limit;
+        if begun.elapsed() >= *limit {
             return Err(format!(
                 "the client of {node} completed no operation within {limit:?}: {why}"
             ));
@@ -326,19 +297,5 @@ fn failure_of(answer: &Answer) -> Option<String> {
             let error = done.error.as_ref().map_or_else(String::new, Value::to_string);
             Some(format!("`{}` {error}", done.kind.as_str()))
         }
-    }
-}
-
-impl Caller for builtin::Client {
-    async fn call(&mut self, operation: Operation) -> Answer {
-        Answer::Outcome(self.ask(operation.node, operation.request).await)
-    }
-
-    fn is_ready(&self) -> bool {
-        builtin::Client::is_ready(self)
-    }
-
-    async fn prepare(&mut self, node: NodeId) {
-        builtin::Client::prepare(self, node).await;
     }
 }

@@ -4,12 +4,14 @@
 //! No client retries an operation: a hidden second attempt would falsify the history. The final
 //! phase uses new connections, because old ones may lead to a dead process or a former leader.
 
-use super::common::{CONNECT_MAX, CallError, Connection, option, within};
+use super::common::{CONNECT_MAX, CallError, Connection, REFUSED_FOR, option, within};
 use super::deployment::Deployment;
 use super::run_keys::RunKeys;
 use super::{etcd, http, nats, schemes, sql};
 use crate::secret;
 use crate::sync::locked;
+use crate::world::client_threads::Caller;
+use crate::world::{Answer, Operation};
 use quorate_targets::api::{Outcome, Request, Response, txn};
 use quorate_targets::node::{NodeId, Status};
 use reqwest::Url;
@@ -17,10 +19,6 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-
-/// How long a client pauses after a refused operation. Otherwise it would fail again and again, and
-/// use up the operations that the clients of other nodes could complete.
-const REFUSED_FOR: Duration = Duration::from_millis(100);
 
 /// The ID of the server that receives all writes, if the option `writes` names one.
 const WRITER: NodeId = NodeId(0);
@@ -42,14 +40,13 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates `count` clients for the nodes of a deployment; `None` if its target file has a
-    /// client command instead of a URL. The error says what is wrong with the URL.
+    /// Creates a client for the nodes of a deployment; `None` if its target file has a client
+    /// command instead of a URL. The error says what is wrong with the URL.
     pub fn of(
         deployment: &Deployment,
         nodes: &[NodeId],
-        count: usize,
         run_keys: Option<&RunKeys>,
-    ) -> Result<Option<Vec<Client>>, String> {
+    ) -> Result<Option<Client>, String> {
         if deployment.file().client_url().is_none() {
             return Ok(None);
         }
@@ -57,12 +54,8 @@ impl Client {
         let url = |node| secret::reveal_url(&deployment.client(node), is_running);
         let urls = nodes.iter().map(|node| Ok((*node, url(*node)?)));
         let urls = urls.collect::<Result<_, String>>()?;
-        let limit = deployment.file().timeout;
-        let client = |_| {
-            let client = Client::at(&urls, limit, run_keys)?;
-            Ok(Client { deployment: Some(deployment.clone()), ..client })
-        };
-        (0..count).map(client).collect::<Result<_, _>>().map(Some)
+        let client = Client::at(&urls, deployment.file().timeout, run_keys)?;
+        Ok(Some(Client { deployment: Some(deployment.clone()), ..client }))
     }
 
     /// Creates a client for the servers at these URLs. Its operations take at most `limit`.
@@ -126,9 +119,8 @@ impl Client {
     /// Sends a request to a node and waits for the outcome.
     pub async fn ask(&mut self, node: NodeId, request: Request) -> Outcome {
         // The tables of SQL databases have names of their own, so their keys need none.
-        let is_sql = [sql::POSTGRES, sql::MYSQL].contains(&self.scheme);
-        let renames = self.run_keys.as_ref().filter(|_| !is_sql);
-        let request = match renames {
+        let renames = self.run_keys.clone().filter(|_| !schemes::is_sql(self.scheme));
+        let request = match &renames {
             Some(run_keys) => run_keys.request(request),
             None => request,
         };
@@ -161,18 +153,6 @@ impl Client {
             locked(&self.idle).insert(node, connection);
         }
         answer
-    }
-
-    /// Returns whether the client can begin the next operation at once.
-    pub fn is_ready(&self) -> bool {
-        self.pause.is_none()
-    }
-
-    /// Gets ready for the next operation after one that failed.
-    pub async fn prepare(&mut self, node: NodeId) {
-        sleep(self.pause.take().unwrap_or_default()).await;
-        // If the node does not answer, the next operation will try again and record that.
-        let _ = self.connect(node, CONNECT_MAX).await;
     }
 
     /// Returns the reason why a node can never serve, if one is known, such as a wrong password
@@ -214,9 +194,25 @@ impl Client {
     }
 
     /// Deletes the keys of this run from a database that existed before.
-    pub async fn delete_keys(&mut self, node: NodeId) -> Result<(), String> {
+    pub async fn delete_keys(&self, node: NodeId) -> Result<(), String> {
         let Some(run_keys) = &self.run_keys else { return Ok(()) };
         Ok(self.take(self.writer(node), self.limit).await?.delete(run_keys).await?)
+    }
+}
+
+impl Caller for Client {
+    async fn call(&mut self, operation: Operation) -> Answer {
+        Answer::Outcome(self.ask(operation.node, operation.request).await)
+    }
+
+    fn is_ready(&self) -> bool {
+        self.pause.is_none()
+    }
+
+    async fn prepare(&mut self, node: NodeId) {
+        sleep(self.pause.take().unwrap_or_default()).await;
+        // If the node does not answer, the next operation will try again and record that.
+        let _ = self.connect(node, CONNECT_MAX).await;
     }
 }
 

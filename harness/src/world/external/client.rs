@@ -15,6 +15,7 @@
 
 mod logs;
 
+use super::common::REFUSED_FOR;
 use super::deployment::Deployment;
 use super::run_keys::RunKeys;
 use super::shell::NOT_FOUND;
@@ -44,9 +45,6 @@ use tokio_util::codec::{FramedRead, LinesCodec};
 
 /// The maximum length of an answer. Lists that were read can be long.
 const ANSWER_MAX: usize = 64 << 20;
-/// How long a client pauses if its node is down, or if its new process could not serve. Otherwise
-/// it would fail again and again, and use up the operations that other clients could complete.
-const REFUSED_FOR: Duration = Duration::from_millis(100);
 /// A new process that takes this many times as long as an earlier one is not slow to start: the
 /// database does not answer it.
 const SLOW_START: u32 = 4;
@@ -218,10 +216,7 @@ impl ClientProcess {
     /// Returns a line that belongs to no operation; `None` if there is none, as it should be, or if
     /// the process has exited.
     async fn extra_line(&mut self, limit: Duration) -> Option<String> {
-        match timeout(limit, self.answers.next()).await {
-            Ok(Some(Ok(line))) => Some(line),
-            _ => None,
-        }
+        timeout(limit, self.answers.next()).await.ok()??.ok()
     }
 
     fn has_ended(&mut self) -> bool {

@@ -13,6 +13,9 @@ use tokio::time::{Instant, timeout_at};
 
 /// Connections succeed quickly or not at all.
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(1);
+/// How long a client pauses after a refused operation. Otherwise it would fail again and again, and
+/// use up the operations that the clients of other nodes could complete.
+pub(super) const REFUSED_FOR: Duration = Duration::from_millis(100);
 
 /// The future answer of a server.
 pub(super) type Pending<'a, T> = BoxFuture<'a, Result<T, CallError>>;

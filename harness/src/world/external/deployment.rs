@@ -26,7 +26,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::process::{self, Command};
@@ -94,15 +94,6 @@ enum NodeNetwork {
     Switch(Switch),
 }
 
-impl NodeNetwork {
-    fn ip(&self, node: NodeId) -> Ipv4Addr {
-        match self {
-            NodeNetwork::Loopback(block) => block.ip(node.0),
-            NodeNetwork::Switch(switch) => switch.ip(node),
-        }
-    }
-}
-
 impl Inner {
     /// Fills in the placeholders of a template for `node`.
     fn render(&self, node: NodeId, template: &str) -> String {
@@ -120,6 +111,16 @@ struct CommandResult {
     code: Option<i32>,
     /// Its exit status and last output.
     how: String,
+}
+
+impl CommandResult {
+    fn into_result(self, node: NodeId, key: &'static str) -> Result<(), ClusterError> {
+        if self.code == Some(0) {
+            Ok(())
+        } else {
+            Err(ClusterError::Command { node, key, why: self.how })
+        }
+    }
 }
 
 impl Deployment {
@@ -157,7 +158,11 @@ impl Deployment {
             }
             let link = prepare(&data, *node, &scratch, shell)
                 .with_context(|| format!("cannot create the data folder {}", data.display()))?;
-            places.push(Place { number: node.0, ip: network.ip(*node).to_string(), data: link });
+            let ip = match &network {
+                NodeNetwork::Loopback(block) => block.ip(node.0),
+                NodeNetwork::Switch(switch) => switch.ip(*node),
+            };
+            places.push(Place { number: node.0, ip: ip.to_string(), data: link });
         }
         let mut inner = Inner {
             scratch,
@@ -214,7 +219,7 @@ impl Deployment {
     /// Returns a supervisor with these flags for a command of a node.
     fn command(&self, node: NodeId, template: &str, flags: &[&str]) -> io::Result<Command> {
         let mut command =
-            Command::from(self.0.shell.supervised(&self.render(node, template), flags)?);
+            Command::from(self.0.shell.supervised(&self.0.render(node, template), flags)?);
         command.current_dir(&self.0.file.folder).stdin(Stdio::null()).process_group(0);
         Ok(command)
     }
@@ -231,7 +236,7 @@ impl Deployment {
 
     /// Returns whether all running nodes are ready.
     pub fn is_ready(&self) -> bool {
-        self.unready().is_empty()
+        locked(&self.0.unready).is_empty()
     }
 
     /// From now on, restarted nodes are ready when this probe says so.
@@ -242,7 +247,7 @@ impl Deployment {
 
     /// Returns whether a node was started but is not ready yet.
     pub fn is_starting(&self, node: NodeId) -> bool {
-        self.unready().contains(&node)
+        locked(&self.0.unready).contains(&node)
     }
 
     /// Returns whether a node is down.
@@ -274,21 +279,13 @@ impl Deployment {
         self.0.has_stale_clients.load(Ordering::Relaxed)
     }
 
-    fn unready(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        locked(&self.0.unready)
-    }
-
-    fn render(&self, node: NodeId, template: &str) -> String {
-        self.0.render(node, template)
-    }
-
     fn commands(&self, node: NodeId) -> Commands {
         self.0.file.commands(node.0)
     }
 
     /// Returns the client of a node: a URL or a command.
     pub fn client(&self, node: NodeId) -> String {
-        self.render(node, self.commands(node).client.as_deref().unwrap_or_default())
+        self.0.render(node, self.commands(node).client.as_deref().unwrap_or_default())
     }
 
     /// Returns the address of a node for clients, if `client` contains it as `{ip}:PORT`.
@@ -296,7 +293,7 @@ impl Deployment {
         let template = self.commands(node).client?;
         let (_, rest) = template.split_once("{ip}:")?;
         let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        let ip: Ipv4Addr = self.render(node, "{ip}").parse().ok()?;
+        let ip: Ipv4Addr = self.0.render(node, "{ip}").parse().ok()?;
         Some(SocketAddr::from((ip, digits.parse().ok()?)))
     }
 
@@ -329,8 +326,7 @@ impl Deployment {
     /// Runs `setup` for a node.
     pub async fn set_up(&self, node: NodeId) -> Result<(), ClusterError> {
         let Some(template) = self.commands(node).setup else { return Ok(()) };
-        let ended = self.run(node, "setup", &template).await?;
-        self.check_success(node, "setup", ended)
+        self.run(node, "setup", &template).await?.into_result(node, "setup")
     }
 
     /// Repeats `bootstrap` until it succeeds. Before, waits for nodes that Quorate has not started.
@@ -365,19 +361,7 @@ impl Deployment {
         let status = process.0.wait().await.map_err(failed)?;
         let how =
             format!("{status}\n{}", logs::tail(&path).as_deref().unwrap_or("it printed nothing"));
-        Ok(CommandResult { code: status.code(), how })
-    }
-
-    fn check_success(
-        &self,
-        node: NodeId,
-        key: &'static str,
-        ended: CommandResult,
-    ) -> Result<(), ClusterError> {
-        match ended.code {
-            Some(0) => Ok(()),
-            code => Err(ClusterError::Command { node, key, why: self.with_hint(ended.how, code) }),
-        }
+        Ok(CommandResult { code: status.code(), how: self.with_hint(how, status.code()) })
     }
 
     /// Adds the installation instructions to an error if a program was missing.
@@ -406,7 +390,7 @@ impl Deployment {
             };
             let over = ended.code == Some(NOT_FOUND) || Instant::now() >= deadline;
             if ended.code == Some(0) || over {
-                return self.check_success(node, key, ended);
+                return ended.into_result(node, key);
             }
             sleep(RETRY_INTERVAL).await;
         }
@@ -440,7 +424,7 @@ impl Deployment {
             self.set_up(node).await?;
         }
         locked(&self.0.down).remove(&node);
-        self.unready().insert(node);
+        locked(&self.0.unready).insert(node);
         let command =
             self.command(node, &self.commands(node).start.unwrap_or_default(), &["--namespace"]);
         let command = command.context("cannot find the running program")?;
@@ -456,7 +440,7 @@ impl Deployment {
                     return Err(ClusterError::Ended { node, ended });
                 }
             }
-            deployment.unready().remove(&node);
+            locked(&deployment.0.unready).remove(&node);
             Ok(())
         });
         let limit = match (incarnation, self.0.members.len()) {
@@ -508,7 +492,7 @@ impl Launch for Deployment {
 
     fn forget(&self, node: NodeId) {
         locked(&self.0.down).insert(node);
-        self.unready().remove(&node);
+        locked(&self.0.unready).remove(&node);
     }
 
     fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, Result<()>> {

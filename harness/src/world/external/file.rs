@@ -9,7 +9,7 @@ use crate::world::external::{schemes, sql};
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry;
 use std::collections::BTreeMap;
-use std::fmt;
+use std::fmt::Display;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -50,22 +50,8 @@ const NODE_KEYS: [&str; 5] = ["setup", "start", "ready", "client", "leader"];
 
 /// An error in a target file, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub struct FileError {
-    path: PathBuf,
-    /// Line and column, both from 1.
-    place: Option<(usize, usize)>,
-    why: String,
-}
-
-impl fmt::Display for FileError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.path.display())?;
-        if let Some((line, column)) = self.place {
-            write!(f, ":{line}:{column}")?;
-        }
-        write!(f, ": {}", self.why)
-    }
-}
+#[error("{0}")]
+pub struct FileError(String);
 
 /// The commands of one node, as templates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -119,10 +105,8 @@ pub struct TargetFile {
 impl TargetFile {
     /// Reads and parses a file. Also returns its text.
     pub fn read(path: &Path) -> Result<(TargetFile, String), FileError> {
-        let text = std::fs::read_to_string(path).map_err(|error| FileError {
-            path: path.to_owned(),
-            place: None,
-            why: format!("cannot read this target file: {error}"),
+        let text = std::fs::read_to_string(path).map_err(|error| {
+            FileError(format!("{}: cannot read this target file: {error}", path.display()))
         })?;
         Ok((TargetFile::parse(&text, path)?, text))
     }
@@ -218,7 +202,7 @@ impl TargetFile {
         let mut options = self.options.clone();
         options.extend(given.clone());
         if let Some((scheme, query)) = self.client_query(&options)
-            && [sql::POSTGRES, sql::MYSQL].contains(&scheme.name)
+            && schemes::is_sql(scheme.name)
         {
             sql::level(&query)?;
         }
@@ -231,7 +215,8 @@ impl TargetFile {
         let place = |number| Place { number, ip: "127.0.0.1".into(), data: "/tmp".into() };
         let places = [place(1), place(2)];
         let scope = Scope { places: &places, at: 0, options: &self.options };
-        let own = section(table, "node").into_iter().flat_map(Table::values);
+        let own = table.get("node").and_then(|own| own.get_ref().as_table());
+        let own = own.into_iter().flat_map(Table::values);
         let tables = [table].into_iter().chain(own.filter_map(|value| value.get_ref().as_table()));
         for (key, value) in tables.flat_map(Table::iter) {
             let (Some(template), true) = (value.get_ref().as_str(), is_template(key.get_ref()))
@@ -241,7 +226,7 @@ impl TargetFile {
             if let Err(unknown) = scope.render(template) {
                 let at = source.text[value.span()].find(&unknown.text).unwrap_or(0);
                 let at = value.span().start + at;
-                return Err(source.error(&(at..at), unknown.to_string()));
+                return Err(source.error(&(at..at), unknown));
             }
         }
         Ok(())
@@ -254,12 +239,7 @@ fn is_template(key: &str) -> bool {
 
 type Table<'t> = DeTable<'t>;
 type Item<'t> = toml::Spanned<DeValue<'t>>;
-
-/// Returns the table called `name` inside a table.
-fn section<'a, 't>(table: &'a Table<'t>, name: &str) -> Option<&'a Table<'t>> {
-    let (_, value) = table.iter().find(|(key, _)| key.get_ref() == name)?;
-    value.get_ref().as_table()
-}
+type Entry<'a, 't> = (&'a str, Range<usize>, &'a Item<'t>);
 
 /// The text of a file, for errors with positions.
 struct Source<'a> {
@@ -268,11 +248,11 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    fn error(&self, span: &Range<usize>, why: String) -> FileError {
+    fn error(&self, span: &Range<usize>, why: impl Display) -> FileError {
         let before = &self.text[..span.start.min(self.text.len())];
         let line = before.matches('\n').count() + 1;
         let column = before.rsplit('\n').next().unwrap_or("").chars().count() + 1;
-        FileError { path: self.path.to_owned(), place: Some((line, column)), why }
+        FileError(format!("{}:{line}:{column}: {why}", self.path.display()))
     }
 
     fn wrong_type(&self, key: &str, value: &Item<'_>, expected: &str) -> FileError {
@@ -316,11 +296,11 @@ impl Source<'_> {
         if all.iter().any(|commands| commands.client.is_none()) {
             let why = "`client` is missing: set it to a URL such as \"http://{ip}:4000\", or to a \
                        command that reads and writes JSON lines";
-            return Err(self.error(&(0..0), why.to_owned()));
+            return Err(self.error(&(0..0), why));
         }
         if all.iter().any(|commands| commands.start.is_some() != all[0].start.is_some()) {
             let why = "set `start` for all nodes or for none";
-            return Err(self.error(&(0..0), why.to_owned()));
+            return Err(self.error(&(0..0), why));
         }
         Ok(file)
     }
@@ -357,10 +337,8 @@ impl Source<'_> {
     fn nodes(&self, value: &Item<'_>) -> Result<u16, FileError> {
         let number = value.get_ref().as_integer().and_then(|n| n.to_string().parse::<u16>().ok());
         number.filter(|number| (1..=NODES_MAX).contains(number)).ok_or_else(|| {
-            self.error(
-                &value.span(),
-                format!("`nodes` must be a whole number from 1 to {NODES_MAX}"),
-            )
+            let why = format!("`nodes` must be a whole number from 1 to {NODES_MAX}");
+            self.error(&value.span(), why)
         })
     }
 
@@ -380,24 +358,33 @@ impl Source<'_> {
         })
     }
 
+    /// Returns the entries of a table, each with its name and the position of that name.
+    fn entries<'a, 't>(
+        &self,
+        name: &str,
+        value: &'a Item<'t>,
+        expected: &str,
+    ) -> Result<Vec<Entry<'a, 't>>, FileError> {
+        let table =
+            value.get_ref().as_table().ok_or_else(|| self.wrong_type(name, value, expected))?;
+        Ok(table.iter().map(|(key, value)| (&**key.get_ref(), key.span(), value)).collect())
+    }
+
     fn options(&self, value: &Item<'_>) -> Result<BTreeMap<String, String>, FileError> {
-        let Some(table) = value.get_ref().as_table() else {
-            return Err(self.wrong_type("options", value, "a table such as { sync = \"on\" }"));
-        };
         let mut options = BTreeMap::new();
-        for (key, value) in table {
-            let name: &str = key.get_ref();
-            let taken = template::PLACEHOLDERS.into_iter().chain(template::REPEATED).chain(KEYS);
-            if taken.into_iter().any(|taken| taken == name) {
+        for (name, span, value) in
+            self.entries("options", value, "a table such as { sync = \"on\" }")?
+        {
+            if [&template::PLACEHOLDERS[..], &template::REPEATED, &KEYS].concat().contains(&name) {
                 let why = format!(
                     "`{name}` is reserved and cannot be the name of an option. If you meant the \
                      key `{name}`, move it above `[options]`"
                 );
-                return Err(self.error(&key.span(), why));
+                return Err(self.error(&span, why));
             }
             if !template::is_word(name) {
                 let why = format!("`{name}` cannot be a placeholder: use letters, digits, - and _");
-                return Err(self.error(&key.span(), why));
+                return Err(self.error(&span, why));
             }
             options.insert(name.to_owned(), self.text(name, value)?);
         }
@@ -415,17 +402,12 @@ impl Source<'_> {
     }
 
     fn workload_options(&self, value: &Item<'_>) -> Result<BTreeMap<String, String>, FileError> {
-        let Some(table) = value.get_ref().as_table() else {
-            return Err(self.wrong_type("workload_options", value, "a table such as { cas = 0 }"));
-        };
-        let known = || registry::WORKLOADS.iter().flat_map(|entry| entry.options);
-        let mut options = BTreeMap::new();
-        for (key, value) in table {
-            let name: &str = key.get_ref();
-            if !known().any(|option| option.name == name) {
-                let known = known().map(|option| option.name);
-                let unknown = UnknownName::new("workload option", name, known);
-                return Err(self.error(&key.span(), unknown.to_string()));
+        let known = registry::WORKLOADS.iter().flat_map(|entry| entry.options);
+        let known: Vec<&str> = known.map(|option| option.name).collect();
+        let (mut options, expected) = (BTreeMap::new(), "a table such as { cas = 0 }");
+        for (name, span, value) in self.entries("workload_options", value, expected)? {
+            if !known.contains(&name) {
+                return Err(self.error(&span, UnknownName::new("workload option", name, known)));
             }
             options.insert(name.to_owned(), self.text(name, value)?);
         }
@@ -433,35 +415,25 @@ impl Source<'_> {
     }
 
     fn promises(&self, value: &Item<'_>) -> Result<BTreeMap<String, String>, FileError> {
-        let Some(table) = value.get_ref().as_table() else {
-            let expected = "a table such as { register = \"linearizable\" }";
-            return Err(self.wrong_type("promises", value, expected));
-        };
+        let expected = "a table such as { register = \"linearizable\" }";
         let mut promises = BTreeMap::new();
-        for (key, value) in table {
-            let name: &str = key.get_ref();
-            let entry = registry::find(name)
-                .map_err(|unknown| self.error(&key.span(), unknown.to_string()))?;
+        for (name, span, value) in self.entries("promises", value, expected)? {
+            let entry = registry::find(name).map_err(|unknown| self.error(&span, unknown))?;
             let model = self.command(name, value)?;
-            checking::claims_for(entry, &model)
-                .map_err(|error| self.error(&value.span(), error.to_string()))?;
+            checking::claims_for(entry, &model).map_err(|why| self.error(&value.span(), why))?;
             promises.insert(name.to_owned(), model);
         }
         Ok(promises)
     }
 
     fn own(&self, value: &Item<'_>) -> Result<BTreeMap<u16, Commands>, FileError> {
-        let Some(table) = value.get_ref().as_table() else {
-            return Err(self.wrong_type("node", value, "tables: [node.n1], [node.rest]"));
-        };
         let mut own = BTreeMap::new();
-        for (key, value) in table {
-            let name: &str = key.get_ref();
+        for (name, span, value) in self.entries("node", value, "tables: [node.n1], [node.rest]")? {
             let number = name.strip_prefix('n').and_then(|digits| digits.parse().ok());
             let number = if name == "rest" { Some(0) } else { number.filter(|n| *n > 0) };
             let (Some(number), Some(table)) = (number, value.get_ref().as_table()) else {
                 let why = format!("`{name}` is not a node; use [node.n1] or [node.rest]");
-                return Err(self.error(&key.span(), why));
+                return Err(self.error(&span, why));
             };
             let mut commands = Commands::default();
             for (key, value) in table {

@@ -158,17 +158,15 @@ impl Client {
     }
 
     async fn lock(&mut self, request: lock::Request) -> Result<lock::Response, CallError> {
-        let mut command;
+        let mut command = Cmd::new();
         match request {
             lock::Request::Acquire { key, holder, lease_ms } => {
-                command = redis::cmd("SET");
-                command.arg(key).arg(holder).arg("NX").arg("PX").arg(lease_ms);
+                command.arg(("SET", key, holder, "NX", "PX", lease_ms))
             }
             lock::Request::Release { key, holder } => {
-                command = redis::cmd("EVAL");
-                command.arg(RELEASE).arg(1).arg(key).arg(holder);
+                command.arg(("EVAL", RELEASE, 1, key, holder))
             }
-        }
+        };
         let answer: redis::Value = self.run(&mut command, true).await?;
         let held = answer == redis::Value::Nil;
         Ok(if held { lock::Response::Held } else { lock::Response::Done })

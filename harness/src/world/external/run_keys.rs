@@ -3,11 +3,12 @@
 //!
 //! Only the database sees the new names: the history has the names that the workload chose.
 
+use crate::sync::locked;
 use quorate_checkers::value::Value;
 use quorate_targets::api::{Request, Response, kv, lock, log, queue, store, txn, watch};
 use quorate_workloads::generator::Invocation;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// How many numbered keys a run may use without reaching those of another run.
@@ -41,7 +42,7 @@ impl RunKeys {
 
     /// Returns the keys that requests have used so far.
     pub fn used(&self) -> BTreeSet<String> {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        locked(&self.used).clone()
     }
 
     fn name(&self, key: &str) -> String {
@@ -76,12 +77,10 @@ impl RunKeys {
 
     /// Renames the keys of an API request.
     pub fn request(&self, mut request: Request) -> Request {
-        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut used = locked(&self.used);
         let mut rename = |key: &mut String| {
             *key = self.name(key);
-            if !used.contains(key) {
-                used.insert(key.clone());
-            }
+            used.insert(key.clone());
         };
         match &mut request {
             Request::Kv(request) => match &mut request.op {

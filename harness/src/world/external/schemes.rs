@@ -16,9 +16,6 @@ pub struct Scheme {
     pub about: &'static str,
     /// Returns whether it supports a workload.
     runs: fn(&registry::Entry) -> bool,
-    /// Returns the consistency model that a workload is checked against, given the query of the
-    /// URL; `None` if the database guarantees nothing that the workload checks.
-    promise: fn(&registry::Entry, &str) -> Option<&'static str>,
     /// The options in the query of its URLs, each with a description. `None` if the query is
     /// passed on to the server.
     pub options: Option<&'static [(&'static str, &'static str)]>,
@@ -51,7 +48,6 @@ pub const SCHEMES: [Scheme; 7] = [
         also: &[],
         about: "any server that implements the HTTP API in docs/targets.md",
         runs: |entry| ["kv", "txn"].contains(&entry.api),
-        promise: strongest_promise,
         options: None,
     },
     Scheme {
@@ -59,7 +55,6 @@ pub const SCHEMES: [Scheme; 7] = [
         also: &[],
         about: "etcd, through its JSON gateway",
         runs: |entry| etcd::WORKLOADS.contains(&entry.name),
-        promise: strongest_promise,
         options: Some(etcd::OPTIONS),
     },
     Scheme {
@@ -67,7 +62,6 @@ pub const SCHEMES: [Scheme; 7] = [
         also: &[],
         about: "Redis or Valkey",
         runs: |entry| REDIS_WORKLOADS.contains(&entry.name),
-        promise: strongest_promise,
         options: Some(&[
             ("sentinel", "the name of the primary; the URL is then that of a sentinel"),
             (
@@ -81,7 +75,6 @@ pub const SCHEMES: [Scheme; 7] = [
         also: &[],
         about: "NATS with JetStream",
         runs: |entry| ["queue", "log"].contains(&entry.name),
-        promise: strongest_promise,
         options: Some(&[("replicas", "the number of servers that store each message, 1 to 5")]),
     },
     Scheme {
@@ -89,7 +82,6 @@ pub const SCHEMES: [Scheme; 7] = [
         also: &[],
         about: "RabbitMQ",
         runs: |entry| entry.name == "queue",
-        promise: strongest_promise,
         options: Some(&[("type", "quorum (default): queues are replicated with Raft; or classic")]),
     },
     Scheme {
@@ -97,7 +89,6 @@ pub const SCHEMES: [Scheme; 7] = [
         also: &["postgresql://"],
         about: "PostgreSQL",
         runs: |entry| sql::WORKLOADS.contains(&entry.name),
-        promise: sql::promise,
         options: Some(sql::OPTIONS),
     },
     Scheme {
@@ -105,20 +96,18 @@ pub const SCHEMES: [Scheme; 7] = [
         also: &["mariadb://"],
         about: "MySQL or MariaDB",
         runs: |entry| sql::WORKLOADS.contains(&entry.name),
-        promise: sql::promise,
         options: Some(sql::OPTIONS),
     },
 ];
 
-/// Returns the strongest model that a workload can check.
-#[expect(clippy::unnecessary_wraps, reason = "other clients promise less at some levels")]
-fn strongest_promise(entry: &registry::Entry, _: &str) -> Option<&'static str> {
-    Some(checking::default_guarantee(entry))
-}
-
 /// Finds the client for a URL scheme.
 pub fn scheme(name: &str) -> Option<&'static Scheme> {
     SCHEMES.iter().find(|scheme| scheme.name == name || scheme.also.contains(&name))
+}
+
+/// Returns whether a URL scheme is that of a SQL database.
+pub fn is_sql(name: &str) -> bool {
+    scheme(name).is_some_and(|scheme| [sql::POSTGRES, sql::MYSQL].contains(&scheme.name))
 }
 
 /// Returns whether the client for a URL scheme can find out which node leads.
@@ -136,22 +125,19 @@ impl Scheme {
     /// given the query of the URL.
     pub fn promises(&self, query: &str) -> Vec<(&'static registry::Entry, &'static str)> {
         let known = registry::WORKLOADS.iter().filter(|entry| (self.runs)(entry));
-        known.filter_map(|entry| Some((entry, (self.promise)(entry, query)?))).collect()
+        if is_sql(self.name) {
+            return known.filter_map(|entry| Some((entry, sql::promise(entry, query)?))).collect();
+        }
+        known.map(|entry| (entry, checking::default_guarantee(entry))).collect()
     }
 
     /// Checks that all options in the query of a URL are known. The URL may contain placeholders.
     pub fn check_query(&self, url: &str) -> Result<(), UnknownName> {
         let Some(known) = self.options else { return Ok(()) };
         let query = url.split_once('?').map_or("", |(_, query)| query);
-        let names = query.split('&').filter_map(|pair| pair.split('=').next());
-        let is_known =
-            |name: &&str| name.is_empty() || known.iter().any(|(known, _)| known == name);
-        match names.into_iter().find(|name| !is_known(name)) {
-            None => Ok(()),
-            Some(odd) => {
-                let known = known.iter().map(|(name, _)| *name);
-                Err(UnknownName::new("option", odd, known).owned_by(self.name))
-            }
-        }
+        let known = || known.iter().map(|(name, _)| *name);
+        let mut names = query.split('&').filter_map(|pair| pair.split('=').next());
+        let odd = names.find(|name| !name.is_empty() && !known().any(|known| known == *name));
+        odd.map_or(Ok(()), |odd| Err(UnknownName::new("option", odd, known()).owned_by(self.name)))
     }
 }

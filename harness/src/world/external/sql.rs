@@ -290,12 +290,11 @@ async fn transaction(
                 done.extend(results(part, &open.read_all(&keys).await?));
             }
         }
-        Ok(done)
+        Ok::<_, SqlError>(done)
     };
     let done = match timeout_at(deadline, work).await {
         Ok(Ok(done)) => done,
         Ok(Err(stop)) => {
-            let stop: SqlError = stop;
             // If this fails, the connection counts as busy and is dropped, which also rolls back.
             let _ = timeout_at(deadline, open.rollback()).await;
             return aborted(stop.to_string());

@@ -7,7 +7,6 @@
 
 use quorate_targets::names::UnknownName;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 /// The placeholders of every file, in the order in which errors list them.
 pub(super) const PLACEHOLDERS: [&str; 6] = ["node", "number", "ip", "data", "count", "first"];
@@ -77,10 +76,7 @@ impl Scope<'_> {
             return Ok(None);
         }
         if let Some(rest) = rest.strip_prefix('}') {
-            match self.value(word) {
-                Some(value) => out.push_str(&value),
-                None => return Err(self.unknown(word)),
-            }
+            out.push_str(&self.value(word).ok_or_else(|| self.unknown(word))?);
             return Ok(Some(rest));
         }
         let Some(template) = rest.strip_prefix(':') else { return Ok(None) };
@@ -132,33 +128,22 @@ impl Scope<'_> {
         let options = self.options.keys().map(String::as_str);
         let known = PLACEHOLDERS.into_iter().chain(REPEATED).chain(options);
         let unknown = UnknownName::new("placeholder", word, known);
-        let mut why = format!("unknown placeholder `{{{word}}}`");
-        match unknown.nearest() {
-            Some(near) => {
-                let _ = write!(why, "; did you mean `{{{near}}}`?");
-            }
-            None => {
-                let _ = write!(
-                    why,
-                    "; if it is text, write `{{ {word} }}`; if it is an option, add it to `options`"
-                );
-            }
-        }
+        let advice = match unknown.nearest() {
+            Some(near) => format!("did you mean `{{{near}}}`?"),
+            None => format!(
+                "if it is text, write `{{ {word} }}`; if it is an option, add it to `options`"
+            ),
+        };
+        let why = format!("unknown placeholder `{{{word}}}`; {advice}");
         UnknownPlaceholder { text: format!("{{{word}"), why }
     }
 }
 
 /// Returns the word at the beginning of a text that could name a placeholder or an option.
 fn word(text: &str) -> &str {
-    let end = text
-        .char_indices()
-        .find(|(at, c)| !(c.is_ascii_alphabetic() || (*at > 0 && is_inner(*c))))
-        .map_or(text.len(), |(at, _)| at);
-    &text[..end]
-}
-
-fn is_inner(c: char) -> bool {
-    c.is_ascii_digit() || c == '-' || c == '_'
+    let is_inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    let word = text.split(|c| !is_inner(c)).next().unwrap_or_default();
+    if word.starts_with(|c: char| c.is_ascii_alphabetic()) { word } else { "" }
 }
 
 /// Checks whether an option may have this name. Others could not be used as placeholders.

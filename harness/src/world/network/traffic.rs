@@ -11,14 +11,9 @@ use std::sync::Mutex;
 use std::time::Instant;
 
 /// The maximum number of messages that one link remembers.
-const LINK_MESSAGES_MAX: usize = 16_384;
+pub(super) const LINK_MESSAGES_MAX: usize = 16_384;
 /// How much of a message's content is remembered, in bytes.
 const HEAD_MAX: usize = 240;
-
-/// Returns how many messages each link remembers if all together may remember `messages`.
-pub(super) fn share_of_a_link(messages: usize, links: usize) -> usize {
-    (messages / links.max(1)).min(LINK_MESSAGES_MAX)
-}
 
 /// The fate of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
