@@ -9,6 +9,7 @@ use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::process::Command;
 use std::sync::mpsc;
+use std::time::Duration;
 
 /// The server answers like an empty etcd, and reports the connection of each read.
 #[test]
@@ -54,12 +55,20 @@ fn isolation_leaves_the_tables_of_the_user_alone_behind_a_pooler() {
     };
     let (direct, pooled) = (server.url(server.port), pooler.url(pooler.port));
     // The port is open before the server has started.
-    (0..9999).find_map(|_| run(&direct, "select 1").ok()).unwrap();
+    while run(&direct, "select 1").is_err_and(|error| error.to_string().contains("57P03")) {
+        std::thread::sleep(Duration::from_millis(10));
+    }
     run(&direct, "create table test as select 7 a; create table other as select 8 b").unwrap();
     let console = format!("postgres://pgbouncer@127.0.0.1:{}/pgbouncer", pooler.port);
     run(&console, "set server_reset_query_always = 1").unwrap();
     let mut isolation = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    let ran = isolation.args(["isolation", &pooled]).output().unwrap();
-    assert!(ran.status.success(), "{ran:?}");
+    let mut isolation = isolation.args(["isolation", "--quiet", &pooled]).spawn().unwrap();
+    // The first script is enough: it drops and creates both tables.
+    while run(&direct, "select 1 from pg_tables where tablename = 'other'").unwrap().len() < 2 {
+        assert!(isolation.try_wait().unwrap().is_none(), "it had no tables of its own");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    isolation.kill().unwrap();
+    isolation.wait().unwrap();
     assert_eq!(run(&direct, "select * from test, other").unwrap(), [["7", "8"]]);
 }
