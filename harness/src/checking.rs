@@ -12,6 +12,7 @@
 mod choice;
 mod claims;
 pub mod compare;
+mod doubts;
 mod finding;
 mod guess;
 pub mod headline;
@@ -33,8 +34,6 @@ pub use model_options::{ModelOptions, models};
 
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
-use quorate_checkers::transactions::Workload;
-use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
 
@@ -86,74 +85,18 @@ impl From<Claims> for Request {
 pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
     let mut verdict = Verdict::merge(run_checkers(history, request, &stop));
-    // A read of a value that nobody wrote is no violation if the value was there before. So check
-    // again with such writes at the beginning, unless the checker allows any initial value anyway.
-    if verdict.valid == Valid::False
-        && !request.starts_empty
-        && !request.claims.guarantees.contains(&&checker::BANK)
-        && !request.claims.guarantees.contains(&&checker::MONOTONIC)
-        && let Some((assumed, value)) = history.with_earlier_writes()
-        && Verdict::merge(run_checkers(&assumed, request, &stop)).valid != Valid::False
-    {
-        let why = earlier_writes(history, &value);
-        return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
-    }
-    if verdict.valid == Valid::False
-        && !request.starts_empty
-        && let Some(why) = ambiguity(history, request, &stop)
-    {
-        return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
+    if verdict.valid == Valid::False && !request.starts_empty {
+        for (reading, why) in doubts::readings(history, &request.claims) {
+            if Verdict::merge(run_checkers(&reading, request, &stop)).valid != Valid::False {
+                return Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))]);
+            }
+        }
     }
     simplest::sort_for_display(history, &mut verdict.anomalies);
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
         add_longest_prefixes(history, *object, &mut verdict, &stop);
     }
     verdict
-}
-
-/// Returns why a violation may be due only to the way in which the history was recorded.
-fn ambiguity(
-    history: &History,
-    request: &Request,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Option<String> {
-    let lacks_argument = |op: &OpView<'_>| {
-        matches!(op.f().as_str(), "add" | "append" | "broadcast" | "enqueue" | "insert" | "push")
-            && op.input().is_null()
-            && op.output().is_some_and(|value| !matches!(value, Value::Null | Value::Bool(_)))
-    };
-    if !request.claims.guarantees.contains(&&checker::MONOTONIC)
-        && let Some(op) = history.ops().find(lacks_argument)
-    {
-        return Some(format!(
-            "The {} at index {} has a value only in its completion, so it is unclear what it \
-             added. Record the argument in the invocation",
-            op.f(),
-            op.invoke.index
-        ));
-    }
-    let overlapping = history.with_ties_overlapping()?;
-    let why = "Several clients end one operation and begin the next at the same time, and the \
-               verdict may depend on the order of these events. Record times with a finer clock";
-    (Verdict::merge(run_checkers(&overlapping, request, stop)).valid != Valid::False)
-        .then(|| why.to_owned())
-}
-
-/// Explains that the database may have had this value before the history began.
-fn earlier_writes(history: &History, value: &Value) -> String {
-    let remedy = match value {
-        _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
-            "Then list its rows in an operation `init`, or check the whole history".to_owned()
-        }
-        Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
-            "Then check the whole history; for linearizability, --initial can list them".to_owned()
-        }
-        _ => format!("Then say what it held, as in --initial {value}, or check the whole history"),
-    };
-    format!(
-        "The first reads return values that nobody had written, such as {value}. If the \
-             database had them before, the history may be right. {remedy}"
-    )
 }
 
 /// Returns the reports of all checkers that apply, by name.

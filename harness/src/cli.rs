@@ -29,6 +29,7 @@ use anyhow::Result;
 use clap::{Parser, Subcommand};
 use quorate_checkers::verdict::Valid;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
 /// The exit code for invalid arguments or input.
@@ -103,7 +104,9 @@ pub fn main() -> ExitCode {
             return if usage { ExitCode::from(EXIT_USAGE) } else { printed_out(printed) };
         }
     };
-    let code = dispatch(cli.command).unwrap_or_else(|error| {
+    // A panic has printed its message already.
+    let ended = catch_unwind(AssertUnwindSafe(|| dispatch(cli.command)));
+    let code = ended.unwrap_or(Ok(ExitCode::from(EXIT_FAILURE))).unwrap_or_else(|error| {
         errln!("quorate: {error:#}");
         if matches!(error.downcast_ref(), Some(StartError::Interrupted)) {
             return exit_code(Valid::Unknown);

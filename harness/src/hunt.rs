@@ -16,6 +16,7 @@ use crate::plan::nemesis::FaultKind;
 use anyhow::Result;
 use novelty::Corpus;
 use parameters::FixedParameters;
+use quorate_checkers::verdict::Valid;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{CoverageCounters, Detail};
 use std::sync::Mutex;
@@ -75,6 +76,8 @@ pub struct FailedRun {
 pub struct Tally {
     /// The number of completed runs.
     pub runs: u64,
+    /// The number of valid runs.
+    pub valid: u64,
     /// The number of runs in which a checker could not decide.
     pub undecided: u64,
     /// The number of those in which faults let no operation of some kind succeed.
@@ -101,6 +104,7 @@ struct Outcome {
     failure: Option<Failure>,
     /// Why a checker could not decide.
     undecided: Option<String>,
+    is_valid: bool,
     is_starved: bool,
     end: u64,
     events: u64,
@@ -154,9 +158,19 @@ pub fn hunt(
 }
 
 impl Tally {
+    /// Returns the verdict of the whole hunt. Without a valid run, it has shown nothing.
+    pub fn verdict(&self) -> Valid {
+        match (self.failures.len(), self.valid) {
+            (0, 0) => Valid::Unknown,
+            (0, _) => Valid::True,
+            _ => Valid::False,
+        }
+    }
+
     fn add(&mut self, plan: Plan, outcome: Outcome) {
         let number = self.runs;
         self.runs += 1;
+        self.valid += u64::from(outcome.is_valid);
         if let Some(why) = outcome.undecided {
             self.undecided += 1;
             self.starved += u64::from(outcome.is_starved);
@@ -214,6 +228,7 @@ fn outcome(plan: &Plan) -> Outcome {
     Outcome {
         failure: trial.failure(),
         undecided: trial.undecided(),
+        is_valid: trial.verdict.valid == Valid::True,
         is_starved: trial.is_starved(),
         end: trial.end.0,
         events: trial.counts.events,

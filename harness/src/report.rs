@@ -55,6 +55,7 @@ use crate::text;
 use document::Document;
 use maud::html;
 use quorate_checkers::history::History;
+use quorate_checkers::invariants::feed;
 use quorate_checkers::verdict::Verdict;
 
 const STYLE: &str = concat!(
@@ -91,6 +92,7 @@ pub fn render(sources: &Sources<'_>) -> String {
     // Nearly every picture shows when faults were active.
     let windows = &windows::windows(sources.history);
     let sagas = saga::Sagas::of(sources);
+    let feeds = &feed::feeds(sources.history).unwrap_or_default();
     // The version of Quorate that made the run.
     let version = sources.plan.map_or(env!("CARGO_PKG_VERSION"), |plan| plan.version.as_str());
     let body = html! {
@@ -99,11 +101,11 @@ pub fn render(sources: &Sources<'_>) -> String {
             // First the verdict, then its evidence, then the whole run. A section that has nothing
             // to show renders nothing.
             (headline::header(sources, windows))
-            (anomalies::section(sources, windows, sagas.as_ref()))
+            (anomalies::section(sources, windows, sagas.as_ref(), feeds))
             (orders::section(sources, sagas.as_ref()))
             (lamport::section(sources, windows))
             (timeline::section(windows, sagas.is_some()))
-            (plots::section(sources, windows))
+            (plots::section(sources, windows, feeds))
             (facts::section(sources))
         }
         (document::footer(version))

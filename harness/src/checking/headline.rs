@@ -6,6 +6,7 @@ use crate::text;
 use quorate_checkers::models::Family;
 use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
+use quorate_checkers::{availability, protocol};
 use quorate_workloads::registry;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,13 +63,16 @@ pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
             }
         }
         (Valid::False, promise) if plan.is_some() => {
-            let by = |checker: &str| verdict.anomalies.iter().all(|found| found.checker == checker);
-            let promise = promise.unwrap_or_else(|| "its guarantees".to_owned());
+            let by = |checkers: &[&str]| {
+                verdict.anomalies.iter().all(|found| checkers.contains(&found.checker.as_str()))
+            };
             // A database that does not answer violates no consistency model, and clients may not
             // notice that an invariant was violated.
+            let is_silent = by(&[recovery::CHECKER, availability::CHECKER, protocol::CHECKER]);
+            let promise = promise.filter(|_| !is_silent).unwrap_or("its guarantees".to_owned());
             match verdict.anomalies.len() {
-                1.. if by(recovery::CHECKER) => format!("{target} did not recover."),
-                1.. if by(stopped::CHECKER) => {
+                1.. if by(&[recovery::CHECKER]) => format!("{target} did not recover."),
+                1.. if by(&[stopped::CHECKER]) => {
                     format!(
                         "{target} violated an invariant of its protocol: {}.",
                         describe_anomalies(verdict)

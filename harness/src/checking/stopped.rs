@@ -38,10 +38,8 @@ pub(super) static STOPPED: Checker = Checker {
 fn report(event: &Event) -> CheckerReport {
     let field = |name| event.value.get(name).and_then(Value::as_str).unwrap_or_default();
     let (what, reason) = (field("what"), field("reason"));
-    // The reason begins with the name of the invariant.
-    let detail = reason.split_once(": ").map_or(reason, |(_, detail)| detail);
     let invariant = what.replace('-', " ");
-    let why = format!("{detail}. This violates an invariant of the protocol: {invariant}.");
+    let why = format!("{reason}. This violates an invariant of the protocol: {invariant}.");
     let anomalies = vec![Anomaly::of(CHECKER, what, why.clone(), vec![event.index])];
     CheckerReport { anomalies, ..CheckerReport::new(Valid::False, Some(why)) }
 }

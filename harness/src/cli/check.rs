@@ -165,7 +165,10 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         },
         Format::Text => {
             let run = loaded.plan.as_ref().zip(loaded.folder.as_deref());
-            summary::print(&verdict, &loaded.history, run, &args.model_options.models);
+            let ModelOptions { models, anomalies, .. } = &args.model_options;
+            let is_other = |name: &&String| run.is_some_and(|(plan, _)| plan.workload != **name);
+            let named = models.iter().chain(anomalies).chain(args.workload.iter().filter(is_other));
+            summary::print(&verdict, &loaded.history, run, &named.cloned().collect::<Vec<_>>());
             if args.staleness {
                 outln!("  staleness  {}", staleness(&verdict));
             }

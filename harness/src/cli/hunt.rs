@@ -1,7 +1,7 @@
 //! `quorate hunt`: runs many randomized simulations and reports the failures.
 
 use super::run::{Output, pairs};
-use super::{ConditionsChoice, Format, usage_error, usage_error_from};
+use super::{ConditionsChoice, Format, exit_code, usage_error, usage_error_from};
 use crate::hunt::events;
 use crate::hunt::parameters::FixedParameters;
 use crate::hunt::shrink::{self, ShrunkRun, Size};
@@ -17,6 +17,7 @@ use crate::terminal::progress::Progress;
 use crate::terminal::summary;
 use crate::text;
 use anyhow::{Context, Result};
+use quorate_checkers::verdict::Valid;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -24,8 +25,6 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-/// The exit code if a run failed.
-const EXIT_FAILURES: u8 = 1;
 /// The maximum number of failures to list.
 const LISTED_MAX: usize = 20;
 /// The maximum number of failures to shrink: the first one for each reason.
@@ -34,7 +33,7 @@ const SHRUNK_MAX: usize = 5;
 /// Run many randomized simulations and shrink the failures.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Examples:\n  quorate hunt raft-kv --seeds 2000\n  quorate hunt raft-kv --for 1m --nemesis partition,power\n  quorate hunt raft-kv --seeds 500 --bug forget-vote --first\n\nParameters that you do not set are chosen at random for each run.\nExit codes: 0 no failure, 1 failures found."
+    after_help = "Examples:\n  quorate hunt raft-kv --seeds 2000\n  quorate hunt raft-kv --for 1m --nemesis partition,power\n  quorate hunt raft-kv --seeds 500 --bug forget-vote --first\n\nParameters that you do not set are chosen at random for each run.\nExit codes: 0 no failure, 1 failures found, 2 interrupted or no run was valid."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub struct Args {
@@ -136,12 +135,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     })?;
     progress.finish();
     let took = begun.elapsed();
+    let unfinished = if interrupt::is_requested() { Valid::Unknown } else { Valid::True };
     let saved = save_failures(args, &tally)?;
     match args.output.format {
         Format::Json => out::json(&as_json(&tally, &saved, took))?,
         Format::Text => print(&tally, &saved, took),
     }
-    Ok(ExitCode::from(if tally.failures.is_empty() { 0 } else { EXIT_FAILURES }))
+    Ok(exit_code(tally.verdict().and(unfinished)))
 }
 
 fn options(args: &Args) -> Result<Options> {
@@ -264,10 +264,11 @@ pub(super) fn describe_size(size: Size) -> String {
 fn print(tally: &Tally, saved: &[SavedFailure], took: Duration) {
     let style = Style::stdout();
     let seconds = took.as_secs_f64();
-    let word = if tally.failures.is_empty() {
-        style.good("NOTHING FOUND")
-    } else {
-        style.bad(&format!("FOUND {}", tally.failures.len()))
+    let word = match (tally.verdict(), tally.failures.len()) {
+        (Valid::True, _) => style.good("NOTHING FOUND"),
+        (Valid::Unknown, _) => style.unsure("NOTHING DECIDED"),
+        (_, found @ hunt::FAILURES_MAX) => style.bad(&format!("FOUND AT LEAST {found}")),
+        (_, found) => style.bad(&format!("FOUND {found}")),
     };
     outln!("{word}  in {}, {seconds:.1} s", text::count(tally.runs as usize, "run"));
     outln!();
@@ -286,6 +287,8 @@ fn print(tally: &Tally, saved: &[SavedFailure], took: Duration) {
         );
         outln!("{}", summary::wrap(why, 4));
         outln!("{}", style.dim(&summary::wrap(command, 4)));
+    } else if tally.verdict() == Valid::Unknown {
+        outln!("  no run was valid: too few operations succeeded, or the faults had no effect");
     }
     print_failures(tally, style);
     for failure in saved {

@@ -1,10 +1,11 @@
 //! `quorate new`: creates a target file.
 
 use super::{file_error, usage_error};
-use crate::outln;
 use crate::plan::known;
 use crate::usage::usage_error_from;
+use crate::{errln, outln};
 use anyhow::Result;
+use quorate_targets::names::UnknownName;
 use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -44,10 +45,16 @@ macro_rules! files {
 
 /// Returns the files of the example that a folder is named after. The first is the target file.
 fn example(folder: &Path) -> &'static [(&'static str, &'static str)] {
-    match folder.file_name().and_then(|name| name.to_str()) {
-        Some("outbox") => files!("outbox": "outbox.toml", "client.py"),
-        Some("payments") => files!("payments": "payments.toml", "service.py", "client.py"),
-        _ => files!("store": "store.toml", "store.py", "client.py"),
+    match folder.file_name().and_then(|name| name.to_str()).unwrap_or_default() {
+        "outbox" => files!("outbox": "outbox.toml", "client.py"),
+        "payments" => files!("payments": "payments.toml", "service.py", "client.py"),
+        name => {
+            if let Some(other) = UnknownName::new("example", name, ["outbox", "payments"]).nearest()
+            {
+                errln!("warning: `{name}` gets the example `store`; did you mean `{other}`?");
+            }
+            files!("store": "store.toml", "store.py", "client.py")
+        }
     }
 }
 

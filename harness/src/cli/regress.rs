@@ -1,13 +1,12 @@
 //! `quorate regress`: repeats runs that once showed a violation, which all must be valid now.
 
 use super::run::{Output, Tally, resolve_again};
-use super::{exit_code, usage_error};
+use super::usage_error;
 use crate::plan::command::quote;
 use crate::run::{Run, machine, results};
 use crate::terminal::{ci, interrupt};
 use crate::usage::file_error;
 use anyhow::Result;
-use quorate_checkers::verdict::Valid;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -36,16 +35,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         let runs: Vec<Run> = paths.iter().map(|path| read(path)).collect::<Result<_>>()?;
         machine::prepare(&runs)?;
         let mut tally = Tally::new();
-        for (path, run) in paths.iter().zip(runs) {
-            if interrupt::is_requested() {
-                // The remaining plans may be invalid.
-                let code = tally.finish(args.output.format, results)?;
-                return Ok(if code == ExitCode::SUCCESS {
-                    exit_code(Valid::Unknown)
-                } else {
-                    code
-                });
-            }
+        for (path, run) in paths.iter().zip(runs).take_while(|_| !interrupt::is_requested()) {
             let mut done = args.output.run(run)?;
             let name = path.display().to_string();
             tally.add(&name, &mut done, args.output.format)?;

@@ -10,6 +10,7 @@ use crate::checking::{headline, statements};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::history::{Event, History, OpView};
+use quorate_checkers::invariants::feed::Feed;
 use quorate_checkers::verdict::{Anomaly, Verdict};
 use std::collections::BTreeSet;
 
@@ -29,6 +30,7 @@ pub(super) fn section(
     sources: &Sources<'_>,
     windows: &[Window],
     sagas: Option<&Sagas<'_>>,
+    feeds: &[Feed<'_>],
 ) -> Markup {
     let anomalies = &sources.verdict.anomalies;
     let count = |shown, noun| headline::count_more(sources.verdict, shown, noun);
@@ -44,7 +46,7 @@ pub(super) fn section(
                     @let (open, more) = kind.split_at(kind.len().min(OPEN_MAX));
                     @for (at, anomaly) in open {
                         // This scans all operations, so only visible cards have it.
-                        @let path = offsets::path(sources.history, anomaly, windows);
+                        @let path = offsets::path(sources.history, feeds, anomaly, windows);
                         (card(sources, windows, sagas, (*at, anomaly), &path))
                     }
                     @if let Some((_, first)) = more.first() {

@@ -7,7 +7,7 @@ use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::checker;
 use quorate_checkers::history::{History, OpView};
-use quorate_checkers::invariants::feed::{self, Feed, Poll};
+use quorate_checkers::invariants::feed::{Feed, Poll};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
 use std::collections::BTreeMap;
@@ -43,10 +43,15 @@ pub(super) fn lag(feeds: &[Feed<'_>], windows: &[Window], end: u64) -> Markup {
 }
 
 /// Describes in the order of time how an event was appended, and who passed its position.
-pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> Option<Markup> {
+pub(super) fn path(
+    history: &History,
+    feeds: &[Feed<'_>],
+    anomaly: &Anomaly,
+    windows: &[Window],
+) -> Option<Markup> {
     let subject = anomaly.evidence.subject.clone();
     let (key, event) = subject.filter(|_| anomaly.checker == checker::FEED.name)?;
-    let (key, event, feeds) = (Value::from(key), event.as_i64()?, feed::feeds(history).ok()?);
+    let (key, event) = (Value::from(key), event.as_i64()?);
     let feed = feeds.iter().find(|feed| *feed.key.unwrap_or(&Value::Null) == key)?;
     let seen: Vec<_> = feed.sightings.iter().filter(|seen| seen.event == event).collect();
     let position = seen.first()?.position;

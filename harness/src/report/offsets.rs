@@ -2,12 +2,12 @@
 //! happened to lost messages.
 
 use super::axis::{self, Frame, n};
-use super::{Sources, feeds, ops, parts, text};
+use super::{feeds, ops, parts, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::checker;
 use quorate_checkers::history::{History, OpView, Process};
-use quorate_checkers::invariants::feed::{self, Feed};
+use quorate_checkers::invariants::feed::Feed;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
 use quorate_workloads::log::{self, Message};
@@ -47,16 +47,20 @@ fn add(reach: &mut Reach, slice: u32, offset: i64) {
 }
 
 /// Plots all logs; returns nothing if there are none.
-pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Markup {
+pub(super) fn figure(
+    history: &History,
+    feeds: &[Feed<'_>],
+    windows: &[Window],
+    end: u64,
+) -> Markup {
     let frame =
         |at: usize| Frame { top: 18.0 + at as f64 * (PANEL + GAP), height: PANEL, begin: 0, end };
-    let feeds = feed::feeds(sources.history).unwrap_or_default();
     let [title, noun, item] = if feeds.is_empty() {
         ["Offsets", "log", "message"]
     } else {
         ["Positions", "feed", "event"]
     };
-    let logs = logs(sources.history, &feeds, &frame(0));
+    let logs = logs(history, feeds, &frame(0));
     let mut shown: Vec<(&Value, &Log)> = logs.iter().map(|(key, log)| (*key, log)).collect();
     shown.sort_by_key(|(_, log)| Reverse(log.count));
     shown.truncate(LOGS_MAX);
@@ -84,7 +88,7 @@ pub(super) fn figure(sources: &Sources<'_>, windows: &[Window], end: u64) -> Mar
                 ))
             }
         }
-        (feeds::lag(&feeds, windows, end))
+        (feeds::lag(feeds, windows, end))
     }
 }
 
@@ -188,9 +192,14 @@ struct LostMessage<'a> {
 
 /// Describes what happened to a lost message, from the client that sent it to those that missed
 /// it.
-pub(super) fn path(history: &History, anomaly: &Anomaly, windows: &[Window]) -> Markup {
+pub(super) fn path(
+    history: &History,
+    feeds: &[Feed<'_>],
+    anomaly: &Anomaly,
+    windows: &[Window],
+) -> Markup {
     let Some((send, message)) = lost(history, anomaly) else {
-        return feeds::path(history, anomaly, windows).unwrap_or_default();
+        return feeds::path(history, feeds, anomaly, windows).unwrap_or_default();
     };
     let when = |op: &OpView<'_>| ops::end(op).unwrap_or(ops::start(op));
     let node = |op: &OpView<'_>| op.invoke.node.as_deref().map_or_else(String::new, text::label);

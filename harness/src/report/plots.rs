@@ -9,6 +9,7 @@ use super::{
 };
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
+use quorate_checkers::invariants::feed::Feed;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The height of a node's lane.
@@ -16,7 +17,7 @@ const LANE: f64 = 20.0;
 /// The maximum number of pieces in the plot of roles; the shortest ones are omitted.
 const PIECES_MAX: usize = 4000;
 
-pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
+pub(super) fn section(sources: &Sources<'_>, windows: &[Window], feeds: &[Feed<'_>]) -> Markup {
     let end = windows::end_of(sources.history);
     let outcomes = key(ops::OUTCOMES.map(|name| (name, name)));
     html! {
@@ -48,7 +49,7 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                     (nodes(sources.statuses, windows, end))
                 }
             }
-            (offsets::figure(sources, windows, end))
+            (offsets::figure(sources.history, feeds, windows, end))
             (network::figure(sources.links, windows, end))
             (clocks::figure(sources, windows, end))
         }

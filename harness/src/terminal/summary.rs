@@ -30,8 +30,8 @@ const MEASURED_MIN_S: f64 = 0.05;
 const LINE_MAX: usize = 160;
 
 /// Prints the verdict on a history. `run` is the plan and the folder of the run, if there is one;
-/// `requested` are the models that the user named. The conclusion comes last, where it stays on the
-/// screen.
+/// `requested` are the checks that the user named instead of the run's. The conclusion comes last,
+/// where it stays on the screen.
 pub fn print(
     verdict: &Verdict,
     history: &History,
@@ -75,6 +75,8 @@ fn print_conclusion(verdict: &Verdict, plan: Option<&Plan>, requested: &[String]
     // Colors are invisible, so they must not count as columns.
     let conclusion =
         |text: &str| wrap(&format!("{plain}: {text}"), 0).replacen(&plain, &colored, 1);
+    // Other checks say nothing about what the target promises.
+    let plan = plan.filter(|_| requested.is_empty());
     let why = headline::answer(verdict, requested).unwrap_or_else(|| reason(verdict, plan));
     match headline::finding(verdict) {
         Some(finding) => outln!("{}\n{}", wrap(&why, 0), conclusion(&finding)),

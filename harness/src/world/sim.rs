@@ -189,9 +189,7 @@ impl Simulated {
 /// Converts the reason of a stop to an event for the interpreter.
 fn event_of(stop: &Stop) -> WorldEvent {
     let (what, reason) = match stop {
-        Stop::Violation(broken) => {
-            (broken.property.replace(' ', "-"), format!("{}: {}", broken.property, broken.detail))
-        }
+        Stop::Violation(broken) => (broken.property.replace(' ', "-"), broken.detail.clone()),
         Stop::Livelock { .. } => ("livelock".to_owned(), stop.to_string()),
         Stop::Overflow { .. } => ("overflow".to_owned(), stop.to_string()),
     };

@@ -281,3 +281,30 @@ fn a_slower_target_gets_no_transfers_before_its_accounts_are_open() {
 fn transactions_of_logs_have_no_isolation_level() {
     expect_no_anomalies("--targets stream --workload-opt txn=1");
 }
+
+#[test]
+fn compare_has_the_same_doubts_as_check() {
+    let bench = tempfile::tempdir().unwrap();
+    // Each client reads the other's write, and begins to read exactly when both writes end.
+    for (earlier, doubt) in [(None, "finer clock"), (Some((2, "read", 7, 0)), "nobody had")] {
+        let mut text = String::new();
+        let ops =
+            [(0, "write", 1, 10), (0, "read", 2, 20), (1, "write", 2, 10), (1, "read", 1, 20)];
+        for (process, f, value, time) in ops.into_iter().chain(earlier) {
+            for (kind, time) in [("invoke", time), ("ok", time + 10)] {
+                let value = (f == "write" || kind == "ok").then_some(value);
+                let event =
+                    json!({"time": time, "process": process, "type": kind, "f": f, "value": value});
+                writeln!(text, "{event}").unwrap();
+            }
+        }
+        fs::write(bench.path().join("ties.jsonl"), text).unwrap();
+        for (command, code) in [("check", 2), ("compare", 0)] {
+            let text = expect(&quorate(bench.path(), &[command, "ties.jsonl"]), code);
+            assert!(
+                text.split_whitespace().collect::<Vec<_>>().join(" ").contains(doubt),
+                "{text}"
+            );
+        }
+    }
+}

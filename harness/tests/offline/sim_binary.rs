@@ -224,3 +224,33 @@ fn options_of_check_apply_to_the_transactions_of_a_run() {
     expect(&run("check results/latest --transaction-order missing"), 2);
     expect(&run("check results/latest --model sequential"), 0);
 }
+
+#[test]
+fn a_hunt_without_a_valid_run_decides_nothing() {
+    let bench = tempfile::tempdir().unwrap();
+    let args = ["hunt", "raft-kv", "-w", "bank", "--seeds", "2", "-t", "1ms", "-n", "3"];
+    assert!(expect(&quorate(bench.path(), &args), 2).contains("NOTHING DECIDED"));
+}
+
+#[test]
+fn other_checks_of_a_run_say_nothing_about_its_promise() {
+    let bench = tempfile::tempdir().unwrap();
+    let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+    let promise = "no violation of strict serializability";
+    let sim = run("sim raft-kv -w append -t 1 -r 60 -n 1 --nemesis none --seed 1");
+    assert!(expect(&sim, 0).contains(promise));
+    assert!(!expect(&run("check results/latest --anomaly G1a"), 0).contains(promise));
+}
+
+#[test]
+fn mistakes_are_named_without_passwords() {
+    let bench = tempfile::tempdir().unwrap();
+    let stderr = |line: &str| {
+        let output = quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());
+        String::from_utf8(output.stderr).unwrap()
+    };
+    assert!(stderr("new --example outbx").contains("did you mean `outbox`?"));
+    assert_eq!(stderr("new --example mine"), "");
+    let twice = stderr("run redis --target-opt password=hunter1 --target-opt password=hunter2");
+    assert!(twice.contains("twice") && !twice.contains("hunter"), "{twice}");
+}

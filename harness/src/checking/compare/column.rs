@@ -7,6 +7,7 @@ use crate::checking;
 use crate::terminal::summary;
 use crate::text;
 use anyhow::Result;
+use quorate_checkers::checker::Claims;
 use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, ModelResult, SmallestK};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::History;
@@ -147,7 +148,7 @@ impl Column {
 }
 
 /// Replaces results by "unknown" where [`checking::check`] does: a history without answers or a
-/// run without an end satisfies nothing, and a missing beginning violates nothing.
+/// run without an end satisfies nothing, and a violation must remain in every reading.
 fn add_doubts(
     history: &History,
     cells: &mut BTreeMap<Model, Cell>,
@@ -160,14 +161,14 @@ fn add_doubts(
         }
     }
     let is_run = history.nemesis().any(|event| event.f.as_str() == final_phase::MAIN_PHASE);
-    let mut violated = models(cells, Valid::False);
-    if !is_run
-        && !violated.is_empty()
-        && let Some((assumed, value)) = history.with_earlier_writes()
-    {
-        let certain = models(&check(&assumed)?.0, Valid::False);
+    if is_run || models(cells, Valid::False).is_empty() {
+        return Ok(());
+    }
+    for (reading, why) in checking::doubts::readings(history, &Claims::default()) {
+        let certain = models(&check(&reading)?.0, Valid::False);
+        let mut violated = models(cells, Valid::False);
         violated.retain(|model| !certain.contains(model));
-        let cell = Cell::new(Valid::Unknown, Some(checking::earlier_writes(history, &value)));
+        let cell = Cell::new(Valid::Unknown, Some(why));
         cells.extend(violated.into_iter().map(|model| (model, cell.clone())));
     }
     Ok(())

@@ -115,7 +115,8 @@ impl Tally {
         Ok(is_worst)
     }
 
-    /// Prints the counts, and returns the exit code.
+    /// Prints the counts, and returns the exit code. After an interrupt, the runs that did not
+    /// start may be invalid.
     pub(in crate::cli) fn finish(
         self,
         format: Format,
@@ -132,7 +133,8 @@ impl Tally {
                 out::json(&verdict)?;
             }
         }
-        Ok(exit_code(worst.valid))
+        let unfinished = if interrupt::is_requested() { Valid::Unknown } else { Valid::True };
+        Ok(exit_code(worst.valid.and(unfinished)))
     }
 
     /// Describes the results: `14 runs: 13 valid and 1 invalid, in 288 s (stale-read: 1 of 14)`.

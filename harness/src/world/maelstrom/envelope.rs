@@ -79,6 +79,10 @@ impl Envelope {
                 .ok_or_else(|| format!("there is no node, client or service `{text}`"))
         };
         let (from, to) = (party("src")?, party("dest")?);
+        // The two would answer each other forever.
+        if let (Endpoint::Service(_), Endpoint::Service(_)) = (from, to) {
+            return Err("its `src` and its `dest` are both services".into());
+        }
         let body = value.get("body").ok_or("it has no `body`")?;
         if body.as_map().is_none() {
             return Err("its `body` is not an object".into());
@@ -166,6 +170,7 @@ mod tests {
             (r#"{"src":"n1"}"#, "it has no `dest`"),
             (r#"{"src":"n1","dest":2}"#, "its `dest` is not a string"),
             (r#"{"src":"n1","dest":"n3","body":{}}"#, "there is no node, client or service `n3`"),
+            (r#"{"src":"lin-kv","dest":"lin-kv"}"#, "its `src` and its `dest` are both services"),
             (r#"{"src":"n1","dest":"n2"}"#, "it has no `body`"),
             (r#"{"src":"n1","dest":"c2","body":[]}"#, "its `body` is not an object"),
         ] {

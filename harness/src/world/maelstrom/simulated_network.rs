@@ -294,7 +294,7 @@ impl State {
         // Services receive each request only once; otherwise no node could use them safely.
         let again = transmission.again.filter(|_| !matches!(envelope.to, Endpoint::Service(_)));
         if let Some(delay) = again {
-            let due = Nanos(now.0 + delay.0);
+            let due = Nanos(now.0.saturating_add(delay.0));
             self.in_transit.insert((due, number, true), envelope.clone());
         }
         if transmission.lost {
@@ -302,7 +302,7 @@ impl State {
         } else if transmission.delay == Nanos(0) {
             self.arrive(number, envelope, now);
         } else {
-            let due = Nanos(now.0 + transmission.delay.0);
+            let due = Nanos(now.0.saturating_add(transmission.delay.0));
             self.in_transit.insert((due, number, false), envelope);
         }
     }
