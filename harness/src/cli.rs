@@ -26,11 +26,13 @@ use crate::world::external::{scratch, supervise};
 use crate::world::processes::StartError;
 use crate::world::switch::namespace;
 use anyhow::Result;
-use clap::{Parser, Subcommand};
+use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorate_checkers::verdict::Valid;
+use std::any::TypeId;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
+use std::time::Duration;
 
 /// The exit code for invalid arguments or input.
 pub const EXIT_USAGE: u8 = 254;
@@ -96,12 +98,15 @@ pub enum Format {
 
 /// Parses the command line and runs the command.
 pub fn main() -> ExitCode {
-    let cli = match Cli::try_parse() {
+    let matches = with_negative_values(Cli::command()).try_get_matches();
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
-            let printed = error.print();
-            let usage = error.use_stderr();
-            return if usage { ExitCode::from(EXIT_USAGE) } else { printed_out(printed) };
+            return match error.print() {
+                _ if error.use_stderr() => ExitCode::from(EXIT_USAGE),
+                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => cannot_print(&error),
+                _ => ExitCode::SUCCESS,
+            };
         }
     };
     // A panic has printed its message already.
@@ -120,12 +125,16 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// Returns the exit code after printing the help.
-fn printed_out(printed: io::Result<()>) -> ExitCode {
-    match printed {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => cannot_print(&error),
-        _ => ExitCode::SUCCESS,
-    }
+/// Reads `-1` and `-1s` as values, so that an error names their option and not an unknown flag.
+fn with_negative_values(command: clap::Command) -> clap::Command {
+    let allow = |arg: Arg| {
+        if arg.get_value_parser().type_id() == TypeId::of::<Duration>() {
+            return arg.allow_hyphen_values(true);
+        }
+        let has_value = arg.get_action().takes_values();
+        arg.allow_negative_numbers(has_value)
+    };
+    command.mut_args(allow).mut_subcommands(with_negative_values)
 }
 
 fn cannot_print(error: &io::Error) -> ExitCode {

@@ -19,8 +19,7 @@ use parameters::FixedParameters;
 use quorate_checkers::verdict::Valid;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{CoverageCounters, Detail};
-use std::sync::Mutex;
-use std::sync::PoisonError;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use trial::Failure;
@@ -144,10 +143,9 @@ pub fn hunt(
         let outcomes = batch(&plans, options, interrupt);
         for (plan, outcome) in plans.into_iter().zip(outcomes) {
             let Some(outcome) = outcome else { return Ok(tally) };
-            if corpus.learn(&plan, &outcome.windows, outcome.failure.is_some()) {
-                tally.situations = corpus.situations();
-            }
             let failed = outcome.failure.is_some();
+            corpus.learn(&plan, &outcome.windows, failed);
+            tally.situations = corpus.situations();
             tally.add(plan, outcome);
             if failed && options.first {
                 return Ok(tally);
@@ -193,7 +191,7 @@ impl Tally {
 fn batch(plans: &[Plan], options: &Options, interrupt: &AtomicBool) -> Vec<Option<Outcome>> {
     let next = AtomicUsize::new(0);
     let first_failure = AtomicUsize::new(usize::MAX);
-    let outcomes: Mutex<Vec<Option<Outcome>>> = Mutex::new(plans.iter().map(|_| None).collect());
+    let outcomes: Vec<OnceLock<Outcome>> = plans.iter().map(|_| OnceLock::new()).collect();
     std::thread::scope(|scope| {
         for _ in 0..options.threads.max(1) {
             scope.spawn(|| {
@@ -205,16 +203,14 @@ fn batch(plans: &[Plan], options: &Options, interrupt: &AtomicBool) -> Vec<Optio
                     if is_unneeded || interrupt.load(Ordering::Relaxed) {
                         return;
                     }
-                    let outcome = outcome(plan);
-                    if outcome.failure.is_some() {
+                    if outcomes[number].get_or_init(|| outcome(plan)).failure.is_some() {
                         first_failure.fetch_min(number, Ordering::Relaxed);
                     }
-                    outcomes.lock().unwrap_or_else(PoisonError::into_inner)[number] = Some(outcome);
                 }
             });
         }
     });
-    outcomes.into_inner().unwrap_or_else(PoisonError::into_inner)
+    outcomes.into_iter().map(OnceLock::into_inner).collect()
 }
 
 /// Simulates a plan. If that is not possible, the run counts as undecided, and the hunt continues.

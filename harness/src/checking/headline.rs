@@ -177,7 +177,8 @@ pub fn missed_bugs(verdict: &Verdict, plan: &Plan) -> Option<String> {
     ))
 }
 
-fn bugs(plan: &Plan) -> Vec<String> {
+/// Returns the names of the built-in bugs of a run.
+pub fn bugs(plan: &Plan) -> Vec<String> {
     plan.bugs.iter().map(|bug| bug.name().to_owned()).collect()
 }
 

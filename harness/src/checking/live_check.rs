@@ -4,13 +4,14 @@
 //! works. Keys with short histories, such as those of the bundled workloads, take little time, so
 //! a violation is reported after about a quarter of a second.
 
+use crate::sync::locked;
 use quorate_checkers::history::{Event, History, OpIndex, Process};
 use quorate_checkers::linearizable::{self, ModelKind, Options};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -29,7 +30,7 @@ pub struct LiveCheck {
     status: Arc<Mutex<LiveStatus>>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 enum LiveStatus {
     #[default]
     Linearizable,
@@ -55,18 +56,14 @@ impl LiveCheck {
         let _ = self.events.send(event.clone());
     }
 
-    fn status(&self) -> LiveStatus {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
     /// Checks whether a violation was found so far.
     pub fn is_violated(&self) -> bool {
-        matches!(self.status(), LiveStatus::Violated(_))
+        matches!(*locked(&self.status), LiveStatus::Violated(_))
     }
 
     /// Describes the state of the check in a few words.
     pub fn describe(&self) -> String {
-        match self.status() {
+        match &*locked(&self.status) {
             LiveStatus::Linearizable => "linearizable so far".into(),
             LiveStatus::Undecided => "no violation so far".into(),
             LiveStatus::Violated(Some(key)) => format!("VIOLATION on key {key}"),
@@ -98,17 +95,14 @@ fn follow(kind: ModelKind, events: &Receiver<Event>, status: &Mutex<LiveStatus>)
             }
         }
         let began = Instant::now();
-        let violated =
-            keys.iter_mut().find_map(|(name, key)| key.is_violated(kind).then(|| name.clone()));
-        let is_final = violated.is_some();
-        let new_status = match violated {
-            Some(name) => LiveStatus::Violated(name),
-            None if keys.values().any(|key| key.undecided) => LiveStatus::Undecided,
-            None => LiveStatus::Linearizable,
-        };
-        *status.lock().unwrap_or_else(PoisonError::into_inner) = new_status;
-        if is_final {
+        if let Some(name) =
+            keys.iter_mut().find_map(|(name, key)| key.is_violated(kind).then_some(name))
+        {
+            *locked(status) = LiveStatus::Violated(name.clone());
             return;
+        }
+        if keys.values().any(|key| key.undecided) {
+            *locked(status) = LiveStatus::Undecided;
         }
         pause = CHECK_EVERY.max(began.elapsed());
     }

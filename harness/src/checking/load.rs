@@ -1,5 +1,6 @@
 //! Loads a history from a run folder or a history file.
 
+use super::Request;
 use crate::plan::Plan;
 use crate::run::remarks;
 use crate::run::results::{self, file};
@@ -8,6 +9,7 @@ use anyhow::{Context, Result};
 use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::{self, History, HistoryError, OpView, ReadError, ReadErrorKind};
+use quorate_checkers::verdict::Verdict;
 use std::fs;
 use std::io::{self, BufRead, Read};
 use std::path::{Path, PathBuf};
@@ -33,10 +35,16 @@ impl LoadedHistory {
         self.notes.iter().chain(&self.missing)
     }
 
-    /// Returns the notes that belong to a verdict on this history.
-    pub fn remarks(&self) -> Vec<String> {
+    /// Checks the history. The verdict notes the parts of the run that are missing.
+    pub fn check(&self, request: &Request) -> Verdict {
         let interrupted = remarks::of(&self.history, self.plan.as_ref());
-        self.missing.iter().cloned().chain(interrupted).collect()
+        let notes = self.missing.iter().cloned().chain(interrupted).collect();
+        Verdict { notes, ..super::check(&self.history, request) }
+    }
+
+    /// Returns the plan and the folder, if this is a whole run.
+    pub fn run(&self) -> Option<(&Plan, &Path)> {
+        self.plan.as_ref().zip(self.folder.as_deref())
     }
 }
 
@@ -112,18 +120,16 @@ fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
 
 /// Returns the history file in a folder that Jepsen stored, if it is one.
 fn jepsen_history(folder: &Path) -> Result<Option<PathBuf>> {
-    let mut texts = ["history.edn", "history.txt", "jepsen.log"].map(|name| folder.join(name));
-    if let Some(found) = texts.iter_mut().find(|path| path.is_file()) {
-        return Ok(Some(std::mem::take(found)));
-    }
+    let texts = ["history.edn", "history.txt", "jepsen.log"].map(|name| folder.join(name));
+    let found = texts.into_iter().find(|path| path.is_file());
     let binary = folder.join("test.jepsen");
-    if binary.is_file() {
+    if found.is_none() && binary.is_file() {
         return Err(usage_error(format!(
             "{}: Jepsen's binary format cannot be read; save the history as history.edn",
             binary.display()
         )));
     }
-    Ok(None)
+    Ok(found)
 }
 
 /// Opens the session logs `T<n>.log` in a folder written by Cobra. Returns none if there are

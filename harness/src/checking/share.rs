@@ -1,6 +1,7 @@
 //! Counts which share of the operations was answered.
 
-use crate::plan::nemesis::windows;
+use crate::plan::nemesis::windows::{self, Window};
+use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
 use serde::Serialize;
@@ -28,35 +29,38 @@ impl Share {
 /// Returns how the operations of the main phase were answered that began while a fault was active,
 /// and of those that began later, when no fault was active.
 pub fn during_and_after_faults(history: &History) -> [Share; 2] {
-    let end = faults_end(history);
-    let windows: Vec<_> =
-        windows::windows(history).into_iter().filter(|window| window.certain).collect();
+    let (end, windows) = (faults_end(history), certain_faults(history));
     let first = windows.iter().map(|window| window.begin).min().unwrap_or(u64::MAX);
-    [true, false].map(|during| {
-        share(history.ops().filter(|op| {
-            let at = op.invoke.time.0;
-            let is_active = |window: &windows::Window| window.begin <= at && at < window.end;
-            (first..end).contains(&at) && windows.iter().any(is_active) == during
-        }))
-    })
+    let ops = || history.ops().filter(|op| (first..end).contains(&op.invoke.time.0));
+    [true, false].map(|during| share(ops().filter(|op| began_in(&windows, op) == during)))
+}
+
+/// Returns the faults that are known to have taken effect.
+pub(crate) fn certain_faults(history: &History) -> Vec<Window> {
+    windows::windows(history).into_iter().filter(|window| window.certain).collect()
+}
+
+/// Checks whether an operation began during one of these faults.
+pub(super) fn began_in(windows: &[Window], op: &OpView<'_>) -> bool {
+    windows.iter().any(|window| (window.begin..window.end).contains(&op.invoke.time.0))
 }
 
 /// Returns the end of the main phase. The operations of the final phase do not count because they
 /// run on a healed cluster.
 pub(super) fn faults_end(history: &History) -> u64 {
-    let mut nemesis = history.nemesis();
-    let last = nemesis.find(|event| event.f.as_str() == quorate_checkers::recovery::FINAL_PHASE);
-    last.map_or(u64::MAX, |event| event.time.0)
+    final_phase::begin(history).map_or(u64::MAX, |event| event.time.0)
 }
 
 /// Checks whether an operation succeeded, or failed in a way that reveals what the database holds.
 pub(crate) fn is_answered(op: &OpView<'_>) -> bool {
-    let refused = || {
-        let error = op.complete.and_then(|event| event.error.as_ref());
-        let first = error.and_then(Value::as_list).and_then(|items| items.first()).or(error);
-        first.and_then(Value::as_str) == Some("precondition-failed")
-    };
-    op.outcome == EventType::Ok || op.outcome == EventType::Fail && refused()
+    let error = op.complete.and_then(|event| event.error.as_ref()).map(error_label);
+    let is_refused = error.and_then(Value::as_str) == Some("precondition-failed");
+    op.outcome == EventType::Ok || op.outcome == EventType::Fail && is_refused
+}
+
+/// Returns the label of an error `[label, detail]`, or else the whole error.
+pub(crate) fn error_label(error: &Value) -> &Value {
+    error.as_list().and_then(<[Value]>::first).unwrap_or(error)
 }
 
 pub(super) fn share<'a>(ops: impl Iterator<Item = OpView<'a>>) -> Share {

@@ -4,8 +4,6 @@ use super::run::pairs;
 use super::{Format, exit_code, usage_error};
 use crate::checking::load::{self, LoadedHistory};
 use crate::checking::{self, ModelOptions, Request};
-use crate::errln;
-use crate::outln;
 use crate::plan::duration;
 use crate::report;
 use crate::report::dot;
@@ -14,12 +12,12 @@ use crate::terminal::out;
 use crate::terminal::output;
 use crate::terminal::summary;
 use crate::text;
+use crate::{errln, outln};
 use anyhow::Result;
 use quorate_checkers::checker;
 use quorate_checkers::format;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::Variant;
-use quorate_checkers::transactions::KeyRules;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Verdict;
 use std::mem::ManuallyDrop;
@@ -62,16 +60,10 @@ pub struct Args {
     #[arg(long, value_name = "FORMAT", value_parser = super::convert::format_named)]
     from: Option<format::Format>,
     /// Stop after this time and report "unknown"; includes the time for `--minimal`
-    #[arg(
-        long,
-        value_name = "T",
-        value_parser = duration::parse,
-        default_value = "10m",
-        allow_hyphen_values = true,
-    )]
+    #[arg(long, value_name = "T", value_parser = duration::parse, default_value = "10m")]
     timeout: Duration,
     /// Threads that check keys in parallel [default: one per core]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N")]
     threads: Option<usize>,
     /// Shrink a failing history and write the result to this file
     #[arg(long, value_name = "FILE")]
@@ -102,16 +94,6 @@ enum VariantName {
     Durable,
 }
 
-impl From<VariantName> for Variant {
-    fn from(name: VariantName) -> Variant {
-        match name {
-            VariantName::Plain => Variant::Plain,
-            VariantName::Strict => Variant::Strict,
-            VariantName::Durable => Variant::Durable,
-        }
-    }
-}
-
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     if args.threads == Some(0) {
@@ -131,17 +113,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             errln!("{note}");
         }
     }
-    let graph = args.dot.as_ref().map(|path| {
-        let keys = request
-            .claims
-            .transactions
-            .as_ref()
-            .map_or_else(KeyRules::default, |options| options.keys);
-        dot::of_history(&loaded.history, keys).map(|dot| (path, dot))
-    });
-    let graph = graph.transpose()?;
-    let mut verdict = checking::check(&loaded.history, &request);
-    verdict.notes = loaded.remarks();
+    let keys = request.claims.transactions.as_ref().map(|options| options.keys).unwrap_or_default();
+    let graph = args.dot.as_ref().map(|_| dot::of_history(&loaded.history, keys)).transpose()?;
+    let (verdict, run) = (loaded.check(&request), loaded.run());
     if let Some(path) = &args.minimal {
         request.timeout = args.timeout.saturating_sub(begun.elapsed());
         write_minimal(path, &loaded.history, &request, &verdict)?;
@@ -150,7 +124,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         let page = report::of_history(&loaded.history, &verdict);
         output::write(path, |out| Ok(write!(out, "{page}")?))?;
     }
-    match graph {
+    match args.dot.as_ref().zip(graph) {
         Some((path, graph)) if path == Path::new("-") => {
             out::bytes(graph.as_bytes());
             return Ok(exit_code(verdict.valid));
@@ -159,12 +133,11 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         None => {}
     }
     match args.format {
-        Format::Json => match loaded.plan.as_ref().zip(loaded.folder.as_deref()) {
+        Format::Json => match run {
             Some((plan, folder)) => out::json(&VerdictFile::of(&verdict, plan, folder))?,
             None => out::json(&verdict)?,
         },
         Format::Text => {
-            let run = loaded.plan.as_ref().zip(loaded.folder.as_deref());
             let ModelOptions { models, anomalies, .. } = &args.model_options;
             let is_other = |name: &&String| run.is_some_and(|(plan, _)| plan.workload != **name);
             let named = models.iter().chain(anomalies).chain(args.workload.iter().filter(is_other));
@@ -188,7 +161,11 @@ fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
     request.timeout = args.timeout;
     request.threads = args.threads;
     let claims = &mut request.claims;
-    claims.variant = args.variant.into();
+    claims.variant = match args.variant {
+        VariantName::Plain => Variant::Plain,
+        VariantName::Strict => Variant::Strict,
+        VariantName::Durable => Variant::Durable,
+    };
     claims.clients = args.clients.or(claims.clients);
     claims.staleness = args.staleness;
     for (name, value) in pairs("--workload-opt", &args.workload_options)? {

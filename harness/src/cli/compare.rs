@@ -9,8 +9,6 @@ use crate::checking::compare::column::Column;
 use crate::checking::compare::service::Service;
 use crate::checking::compare::{Comparison, page, text};
 use crate::checking::load;
-use crate::errln;
-use crate::outln;
 use crate::plan::Plan;
 use crate::plan::catalog;
 use crate::plan::duration;
@@ -22,6 +20,7 @@ use crate::world::Leftovers;
 use crate::world::external::file::TargetFile;
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
+use crate::{errln, outln};
 use anyhow::{Result, ensure};
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
@@ -48,13 +47,7 @@ pub struct Args {
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Time limit for each history; models that are still undecided are reported as unknown
-    #[arg(
-        long,
-        value_name = "T",
-        value_parser = duration::parse,
-        default_value = "2m",
-        allow_hyphen_values = true,
-    )]
+    #[arg(long, value_name = "T", value_parser = duration::parse, default_value = "2m")]
     timeout: Duration,
     #[command(flatten)]
     options: RunOptions,
@@ -66,10 +59,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let runs = args.targets.as_ref().map(|targets| resolve(args, &configurations(targets)?));
     let runs = runs.transpose()?.unwrap_or_default();
     machine::prepare(&runs)?;
-    let mut columns = Vec::new();
-    for path in &args.histories {
-        columns.push(recorded(args, path)?);
-    }
+    let recorded = args.histories.iter().map(|path| recorded(args, path));
+    let mut columns = recorded.collect::<Result<Vec<Column>>>()?;
     columns.extend(run_all(args, runs)?);
     let comparison = Comparison::of(columns);
     let default = args.targets.is_some().then(|| args.options.output.results.join("compare.html"));
@@ -134,17 +125,12 @@ fn configurations(text: &str) -> Result<Vec<Configuration>> {
     let mut all: Vec<Configuration> = Vec::new();
     let error = |why: String| usage_error(secret::hide(&format!("--targets {text}: {why}")));
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-        let option = match options_of(part) {
-            Some((target, option)) => {
-                all.push(Configuration { target: target.to_owned(), ..Configuration::default() });
-                Some(option)
-            }
-            None if is_option(part) => Some(part),
-            None => {
-                all.push(Configuration { target: part.to_owned(), ..Configuration::default() });
-                None
-            }
+        let (target, option) = match options_of(part) {
+            Some((target, option)) => (Some(target), Some(option)),
+            None if is_option(part) => (None, Some(part)),
+            None => (Some(part), None),
         };
+        all.extend(target.map(|it| Configuration { target: it.into(), ..Default::default() }));
         let Some(option) = option else { continue };
         let Some(last) = all.last_mut() else {
             return Err(error(format!("{option} has no target before it")));

@@ -16,7 +16,7 @@ use crate::terminal::out::{self, Style};
 use crate::terminal::progress::Progress;
 use crate::terminal::summary;
 use crate::text;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use quorate_checkers::verdict::Valid;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,18 +40,13 @@ pub struct Args {
     /// Bundled database to test (`quorate list targets`)
     target: String,
     /// Number of runs [default: 200, or unlimited with --for]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N")]
     seeds: Option<u64>,
     /// Time limit of the hunt
-    #[arg(
-        long = "for",
-        value_name = "T",
-        value_parser = duration::parse,
-        allow_hyphen_values = true,
-    )]
+    #[arg(long = "for", value_name = "T", value_parser = duration::parse)]
     time: Option<Duration>,
     /// First seed; later runs use the seeds that follow
-    #[arg(long, value_name = "S", default_value_t = 1, allow_negative_numbers = true)]
+    #[arg(long, value_name = "S", default_value_t = 1)]
     from: u64,
     /// Stop at the first failure
     #[arg(long, conflicts_with = "all")]
@@ -60,7 +55,7 @@ pub struct Args {
     #[arg(long)]
     all: bool,
     /// Worker threads [default: one per core]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N")]
     threads: Option<usize>,
     /// How parameters are chosen
     #[arg(long, value_enum, default_value = "random")]
@@ -75,29 +70,23 @@ pub struct Args {
     #[arg(short, long, value_name = "W")]
     workload: Option<String>,
     /// Cluster size [default: random, 3 to 7]
-    #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(short, long, value_name = "N")]
     nodes: Option<u16>,
     /// Clients per node [default: random, 1 to 8]
-    #[arg(short, long, value_name = "C", allow_negative_numbers = true)]
+    #[arg(short, long, value_name = "C")]
     clients: Option<usize>,
     /// Operations per second across all clients [default: random, 50 to 600]
-    #[arg(short, long, value_name = "R", allow_negative_numbers = true)]
+    #[arg(short, long, value_name = "R")]
     rate: Option<f64>,
     /// Length of the main phase [default: random, 2s to 8s]
-    #[arg(
-        short,
-        long,
-        value_name = "T",
-        value_parser = duration::parse,
-        allow_hyphen_values = true,
-    )]
+    #[arg(short, long, value_name = "T", value_parser = duration::parse)]
     time_limit: Option<Duration>,
     /// Faults to inject, or `none` [default: random]
     #[arg(long, value_name = "F,F")]
     nemesis: Option<String>,
     /// Average length of each fault, and of the pause between faults [default: random, 100ms to
     /// 1.6s]
-    #[arg(long, value_name = "T", value_parser = duration::parse, allow_hyphen_values = true)]
+    #[arg(long, value_name = "T", value_parser = duration::parse)]
     nemesis_interval: Option<Duration>,
     /// Enable a built-in bug of the target (repeatable; `quorate list bugs`)
     #[arg(long = "bug", value_name = "NAME")]
@@ -180,20 +169,14 @@ fn options(args: &Args) -> Result<Options> {
 
 /// Checks the arguments and makes sure that they allow a run.
 fn check(args: &Args, fixed: &FixedParameters) -> Result<()> {
-    if args.seeds == Some(0) {
-        return Err(usage_error("--seeds must be at least 1"));
-    }
-    if args.time.is_some_and(|time| time.is_zero()) {
-        return Err(usage_error("--for must be greater than 0"));
-    }
-    if args.threads == Some(0) {
-        return Err(usage_error("--threads must be at least 1"));
-    }
-    if args.clients.is_some_and(|clients| !(1..=100).contains(&clients)) {
-        return Err(usage_error("--clients must be from 1 to 100"));
-    }
-    if args.rate.is_some_and(|rate| !(rate.is_finite() && rate > 0.0)) {
-        return Err(usage_error("--rate must be greater than 0"));
+    for (is_wrong, why) in [
+        (args.seeds == Some(0), "--seeds must be at least 1"),
+        (args.time == Some(Duration::ZERO), "--for must be greater than 0"),
+        (args.threads == Some(0), "--threads must be at least 1"),
+        (matches!(args.clients, Some(0 | 101..)), "--clients must be from 1 to 100"),
+        (args.rate.is_some_and(|r| r <= 0.0 || !r.is_finite()), "--rate must be greater than 0"),
+    ] {
+        ensure!(!is_wrong, usage_error(why));
     }
     let plan = hunt::parameters::random_plan(fixed, quorate_targets::seed::Seed(args.from))?;
     if let Some(fault) = fixed.faults.iter().flatten().find(|fault| !plan.schedules(**fault)) {
@@ -297,11 +280,8 @@ fn print(tally: &Tally, saved: &[SavedFailure], took: Duration) {
         outln!("  {}  {}", style.bold(&name), failure.folder.display());
         if let Some(shrunk) = &failure.shrunk {
             outln!("    before  {}", describe_size(shrunk.before));
-            outln!(
-                "    after   {}  ({})",
-                describe_size(shrunk.after),
-                text::count(shrunk.runs as usize, "run")
-            );
+            let runs = text::count(shrunk.runs as usize, "run");
+            outln!("    after   {}  ({runs})", describe_size(shrunk.after));
             outln!("    rerun   {} --events", shrunk.plan.command);
             let report = failure.folder.join(file::MINIMAL_RUN).join(file::REPORT);
             outln!("    report  {}", report.display());
@@ -329,8 +309,8 @@ fn print_failures(tally: &Tally, style: Style) {
         outln!("  {:>6} {seconds:>5.1} s  {description}", plan.seed.0);
         outln!("{}", style.dim(&summary::wrap(&plan.command, 10)));
     }
-    if let Some(more) = tally.failures.len().checked_sub(LISTED_MAX + 1) {
-        outln!("  and {} more", more + 1);
+    if let Some(more @ 1..) = tally.failures.len().checked_sub(LISTED_MAX) {
+        outln!("  and {more} more");
     }
     let reasons: Vec<String> = by_reason.iter().map(|(why, n)| format!("{why} ×{n}")).collect();
     outln!("  {}", reasons.join(", "));

@@ -9,6 +9,7 @@ use crate::terminal::out::{self, Style};
 use crate::world::external::file::TargetFile;
 use crate::world::external::schemes;
 use anyhow::Result;
+use clap::ValueEnum;
 use quorate_workloads::registry;
 use serde_json::{Map, Value, json};
 use std::process::ExitCode;
@@ -27,7 +28,7 @@ pub struct Args {
     format: Format,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Topic {
     Targets,
     Workloads,
@@ -37,31 +38,20 @@ enum Topic {
     Bugs,
 }
 
-const ALL: [(Topic, &str); 6] = [
-    (Topic::Targets, "targets"),
-    (Topic::Workloads, "workloads"),
-    (Topic::Faults, "faults"),
-    (Topic::Models, "models"),
-    (Topic::Checkers, "checkers"),
-    (Topic::Bugs, "bugs"),
-];
-
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    let chosen = ALL.iter().filter(|(topic, _)| args.topic.is_none_or(|wanted| wanted == *topic));
+    let chosen = args.topic.as_ref().map_or(Topic::value_variants(), std::slice::from_ref);
+    let lists = chosen.iter().map(|topic| (format!("{topic:?}").to_lowercase(), rows(*topic)));
     match args.format {
         Format::Json => {
-            let lists: Map<String, Value> = chosen
-                .map(|(topic, name)| ((*name).to_owned(), Value::Array(rows(*topic))))
-                .collect();
-            out::json(&lists)?;
+            out::json(&lists.map(|(name, rows)| (name, rows.into())).collect::<Map<_, _>>())?;
         }
         Format::Text => {
-            for (i, (topic, name)) in chosen.enumerate() {
-                if i > 0 {
+            for (at, (name, rows)) in lists.enumerate() {
+                if at > 0 {
                     outln!();
                 }
-                print(name, &rows(*topic));
+                print(&name, &rows);
             }
         }
     }
@@ -80,17 +70,9 @@ fn rows(topic: Topic) -> Vec<Value> {
                 json!({"name": entry.name, "description": entry.about, "api": entry.api, "options": options})
             })
             .collect(),
-        Topic::Faults => FaultKind::ALL
-            .iter()
-            .map(|fault| json!({"name": fault.name(), "description": fault.describe()}))
-            .collect(),
-        Topic::Models => checking::models()
-            .into_iter()
-            .map(|(name, text)| json!({"name": name, "description": text}))
-            .collect(),
-        Topic::Checkers => checking::checkers()
-            .map(|checker| json!({"name": checker.name, "description": checker.about}))
-            .collect(),
+        Topic::Faults => FaultKind::ALL.iter().map(|it| row(it.name(), it.describe())).collect(),
+        Topic::Models => checking::models().iter().map(|(name, text)| row(name, text)).collect(),
+        Topic::Checkers => checking::checkers().map(|it| row(it.name, it.about)).collect(),
         Topic::Bugs => catalog::targets()
             .flat_map(|target| target.bugs())
             .map(|entry| {
@@ -104,6 +86,10 @@ fn rows(topic: Topic) -> Vec<Value> {
             })
             .collect(),
     }
+}
+
+fn row(name: &str, description: &str) -> Value {
+    json!({"name": name, "description": description})
 }
 
 /// Returns the bundled targets, the known databases, the target files in the current folder, and
@@ -145,13 +131,10 @@ fn targets() -> Vec<Value> {
             "nodes": file.nodes,
         }))
     });
-    let others = [("FILE.toml", "your own database (`quorate new mystore.toml` creates the file)")];
-    let others = others.map(|(name, text)| json!({"name": name, "description": text}));
+    let others =
+        [row("FILE.toml", "your own database (`quorate new mystore.toml` creates the file)")];
     let servers = schemes::SCHEMES.iter().map(|scheme| {
-        json!({
-            "name": format!("{}HOST:PORT", scheme.name),
-            "description": format!("a running server: {}", scheme.about),
-        })
+        row(&format!("{}HOST:PORT", scheme.name), &format!("a running server: {}", scheme.about))
     });
     bundled.chain(real).chain(files).chain(others).chain(servers).collect()
 }

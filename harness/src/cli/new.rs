@@ -36,31 +36,40 @@ pub struct Args {
     like: Option<String>,
 }
 
-/// Lists files in a folder of `examples/` with their texts.
+/// Lists files in a folder of the repository with their texts.
 macro_rules! files {
     ($folder:literal: $($name:literal),+) => {
-        &[$(($name, include_str!(concat!("../../../examples/", $folder, "/", $name)))),+]
+        &[$(($name, include_str!(concat!("../../../", $folder, "/", $name)))),+]
     };
 }
 
 /// Returns the files of the example that a folder is named after. The first is the target file.
 fn example(folder: &Path) -> &'static [(&'static str, &'static str)] {
     match folder.file_name().and_then(|name| name.to_str()).unwrap_or_default() {
-        "outbox" => files!("outbox": "outbox.toml", "client.py"),
-        "payments" => files!("payments": "payments.toml", "service.py", "client.py"),
+        "outbox" => files!("examples/outbox": "outbox.toml", "client.py"),
+        "payments" => files!("examples/payments": "payments.toml", "service.py", "client.py"),
         name => {
             if let Some(other) = UnknownName::new("example", name, ["outbox", "payments"]).nearest()
             {
                 errln!("warning: `{name}` gets the example `store`; did you mean `{other}`?");
             }
-            files!("store": "store.toml", "store.py", "client.py")
+            files!("examples/store": "store.toml", "store.py", "client.py")
         }
     }
 }
 
 /// The files of `--exercise`.
 const EXERCISE: &[(&str, &str)] =
-    files!("exercise": "store.toml", "store.py", "solution.py", "client.py");
+    files!("examples/exercise": "store.toml", "store.py", "solution.py", "client.py");
+
+/// The files of `quorate maelstrom new`.
+pub(super) const NODES: &[(&str, &str)] = files!("docs/maelstrom":
+    "node.py", "echo.py", "unique_ids.py", "broadcast.py", "g_set.py", "g_counter.py",
+    "pn_counter.py", "lin_kv.py", "txn_list_append.py", "txn_rw_register.py", "kafka.py",
+    "buggy/echo.py", "buggy/unique_ids.py", "buggy/broadcast.py", "buggy/g_set.py",
+    "buggy/g_counter.py", "buggy/pn_counter.py", "buggy/lin_kv.py", "buggy/txn_list_append.py",
+    "buggy/txn_rw_register.py", "buggy/kafka.py"
+);
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {

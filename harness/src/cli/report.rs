@@ -1,12 +1,10 @@
 //! `quorate report`: regenerates the report of a run.
 
 use super::usage_error;
-use crate::checking;
-use crate::checking::load;
-use crate::errln;
-use crate::outln;
+use crate::checking::{Request, load};
 use crate::report;
 use crate::run::results::file;
+use crate::{errln, outln};
 use anyhow::Result;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -28,15 +26,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     for note in loaded.messages() {
         errln!("{note}");
     }
-    let (Some(folder), Some(plan)) = (&loaded.folder, &loaded.plan) else {
+    let Some((plan, folder)) = loaded.run() else {
         return Err(usage_error(
             "this is a history without plan.json; write its report with: \
              quorate check HISTORY --html report.html",
         ));
     };
-    let request = checking::Request::of_plan(plan)?;
-    let mut verdict = checking::check(&loaded.history, &request);
-    verdict.notes = loaded.remarks();
+    let verdict = loaded.check(&Request::of_plan(plan)?);
     report::write(folder, plan, &loaded.history, &verdict)?;
     outln!("{}", folder.join(file::REPORT).display());
     Ok(ExitCode::SUCCESS)

@@ -7,12 +7,11 @@ pub(super) use plan::{concurrency, pairs, plan, random_seed, resolve_again};
 pub(super) use repeat::Tally;
 
 use super::{Format, exit_code};
-use crate::errln;
-use crate::outln;
 use crate::plan::{catalog, defaults, duration};
 use crate::run::results::{self, VerdictFile};
 use crate::run::{FinishedRun, Run, machine};
 use crate::terminal::{ci, out, output, summary};
+use crate::{errln, outln};
 use anyhow::Result;
 use quorate_checkers::verdict::Valid;
 use std::path::PathBuf;
@@ -31,13 +30,7 @@ pub struct Args {
     #[arg(long, value_name = "N", conflicts_with = "time")]
     repeat: Option<u32>,
     /// The same, with as many runs as fit into this time (at least one)
-    #[arg(
-        long = "for",
-        id = "time",
-        value_name = "T",
-        value_parser = duration::parse,
-        allow_hyphen_values = true,
-    )]
+    #[arg(long = "for", id = "time", value_name = "T", value_parser = duration::parse)]
     time: Option<Duration>,
     /// Save the plan of an invalid run in this folder, for `quorate regress`
     #[arg(long, value_name = "FOLDER")]
@@ -56,46 +49,33 @@ pub struct RunOptions {
     #[arg(short, long, value_name = "W")]
     pub(super) workload: Option<String>,
     /// Cluster size [default: set by the target; 5 for raft-kv]
-    #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(short, long, value_name = "N")]
     pub(super) nodes: Option<u16>,
     /// Number of clients; `3n` means three per node [default: 2n, or 10 for a single node]
     #[arg(short, long, value_name = "C", allow_hyphen_values = true)]
     concurrency: Option<String>,
     /// Operations per second across all clients; 0 = unlimited
-    #[arg(short, long, value_name = "R", default_value_t = defaults::RATE, allow_negative_numbers = true)]
+    #[arg(short, long, value_name = "R", default_value_t = defaults::RATE)]
     rate: f64,
     /// Length of the main phase
-    #[arg(
-        short,
-        long,
-        value_name = "T",
-        default_value = "20s",
-        value_parser = duration::parse,
-        allow_hyphen_values = true,
-    )]
+    #[arg(short, long, value_name = "T", default_value = "20s", value_parser = duration::parse)]
     time_limit: Duration,
     /// Faults to inject (`quorate list faults`), or `none` [default: partition,kill,pause, or
     /// partition,power,pause for bundled databases]
     #[arg(long, value_name = "F,F", value_delimiter = ',')]
     pub(super) nemesis: Option<Vec<String>>,
     /// Average length of each fault, and of the pause between faults
-    #[arg(
-        long,
-        value_name = "T",
-        default_value = "4s",
-        value_parser = duration::parse,
-        allow_hyphen_values = true,
-    )]
+    #[arg(long, value_name = "T", default_value = "4s", value_parser = duration::parse)]
     nemesis_interval: Duration,
     /// Which nodes to kill, pause and isolate
     #[arg(long, value_name = "NODES", value_enum, default_value = "any")]
     nemesis_aim: FaultAim,
     /// How long the database may take, when all faults are over, to elect a leader, repair its
     /// replicas and redeliver messages [default: 30s, or set by the target file]
-    #[arg(long, value_name = "T", value_parser = duration::parse, allow_hyphen_values = true)]
+    #[arg(long, value_name = "T", value_parser = duration::parse)]
     recovery: Option<Duration>,
     /// Seed for operations, faults and the target's randomness [default: random, printed]
-    #[arg(long, value_name = "S", allow_negative_numbers = true)]
+    #[arg(long, value_name = "S")]
     pub(super) seed: Option<u64>,
     /// Enable a built-in bug of the target (repeatable; `quorate list bugs`)
     #[arg(long = "bug", value_name = "NAME")]

@@ -3,12 +3,11 @@
 use super::{Format, usage_error};
 use crate::checking;
 use crate::checking::load;
-use crate::errln;
-use crate::outln;
 use crate::run::results;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::text;
+use crate::{errln, outln};
 use anyhow::{Context, Result};
 use quorate_checkers::history::{Event, EventType, History, OpIndex, jsonl};
 use std::path::PathBuf;
@@ -38,7 +37,7 @@ pub struct Args {
     #[arg(long = "type", value_name = "TYPE")]
     kind: Option<String>,
     /// Only the events around this index, with a picture of their operations
-    #[arg(long, value_name = "INDEX", allow_negative_numbers = true)]
+    #[arg(long, value_name = "INDEX")]
     around: Option<u32>,
     /// Output format; with json, events are lines of the history
     #[arg(long, value_enum, default_value = "text")]
@@ -84,13 +83,11 @@ fn print_verdict(args: &Args, loaded: &load::LoadedHistory) -> Result<()> {
         out::json_line(&text);
         return Ok(());
     }
-    let mut verdict = checking::check(&loaded.history, &request);
-    verdict.notes = loaded.remarks();
+    let verdict = loaded.check(&request);
     if args.format == Format::Json {
         return out::json(&verdict);
     }
-    let run = loaded.plan.as_ref().zip(loaded.folder.as_deref());
-    summary::print(&verdict, &loaded.history, run, &[]);
+    summary::print(&verdict, &loaded.history, loaded.run(), &[]);
     let style = Style::stdout();
     for anomaly in verdict.anomalies.iter().skip(summary::ANOMALIES_SHOWN_MAX) {
         outln!();
@@ -104,12 +101,9 @@ fn is_process(text: &str) -> bool {
 }
 
 fn event_type(text: &str) -> Result<EventType> {
-    [EventType::Invoke, EventType::Ok, EventType::Fail, EventType::Info]
-        .into_iter()
-        .find(|kind| kind.as_str() == text)
-        .ok_or_else(|| {
-            usage_error(format!("--type {text:?} is not valid: use invoke, ok, fail or info"))
-        })
+    EventType::ALL.into_iter().find(|kind| kind.as_str() == text).ok_or_else(|| {
+        usage_error(format!("--type {text:?} is not valid: use invoke, ok, fail or info"))
+    })
 }
 
 fn pick<'a>(args: &Args, kind: Option<EventType>, history: &'a History) -> Result<Vec<&'a Event>> {
@@ -126,15 +120,10 @@ fn pick<'a>(args: &Args, kind: Option<EventType>, history: &'a History) -> Resul
             index.saturating_sub(AROUND) as usize..len.min((index + AROUND + 1) as usize)
         }
     };
-    let text = |value: &quorate_checkers::value::Value| match value.as_str() {
-        Some(text) => text.to_owned(),
-        None => value.to_string(),
-    };
+    let key = |event: &Event| event.key.as_ref().map(text::plain);
     Ok(history.events()[range]
         .iter()
-        .filter(|event| {
-            args.key.as_ref().is_none_or(|key| event.key.as_ref().is_some_and(|k| text(k) == *key))
-        })
+        .filter(|event| args.key.is_none() || key(event) == args.key)
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process.to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f.as_str() == f))
         .filter(|event| kind.is_none_or(|kind| event.kind == kind))

@@ -122,12 +122,10 @@ fn headline(plan: &Plan, trial: &Trial) -> String {
 fn from_history(trial: &Trial) -> Vec<Line> {
     // An anomaly may refer to an operation by either of its events.
     let reported = trial.verdict.anomalies.first().into_iter().flat_map(|anomaly| &anomaly.ops);
-    let reported: BTreeSet<usize> =
-        reported.filter_map(|index| Some(trial.history.op_at(*index)?.position)).collect();
-    let is_in_anomaly = |event: &Event| {
-        let op = trial.history.op_at(event.index);
-        op.is_some_and(|op| reported.contains(&op.position))
-    };
+    let position = |index| Some(trial.history.op_at(index)?.position);
+    let reported: BTreeSet<usize> = reported.copied().filter_map(position).collect();
+    let is_in_anomaly =
+        |event: &Event| position(event.index).is_some_and(|at| reported.contains(&at));
     let line = |event: &Event| Line {
         time: event.time.0,
         message: None,

@@ -48,8 +48,8 @@ impl Corpus {
         self.seen.len()
     }
 
-    /// Records a run and returns whether it reached a new situation.
-    pub fn learn(&mut self, plan: &Plan, windows: &[u64], failed: bool) -> bool {
+    /// Records a run, and keeps its plan if it reached a new situation.
+    pub fn learn(&mut self, plan: &Plan, windows: &[u64], failed: bool) {
         let before = self.seen.len();
         self.seen.extend(windows);
         let new = self.seen.len() - before;
@@ -58,7 +58,6 @@ impl Corpus {
             self.kept.sort_by(|a, b| b.worth.total_cmp(&a.worth));
             self.kept.truncate(KEPT_MAX);
         }
-        new > 0
     }
 
     /// Returns a variation of a kept plan with the seed of `fresh`, or `fresh` itself.

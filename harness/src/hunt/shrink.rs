@@ -193,6 +193,13 @@ impl Shrinker<'_> {
         false
     }
 
+    /// Attempts the best plan with a change.
+    fn change(&mut self, change: impl FnOnce(&mut Plan)) -> bool {
+        let mut plan = self.best.clone();
+        change(&mut plan);
+        self.attempt(plan)
+    }
+
     /// Removes what follows the failure. The main phase began at `begin`.
     fn end_at_failure(&mut self, begin: Nanos) {
         let end = self.failure.at.saturating_sub(begin.0);
@@ -226,9 +233,7 @@ impl Shrinker<'_> {
         self.report_part("fault targets");
         for place in 0..self.best.schedule.len() {
             for action in self.simpler(place) {
-                let mut plan = self.best.clone();
-                plan.schedule[place].action = action;
-                self.attempt(plan);
+                self.change(|plan| plan.schedule[place].action = action);
             }
         }
         self.report_part("operations");
@@ -269,27 +274,27 @@ impl Shrinker<'_> {
 
     /// Removes faults together with their healing.
     fn faults(&mut self) {
-        let pairs = pairs(&self.best.schedule);
-        let mut attempt = |shrinker: &mut Self, pairs: &[Vec<Scheduled>]| {
-            let mut plan = shrinker.best.clone();
-            plan.schedule = pairs.concat();
+        let set = |plan: &mut Plan, groups: &[Vec<Scheduled>]| {
+            plan.schedule = groups.concat();
             plan.schedule.sort_by_key(|scheduled| scheduled.at_ms);
-            Ok::<_, Infallible>(shrinker.attempt(plan))
         };
-        let Ok(()) = ddmin(self, pairs, &mut attempt);
+        self.reduce(pairs(&self.best.schedule), set);
         // A fault that is never healed is simpler than one that is.
-        let single = self.best.schedule.iter().map(|one| vec![one.clone()]).collect();
-        let Ok(()) = ddmin(self, single, &mut attempt);
+        self.reduce(self.best.schedule.iter().map(|one| vec![one.clone()]).collect(), set);
     }
 
     fn operations(&mut self) {
         let Some(script) = self.best.script.clone() else { return };
-        let Ok(()) =
-            ddmin(self, script.operations, &mut |shrinker: &mut Self, operations: &[_]| {
-                let mut plan = shrinker.best.clone();
-                plan.script = Some(Script { operations: operations.to_vec() });
-                Ok::<_, Infallible>(shrinker.attempt(plan))
-            });
+        self.reduce(script.operations, |plan, operations| {
+            plan.script = Some(Script { operations: operations.to_vec() });
+        });
+    }
+
+    /// Removes as many items as possible. `set` puts the remaining ones into a plan.
+    fn reduce<T: Clone>(&mut self, items: Vec<T>, set: impl Fn(&mut Plan, &[T])) {
+        let Ok(()) = ddmin(self, items, &mut |shrinker: &mut Self, items: &[T]| {
+            Ok::<_, Infallible>(shrinker.change(|plan| set(plan, items)))
+        });
     }
 
     /// Reduces the client threads to those in use, or fewer.
@@ -329,10 +334,7 @@ impl Shrinker<'_> {
             |conditions, to| conditions.link.reorder = to.link.reorder,
         ];
         for part in parts {
-            let mut plan = self.best.clone();
-            let conditions = plan.conditions.get_or_insert(ideal);
-            part(conditions, &ideal);
-            self.attempt(plan);
+            self.change(|plan| part(plan.conditions.get_or_insert(ideal), &ideal));
         }
     }
 
@@ -340,24 +342,19 @@ impl Shrinker<'_> {
     /// script and the final phase rely on them: a bank with another total is always wrong.
     fn options(&mut self) {
         for name in self.best.target_options.clone().into_keys() {
-            let mut plan = self.best.clone();
-            plan.target_options.remove(&name);
-            self.attempt(plan);
+            self.change(|plan| drop(plan.target_options.remove(&name)));
         }
     }
 
     /// Ends the main phase earlier.
     fn time(&mut self) {
         let last_fault = self.best.schedule.last().map_or(0, |last| last.at_ms);
-        let script = self.best.script.as_ref();
-        let last_op = script
-            .and_then(|script| script.operations.last())
-            .map_or(0, |next| next.at_ns / 1_000_000);
+        let last_op = self.best.script.as_ref().and_then(|script| script.operations.last());
+        let last_op = last_op.map_or(0, |next| next.at_ns / 1_000_000);
         let least = Duration::from_millis(last_fault.max(last_op) + 1);
         for room_ms in [0, 100, 400, 1_000] {
-            let mut plan = self.best.clone();
-            plan.time_limit = least + Duration::from_millis(room_ms);
-            if plan.time_limit < self.best.time_limit && self.attempt(plan) {
+            let length = least + Duration::from_millis(room_ms);
+            if length < self.best.time_limit && self.change(|plan| plan.time_limit = length) {
                 break;
             }
         }

@@ -2,6 +2,7 @@
 //! no files.
 
 use crate::checking;
+use crate::checking::share::error_label;
 use crate::checking::stopped;
 use crate::plan::Plan;
 use crate::plan::nemesis::FaultKind;
@@ -13,7 +14,7 @@ use crate::run::recorder::Recorder;
 use crate::world::sim::Simulated;
 use crate::world::{State, World};
 use anyhow::{Result, bail};
-use quorate_checkers::history::{EventType, History, Nanos, Process};
+use quorate_checkers::history::{Event, EventType, History, Nanos, Process};
 use quorate_checkers::recovery;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_targets::sim::{self, CoverageCounters, Detail, Trace};
@@ -142,15 +143,11 @@ impl Trial {
 
     /// Returns the end of the last operation in an anomaly.
     fn last_time(&self, anomaly: &Anomaly) -> Nanos {
-        let events = self.history.events().len();
-        let known = anomaly.ops.iter().filter(|op| (op.0 as usize) < events);
-        let times = known.map(|op| {
-            let event = self.history.event(*op);
-            let ends = |other: &&quorate_checkers::history::Event| {
-                other.process == event.process && other.kind != EventType::Invoke
-            };
-            let later = self.history.events()[op.0 as usize..].iter().find(ends);
-            later.map_or(event.time, |end| end.time)
+        let times = anomaly.ops.iter().filter_map(|index| {
+            let later = self.history.events().get(index.0 as usize..)?;
+            let event = later.first()?;
+            let ends = |it: &&Event| it.process == event.process && it.kind != EventType::Invoke;
+            Some(later.iter().find(ends).unwrap_or(event).time)
         });
         times.max().unwrap_or(self.end)
     }
@@ -166,12 +163,10 @@ fn windows(history: &History, snapshots: &[Snapshot]) -> Vec<u64> {
     for snapshot in snapshots.iter().filter(|snapshot| snapshot.time.0 % WINDOW < WINDOW / 2) {
         let mut errors = BTreeSet::new();
         while let Some(event) = events.next_if(|event| event.time <= snapshot.time) {
-            match (event.process, event.f.as_str()) {
-                (Process::Nemesis, f) => update_faults(&mut active, f),
-                _ if event.error.is_some() => {
-                    errors.insert(format!("{:?} {:?}", event.kind, label(event.error.as_ref())));
-                }
-                _ => {}
+            if event.process == Process::Nemesis {
+                update_faults(&mut active, &event.f);
+            } else if let Some(error) = &event.error {
+                errors.insert(format!("{:?} {:?}", event.kind, error_label(error).to_string()));
             }
         }
         let gap = match snapshot.term_gap {
@@ -186,16 +181,6 @@ fn windows(history: &History, snapshots: &[Snapshot]) -> Vec<u64> {
     let pairs: Vec<u64> = hashes.windows(2).map(|pair| pair[0].rotate_left(17) ^ pair[1]).collect();
     hashes.extend(pairs);
     hashes
-}
-
-/// Returns the label of an error `[label, detail]`. The detail may vary between runs.
-fn label(error: Option<&quorate_checkers::value::Value>) -> String {
-    use quorate_checkers::value::Value;
-    match error {
-        Some(Value::List(items)) => items.first().map_or_else(String::new, Value::to_string),
-        Some(other) => other.to_string(),
-        None => String::new(),
-    }
 }
 
 fn update_faults(active: &mut BTreeSet<FaultKind>, f: &str) {

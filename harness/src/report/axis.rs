@@ -138,6 +138,11 @@ pub(super) fn n(value: f64) -> String {
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
+/// Returns the path of a vertical line.
+pub(super) fn bar(x: f64, from: f64, to: f64) -> String {
+    format!("M{} {}V{}", n(x), n(from), n(to))
+}
+
 /// Formats a horizontal position.
 pub(super) fn percent(value: f64) -> String {
     n(value) + "%"

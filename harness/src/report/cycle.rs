@@ -151,15 +151,12 @@ fn read<'a>(history: &'a History, anomaly: &'a Anomaly) -> Option<(Vec<Member<'a
 /// are always included.
 fn lines(op: &OpView<'_>, roles: &[StepRole<'_>]) -> Vec<Line> {
     let value = op.output().filter(|value| !value.is_null()).unwrap_or(op.input());
-    let mops: Vec<&Value> = match value {
-        Value::List(mops) => mops.iter().collect(),
-        other => vec![other],
-    };
+    let mops = value.as_list().unwrap_or(std::slice::from_ref(value));
     let all = mops.len();
     let role = |at: usize| roles.iter().find(|role| role.at == at);
     let near = |at: usize| all <= LINES_MAX || role(at).is_some() || at + 1 < LINES_MAX;
     let kept = (0..all).filter(|at| near(*at)).take(2 * LINES_MAX);
-    let line = |at: usize| Line { text: mop(mops[at], role(at)), is_relevant: role(at).is_some() };
+    let line = |at: usize| Line { text: mop(&mops[at], role(at)), is_relevant: role(at).is_some() };
     let mut lines: Vec<Line> = kept.map(line).collect();
     if let Some(more @ 1..) = all.checked_sub(lines.len()) {
         lines.push(Line { text: format!("and {more} more"), is_relevant: false });

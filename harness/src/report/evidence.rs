@@ -31,15 +31,11 @@ pub(super) fn points(anomaly: &Anomaly) -> Vec<(u32, u64)> {
     // An operation takes effect after the start of every earlier one in the order, and before the
     // end of every later one.
     let steps = linearized(anomaly);
-    let mut latest: Vec<u64> = steps
-        .iter()
-        .rev()
-        .scan(u64::MAX, |latest, step| {
-            *latest = (*latest).min(step.operation.end.unwrap_or(u64::MAX));
-            Some(*latest)
-        })
-        .collect();
-    latest.reverse();
+    let mut latest: Vec<u64> =
+        steps.iter().map(|it| it.operation.end.unwrap_or(u64::MAX)).collect();
+    for at in (1..latest.len()).rev() {
+        latest[at - 1] = latest[at - 1].min(latest[at]);
+    }
     let mut earliest = 0;
     let mut points = Vec::new();
     for (LinearizedOperation { operation, .. }, latest) in steps.iter().zip(latest) {
@@ -171,10 +167,9 @@ fn step_row(
 /// Formats a state. If it has many items, only both ends are shown, because that is where it
 /// changes.
 fn shown_state(state: &Json) -> String {
-    let Json::Array(items) = state else { return text::label(&state.to_string()) };
-    if items.len() <= 2 * SHOWN_AT_EACH_END {
+    let Some(items) = state.as_array().filter(|items| items.len() > 2 * SHOWN_AT_EACH_END) else {
         return text::label(&state.to_string());
-    }
+    };
     let join = |items: &[Json]| {
         let items: Vec<String> =
             items.iter().map(|item| text::cut(&item.to_string(), 12)).collect();

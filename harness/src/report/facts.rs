@@ -2,7 +2,7 @@
 //! files.
 
 use super::{Sources, ops, parts, text};
-use crate::checking::share;
+use crate::checking::{headline, share};
 use crate::plan::Plan;
 use crate::plan::duration;
 use crate::run::results::file;
@@ -126,7 +126,6 @@ fn command(command: &str) -> Markup {
 
 fn plan(plan: &Plan) -> Markup {
     let rate = if plan.rate > 0.0 { format!("{}/s", plan.rate) } else { "unlimited".into() };
-    let bugs: Vec<String> = plan.bugs.iter().map(|bug| bug.name().to_owned()).collect();
     let options: Vec<String> = plan
         .target_options
         .iter()
@@ -143,7 +142,7 @@ fn plan(plan: &Plan) -> Markup {
         ("main phase", duration::format(plan.time_limit)),
         ("faults", or_none(plan.nemesis.clone())),
         ("fault interval", duration::format(plan.nemesis_interval)),
-        ("built-in bugs", or_none(bugs)),
+        ("built-in bugs", or_none(headline::bugs(plan))),
         ("options", or_none(options)),
         ("seed", plan.seed.0.to_string()),
         ("version", plan.version.clone()),

@@ -1,7 +1,7 @@
 //! Plots the lag of views, and describes how readers missed an event of a feed. The positions of
 //! feeds are plotted with those of logs, in [`super::offsets`].
 
-use super::axis::{self, Frame, n};
+use super::axis::{self, Frame};
 use super::{ops, parts, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
@@ -26,7 +26,7 @@ pub(super) fn lag(feeds: &[Feed<'_>], windows: &[Window], end: u64) -> Markup {
     let Some(longest) = slices.values().max() else { return html! {} };
     let top_ms = longest.div_ceil(1_000_000).max(1);
     let y = |lag: u64| frame.bottom() - lag as f64 / 1e6 / top_ms as f64 * frame.height;
-    let bar = |(slice, lag)| format!("M{} {}V{}", n(f64::from(slice) / 3.0), n(y(0)), n(y(lag)));
+    let bar = |(slice, lag)| axis::bar(f64::from(slice) / 3.0, y(0), y(lag));
     let bars: String = slices.into_iter().map(bar).collect();
     let levels = [(y(0), "0".into()), (frame.top, text::thousands(top_ms))];
     html! {

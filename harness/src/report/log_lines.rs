@@ -52,8 +52,7 @@ pub(super) fn read(folder: &Path, logs: &[String], spans: &[(u64, u64)]) -> Resu
             results::open(&path).with_context(|| format!("cannot open {}", path.display()))?;
         let node = log.trim_start_matches(file::NODES).trim_start_matches('/');
         let node = node.split('/').next().unwrap_or_default();
-        let mut kept = parse(file.take(BYTES_MAX), node, &began, &wanted);
-        lines.append(&mut kept);
+        lines.extend(parse(file.take(BYTES_MAX), node, &began, &wanted));
     }
     lines.sort_by_key(|line| line.time);
     Ok(lines)
@@ -63,10 +62,11 @@ pub(super) fn read(folder: &Path, logs: &[String], spans: &[(u64, u64)]) -> Resu
 fn parse(log: impl Read, node: &str, began: &Began, wanted: &impl Fn(u64) -> bool) -> Vec<LogLine> {
     let mut lines = Vec::new();
     let mut time = None;
-    let mut input = BufReader::new(log);
-    let mut bytes = Vec::new();
     // After a read error, the lines read so far are enough.
-    while lines.len() < KEPT_MAX && input.read_until(b'\n', &mut bytes).is_ok_and(|n| n > 0) {
+    let mut input = BufReader::new(log).split(b'\n').map_while(Result::ok);
+    while lines.len() < KEPT_MAX
+        && let Some(bytes) = input.next()
+    {
         let whole = String::from_utf8_lossy(&bytes);
         let mut line = whole.trim_end();
         if let Some((stamp, rest)) = line.trim_start().split_once(char::is_whitespace)
@@ -81,7 +81,6 @@ fn parse(log: impl Read, node: &str, began: &Began, wanted: &impl Fn(u64) -> boo
             let text = text::cut(line, LINE_MAX);
             lines.push(LogLine { time, node: node.to_owned(), text });
         }
-        bytes.clear();
     }
     lines
 }

@@ -1,7 +1,7 @@
 //! Plots how far logs like Kafka's and feeds were written and read over time, and describes what
 //! happened to lost messages.
 
-use super::axis::{self, Frame, n};
+use super::axis::{self, Frame};
 use super::{feeds, ops, parts, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
@@ -13,7 +13,6 @@ use quorate_checkers::verdict::Anomaly;
 use quorate_workloads::log::{self, Message};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 /// The maximum number of logs in the plot; the longest ones are shown.
 const LOGS_MAX: usize = 4;
@@ -39,11 +38,6 @@ struct Log {
     count: u64,
     /// The highest offset.
     end: i64,
-}
-
-fn add(reach: &mut Reach, slice: u32, offset: i64) {
-    let (low, high) = reach.entry(slice).or_insert((offset, offset));
-    (*low, *high) = (offset.min(*low), offset.max(*high));
 }
 
 /// Plots all logs; returns nothing if there are none.
@@ -99,7 +93,9 @@ fn logs<'a>(history: &'a History, feeds: &[Feed<'a>], frame: &Frame) -> BTreeMap
         log.end = log.end.max(offset);
         log.count += u64::from(is_sent);
         let reach = if is_sent { &mut log.sent } else { log.read.entry(op.process()).or_default() };
-        add(reach, (frame.x(ops::end(op).unwrap_or(0)) / SLICE) as u32, offset);
+        let slice = (frame.x(ops::end(op).unwrap_or(0)) / SLICE) as u32;
+        let (low, high) = reach.entry(slice).or_insert((offset, offset));
+        (*low, *high) = (offset.min(*low), offset.max(*high));
     };
     for op in history.ops() {
         for Message { key, offset, is_sent, .. } in result(&op).into_iter().flat_map(log::messages)
@@ -150,13 +146,10 @@ fn panel(
     let top = log.end.max(1);
     let y = |offset: i64| frame.bottom() - offset as f64 / top as f64 * frame.height;
     let line = |reach: &Reach| {
-        let mut path = String::new();
-        for (slice, (low, high)) in reach {
-            let x = f64::from(*slice) * SLICE;
-            // Writing to a string cannot fail.
-            let _ = write!(path, "M{} {}V{}", n(x), n(y(*low)), n(y(*high)));
-        }
-        path
+        let bar = |(slice, (low, high)): (&u32, &(i64, i64))| {
+            axis::bar(f64::from(*slice) * SLICE, y(*low), y(*high))
+        };
+        reach.iter().map(bar).collect::<String>()
     };
     html! {
         (frame.bands(windows))

@@ -186,30 +186,25 @@ fn choose_messages<'m>(
     about: &BTreeMap<usize, Vec<&'m Message>>,
     named: &BTreeSet<usize>,
 ) -> BTreeMap<usize, (Vec<&'m Message>, usize)> {
-    let mut room = MESSAGES_TOTAL_MAX;
     let mut chosen: BTreeMap<usize, (Vec<&Message>, usize)> = BTreeMap::new();
-    let ranked = |number: usize, all: &[&'m Message], wanted: u8| -> Vec<&'m Message> {
-        let same = |a: &Message, b: &Message| {
-            (&a.from, &a.to, &a.kind, &a.text) == (&b.from, &b.to, &b.kind, &b.text)
-        };
-        let rank = |message: &&&Message| {
+    let same = |a: &Message, b: &Message| {
+        (&a.from, &a.to, &a.kind, &a.text) == (&b.from, &b.to, &b.kind, &b.text)
+    };
+    let mut ranked = Vec::new();
+    for (number, all) in about {
+        let all = &all[..all.len().min(MESSAGES_MAX)];
+        for message in all {
             let again = || all.iter().filter(|other| same(message, other)).count() > 1;
             let is_informative =
                 message.fate != Fate::Delivered || message.again.is_some() || again();
-            if named.contains(&number) { 0 } else { u8::from(!is_informative) + 1 }
-        };
-        all.iter().filter(|message| rank(message) == wanted).copied().collect()
-    };
-    for wanted in 0..=2 {
-        for (number, all) in about {
-            let all = &all[..all.len().min(MESSAGES_MAX)];
-            let (kept, left) = chosen.entry(*number).or_default();
-            let of_rank = ranked(*number, all, wanted);
-            let taken = of_rank.len().min(room);
-            room -= taken;
-            *left += of_rank.len() - taken;
-            kept.extend(&of_rank[..taken]);
+            let rank = if named.contains(number) { 0 } else { u8::from(!is_informative) + 1 };
+            ranked.push((rank, *number, *message));
         }
+    }
+    ranked.sort_by_key(|(rank, ..)| *rank);
+    for (at, (_, number, message)) in ranked.into_iter().enumerate() {
+        let (kept, left) = chosen.entry(number).or_default();
+        if at < MESSAGES_TOTAL_MAX { kept.push(message) } else { *left += 1 }
     }
     chosen
 }
@@ -390,14 +385,12 @@ impl Encoder {
         let field = |name: &str| saga.details.and_then(|details| details.get(name));
         let number = |name| zigzag(field(name).and_then(Value::as_int).unwrap_or(0));
         let named = |name| field(name).map(super::text::plain);
-        let quantity = number("quantity");
-        let amount = number("amount");
         let columns = [
             self.text(saga.id),
             named("customer").map_or(0, |text| self.text(&text)),
             named("item").map_or(0, |text| self.text(&text)),
-            quantity,
-            amount,
+            number("quantity"),
+            number("amount"),
             named("address").map_or(0, |text| self.text(&text)),
             self.text(saga.end),
             u64::from(saga.compensated),

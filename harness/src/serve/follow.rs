@@ -190,21 +190,18 @@ impl Follower {
         if let Some(latest) = &self.watch {
             latest.push(event);
         }
-        let began = match event.kind {
-            EventType::Invoke => {
-                state.invoked += 1;
-                self.open.insert(event.process, time);
-                return;
-            }
-            _ => self.open.remove(&event.process),
-        };
-        let took = began.map(|began| time.saturating_sub(began));
+        if event.kind == EventType::Invoke {
+            state.invoked += 1;
+            self.open.insert(event.process, time);
+            return;
+        }
         match event.kind {
             EventType::Ok => state.ok += 1,
             EventType::Fail => state.fail += 1,
-            EventType::Info | EventType::Invoke => state.info += 1,
+            _ => state.info += 1,
         }
-        let took = took.filter(|_| event.kind == EventType::Ok);
+        let began = self.open.remove(&event.process).filter(|_| event.kind == EventType::Ok);
+        let took = began.map(|began| time.saturating_sub(began));
         let point = state.chart.at(time, before);
         point.done += 1;
         point.ok += u64::from(took.is_some());

@@ -1,8 +1,7 @@
 //! Checks a run again, and replaces its verdict and its report.
 
 use super::{State, checked, problem};
-use crate::checking;
-use crate::checking::load;
+use crate::checking::{Request, load};
 use crate::report;
 use crate::run::results::VerdictFile;
 use anyhow::{Context, Result};
@@ -23,8 +22,7 @@ pub(super) async fn check(state: State, UrlPath(path): UrlPath<String>) -> Respo
 fn check_again(folder: &Path) -> Result<()> {
     let loaded = load::load_run(folder)?;
     let plan = loaded.plan.as_ref().context("the run has no readable plan.json")?;
-    let mut verdict = checking::check(&loaded.history, &checking::Request::of_plan(plan)?);
-    verdict.notes = loaded.remarks();
+    let verdict = loaded.check(&Request::of_plan(plan)?);
     VerdictFile::of(&verdict, plan, folder).write(plan)?;
     report::write(folder, plan, &loaded.history, &verdict)
 }

@@ -6,6 +6,7 @@
 
 use super::stored::{self, StoredVerdict};
 use crate::run::results::{self, file};
+use crate::sync::locked;
 use quorate_checkers::verdict::Valid;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -13,7 +14,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 /// The maximum depth of runs: `examples/<target>-<workload>/<start>/minimal`.
@@ -52,7 +53,7 @@ impl Index {
     pub(super) fn rows(&self, root: &Path) -> io::Result<Vec<Arc<Row>>> {
         let mut folders = Vec::new();
         walk(root, 0, &mut folders)?;
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = locked(&self.0);
         let current = |folder: &PathBuf| {
             let stamp = stamp(folder);
             let cached = known.get(folder).filter(|(old, _)| *old == stamp).cloned();

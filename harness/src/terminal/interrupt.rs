@@ -1,9 +1,10 @@
 //! Ctrl-C, SIGTERM and closed terminals: the first ends a run in order, so that it still gets a
 //! verdict; the second ends the process.
 
+use crate::sync::locked;
 use anyhow::{Context, Result};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
@@ -93,7 +94,7 @@ pub struct AtExit(());
 impl AtExit {
     /// Replaces the function of the previous run in this process, which has ended.
     pub fn new(job: impl FnOnce() + Send + 'static) -> AtExit {
-        *LAST_JOB.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(job));
+        *locked(&LAST_JOB) = Some(Box::new(job));
         AtExit(())
     }
 }
@@ -106,7 +107,7 @@ impl Drop for AtExit {
 
 fn finish() {
     // Taken first, so that an interrupt does not wait for a function that is already running.
-    let job = LAST_JOB.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let job = locked(&LAST_JOB).take();
     if let Some(job) = job {
         job();
     }

@@ -9,11 +9,12 @@
 //! returns them at the end. A closed pipe is not an error: nobody reads any more
 //! (`quorate show | head`).
 
+use crate::sync::locked;
 use crate::text::{visible, visible_json};
 use quorate_checkers::verdict::Valid;
 use std::fmt::Arguments;
 use std::io::{self, ErrorKind, IsTerminal, Write};
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex};
 
 /// The first error of stdout. After it nothing more is written.
 static FIRST_ERROR: Mutex<Option<io::Error>> = Mutex::new(None);
@@ -23,7 +24,7 @@ static MARK: LazyLock<String> = LazyLock::new(|| format!("{{{:016x}}}", rand::ra
 
 /// Prints bytes unchanged: for data, not for text.
 pub fn bytes(bytes: &[u8]) {
-    let mut first_error = FIRST_ERROR.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut first_error = locked(&FIRST_ERROR);
     if first_error.is_none() {
         *first_error = io::stdout().lock().write_all(bytes).err();
     }
@@ -31,7 +32,7 @@ pub fn bytes(bytes: &[u8]) {
 
 /// Flushes stdout. Returns its first error, unless that is a closed pipe.
 pub fn finish() -> io::Result<()> {
-    let mut first_error = FIRST_ERROR.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut first_error = locked(&FIRST_ERROR);
     let error = first_error.take().or_else(|| io::stdout().lock().flush().err());
     match error {
         Some(error) if error.kind() != ErrorKind::BrokenPipe => Err(error),

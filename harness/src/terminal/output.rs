@@ -4,28 +4,25 @@
 use crate::run::results;
 use crate::usage::file_error;
 use anyhow::Result;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Writes the file. A bad path is an error of the user, a full disk is not.
 pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
     let cannot = |error| file_error(error, format!("cannot write {}", path.display()));
-    let place = Place::of(path).map_err(cannot)?;
-    let (draft, file) = match &place {
-        Place::File(path) => results::draft_beside(path).map(|(draft, file)| (Some(draft), file)),
-        Place::Other => OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path)
-            .map(|f| (None, f)),
-    }
-    .map_err(cannot)?;
-    let mut out = BufWriter::new(file);
-    let written = write(&mut out).and_then(|()| out.flush().map_err(cannot));
-    let (Some(draft), Place::File(path)) = (draft, &place) else { return written };
-    let written = written.and_then(|()| replace(&draft, path).map_err(cannot));
+    let fill = |file| {
+        let mut out = BufWriter::new(file);
+        write(&mut out).and_then(|()| out.flush().map_err(cannot))
+    };
+    let path = match fs::metadata(path) {
+        // Keep a link to a file, and replace the file behind it.
+        Ok(data) if data.is_file() => path.canonicalize().map_err(cannot)?,
+        Err(_) if !path.is_symlink() => path.to_path_buf(),
+        _ => return fill(fs::File::create(path).map_err(cannot)?),
+    };
+    let (draft, file) = results::draft_beside(&path).map_err(cannot)?;
+    let written = fill(file).and_then(|()| replace(&draft, &path).map_err(cannot));
     if written.is_err() {
         let _ = fs::remove_file(&draft);
     }
@@ -44,28 +41,6 @@ fn replace(draft: &Path, path: &Path) -> io::Result<()> {
         fs::set_permissions(draft, old.permissions())?;
     }
     fs::rename(draft, path)
-}
-
-/// The way to write to a path.
-enum Place {
-    /// A regular file or nothing: replace it.
-    File(PathBuf),
-    /// Anything else: open it and write into it.
-    Other,
-}
-
-impl Place {
-    fn of(path: &Path) -> io::Result<Place> {
-        match fs::metadata(path) {
-            Ok(data) if data.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-            // Keep a link to a file, and replace the file behind it.
-            Ok(data) if data.is_file() => path.canonicalize().map(Place::File),
-            Ok(_) => Ok(Place::Other),
-            // A dangling link.
-            Err(_) if path.is_symlink() => Ok(Place::Other),
-            Err(_) => Ok(Place::File(path.to_path_buf())),
-        }
-    }
 }
 
 /// Checks whether two paths lead to the same file.

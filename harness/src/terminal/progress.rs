@@ -57,14 +57,9 @@ impl Progress {
 
     /// Shows what the program is waiting for, until the next update.
     pub fn show_waiting(&self, text: &str) {
-        match &self.shown {
-            ProgressOutput::Nothing => {}
-            ProgressOutput::Lines { .. } => errln!("{text}"),
-            ProgressOutput::Bar(bar) => {
-                bar.set_message(text::visible(text));
-                bar.enable_steady_tick(SPINNER_INTERVAL);
-            }
-        }
+        let ProgressOutput::Bar(bar) = &self.shown else { return self.print_line(text) };
+        bar.set_message(text::visible(text));
+        bar.enable_steady_tick(SPINNER_INTERVAL);
     }
 
     /// Shows the progress of a run. `extra` is added after the counts.

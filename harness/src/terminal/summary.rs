@@ -1,11 +1,10 @@
 //! Prints a verdict for people at a terminal: counts and checkers first, then anomalies, and the
 //! conclusion last.
 
-use crate::checking::share::during_and_after_faults;
+use crate::checking::share::{certain_faults, during_and_after_faults};
 use crate::checking::{headline, statements};
 use crate::outln;
 use crate::plan::Plan;
-use crate::plan::nemesis::windows;
 use crate::run::results::file;
 use crate::terminal::out::Style;
 use crate::terminal::timeline;
@@ -40,8 +39,7 @@ pub fn print(
 ) {
     let style = Style::stdout();
     if let Some((plan, _)) = run {
-        let bugs: Vec<String> = plan.bugs.iter().map(|bug| bug.name().to_owned()).collect();
-        let bugs = match bugs.as_slice() {
+        let bugs = match &headline::bugs(plan)[..] {
             [] => String::new(),
             bugs => format!(" with the bug {}", text::list(bugs)),
         };
@@ -118,7 +116,7 @@ fn print_counts(history: &History, style: Style) {
         share("info")
     );
     let mut faults: BTreeMap<String, usize> = BTreeMap::new();
-    for window in windows::windows(history).into_iter().filter(|window| window.certain) {
+    for window in certain_faults(history) {
         *faults.entry(window.kind).or_default() += 1;
     }
     if !faults.is_empty() {
@@ -221,7 +219,6 @@ fn describe_algorithm(algorithm: &str) -> &str {
         "levels" => "the order of reads",
         "intervals" => "intervals of items",
         "segment search" => "search, segment by segment",
-        "search" => "search",
         other => other,
     }
 }

@@ -44,7 +44,9 @@ impl Cell {
     /// which implies all other models.
     pub fn describe(&self) -> String {
         match (self.valid, self.implied_by) {
-            (Valid::True, Some(by)) if by.family() == Family::Registers && is_weak(by) => {
+            (Valid::True, Some(by))
+                if by.family() == Family::Registers && by != Model::Linearizable =>
+            {
                 format!("yes (by {by})")
             }
             (Valid::True, _) => "yes".into(),
@@ -68,8 +70,4 @@ impl Cell {
             "implied_by": self.implied_by.map(Model::name),
         })
     }
-}
-
-fn is_weak(model: Model) -> bool {
-    model != Model::Linearizable
 }

@@ -29,11 +29,13 @@ const LETTER: f64 = 6.6;
 pub fn render(comparison: &Comparison) -> String {
     let names: Vec<&str> = comparison.columns.iter().map(|column| column.name.as_str()).collect();
     let title = format!("Consistency models of {}", names.join(" and "));
-    let version = env!("CARGO_PKG_VERSION");
+    let (version, letters) = (env!("CARGO_PKG_VERSION"), comparison.letters());
     let body = html! {
         main {
             h1 { (headline(comparison)) }
-            (letters(comparison))
+            @if !letters.is_empty() {
+                ul.letters { @for (name, all) in &letters { li { (text::visible(name)) " " b { (all) } } } }
+            }
             (tables(comparison))
             (reasons(comparison))
             (services(comparison))
@@ -42,19 +44,6 @@ pub fn render(comparison: &Comparison) -> String {
         (document::footer(version))
     };
     document::render(&Document { title: &title, version, style: STYLE, script: None, body: &body })
-}
-
-fn letters(comparison: &Comparison) -> Markup {
-    let all = comparison.letters();
-    html! {
-        @if !all.is_empty() {
-            ul.letters {
-                @for (name, letters) in &all {
-                    li { (text::visible(name)) " " b { (letters) } }
-                }
-            }
-        }
-    }
 }
 
 /// Names the difference, or else what the columns have in common.

@@ -15,8 +15,7 @@
 //! other, not clients from nodes, and clients try other nodes. So a consistent system may still
 //! answer most operations; the shares show how many.
 
-use crate::checking::share::{Share, faults_end, is_answered, ms, share};
-use crate::plan::nemesis::windows;
+use crate::checking::share::{Share, began_in, certain_faults, faults_end, is_answered, ms, share};
 use crate::run::FinishedRun;
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::in_doubt_locks;
@@ -108,18 +107,11 @@ impl Service {
     /// `fault_free` whether the same operations did without faults.
     pub fn of(run: &FinishedRun, consistent: Valid, fault_free: Valid) -> Service {
         let history = &run.history;
-        let end = faults_end(history);
-        let windows: Vec<_> =
-            windows::windows(history).into_iter().filter(|window| window.certain).collect();
-        let inside = |kind: Option<&str>, op: &OpView<'_>| {
-            let at = op.invoke.time.0;
-            windows.iter().any(|window| {
-                kind.is_none_or(|kind| window.kind == kind) && window.begin <= at && at < window.end
-            })
-        };
+        let (end, windows) = (faults_end(history), certain_faults(history));
+        let partitions: Vec<_> =
+            windows.iter().filter(|it| it.kind == "partition").cloned().collect();
         let ops = || history.ops().filter(|op| op.invoke.time.0 < end);
-        let partition = Some("partition");
-        let worst_node = worst_node(ops(), |op| inside(partition, op));
+        let worst_node = worst_node(ops(), |op| began_in(&partitions, op));
         let answers = answers(history);
         let pause = pause(&answers);
         let outages = windows
@@ -129,17 +121,15 @@ impl Service {
                 on: window.label.clone(),
                 begin_ms: ms(window.begin),
                 end_ms: ms(window.end),
-                during: share(
-                    ops().filter(|op| (window.begin..window.end).contains(&op.invoke.time.0)),
-                ),
+                during: share(ops().filter(|op| began_in(std::slice::from_ref(window), op))),
                 windows_ms: windows_without_answers(&answers, window.begin, window.end, pause),
             })
             .collect();
         Service {
-            outside_faults: share(ops().filter(|op| !inside(None, op))),
-            during_faults: share(ops().filter(|op| inside(None, op))),
-            during_partitions: share(ops().filter(|op| inside(partition, op))),
-            without_partition: share(ops().filter(|op| !inside(partition, op))),
+            outside_faults: share(ops().filter(|op| !began_in(&windows, op))),
+            during_faults: share(ops().filter(|op| began_in(&windows, op))),
+            during_partitions: share(ops().filter(|op| began_in(&partitions, op))),
+            without_partition: share(ops().filter(|op| !began_in(&partitions, op))),
             worst_node,
             anomalies: anomalies(run),
             longest_in_doubt_lock_ms: in_doubt_locks::longest(history)

@@ -1,6 +1,6 @@
 //! `quorate maelstrom new`: writes example nodes in Python.
 
-use crate::cli::new::write_folder;
+use crate::cli::new::{NODES, write_folder};
 use crate::outln;
 use anyhow::Result;
 use std::path::PathBuf;
@@ -17,40 +17,9 @@ pub(super) struct Args {
     folder: PathBuf,
 }
 
-/// Includes files from `docs/maelstrom`, each with its name.
-macro_rules! files {
-    ($($name:literal),+ $(,)?) => {
-        [$(($name, include_str!(concat!("../../../../docs/maelstrom/", $name)))),+]
-    };
-}
-
-const NODES: [(&str, &str); 21] = files![
-    "node.py",
-    "echo.py",
-    "unique_ids.py",
-    "broadcast.py",
-    "g_set.py",
-    "g_counter.py",
-    "pn_counter.py",
-    "lin_kv.py",
-    "txn_list_append.py",
-    "txn_rw_register.py",
-    "kafka.py",
-    "buggy/echo.py",
-    "buggy/unique_ids.py",
-    "buggy/broadcast.py",
-    "buggy/g_set.py",
-    "buggy/g_counter.py",
-    "buggy/pn_counter.py",
-    "buggy/lin_kv.py",
-    "buggy/txn_list_append.py",
-    "buggy/txn_rw_register.py",
-    "buggy/kafka.py",
-];
-
 /// Runs the command.
 pub(super) fn main(args: &Args) -> Result<ExitCode> {
-    write_folder(&args.folder, &NODES)?;
+    write_folder(&args.folder, NODES)?;
     let shown = args.folder.display();
     outln!(
         "wrote {shown}. Next: quorate maelstrom test -w echo --bin {shown}/echo.py --time-limit 5"

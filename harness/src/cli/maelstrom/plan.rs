@@ -86,25 +86,19 @@ fn workload(name: &str) -> Result<&'static Entry> {
 
 /// Returns the options of the workload. `groups` is half the number of clients per node.
 fn workload_options(args: &Test, workload: &Entry, groups: usize) -> BTreeMap<String, String> {
-    let options: Vec<(&str, Option<String>)> = match workload.name {
+    let keys = ("key-count", args.key_count);
+    let writes = ("max-writes-per-key", Some(args.max_writes_per_key));
+    let options = match workload.name {
         // A single object, read as often as it is changed.
-        "g-counter" | "pn-counter" => ["keys", "add", "read"]
-            .into_iter()
-            .zip(["0", "1", "1"].map(|n| Some(n.into())))
-            .collect(),
-        "lin-kv" => vec![("keys", Some(groups.max(1).to_string()))],
-        "txn-list-append" | "txn-rw-register" => vec![
-            ("key-count", args.key_count.map(|count| count.to_string())),
-            ("max-txn-length", Some(args.max_txn_length.to_string())),
-            ("max-writes-per-key", Some(args.max_writes_per_key.to_string())),
-        ],
-        "kafka" => vec![
-            ("key-count", args.key_count.map(|count| count.to_string())),
-            ("max-writes-per-key", Some(args.max_writes_per_key.to_string())),
-        ],
+        "g-counter" | "pn-counter" => vec![("keys", Some(0)), ("add", Some(1)), ("read", Some(1))],
+        "lin-kv" => vec![("keys", Some(groups.max(1) as u64))],
+        "txn-list-append" | "txn-rw-register" => {
+            vec![keys, writes, ("max-txn-length", Some(args.max_txn_length))]
+        }
+        "kafka" => vec![keys, writes],
         _ => Vec::new(),
     };
-    options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    options.into_iter().filter_map(|(name, n)| Some((name.to_owned(), n?.to_string()))).collect()
 }
 
 fn members(args: &Test) -> Result<Vec<NodeId>> {

@@ -140,10 +140,9 @@ impl Tally {
     /// Describes the results: `14 runs: 13 valid and 1 invalid, in 288 s (stale-read: 1 of 14)`.
     fn describe(&self) -> String {
         let runs = self.runs.len();
-        let words =
-            [(Valid::True, "valid"), (Valid::False, "invalid"), (Valid::Unknown, "unknown")];
-        let counts = words.iter().filter_map(|(valid, word)| Some((self.counts.get(valid)?, word)));
-        let counts: Vec<String> = counts.map(|(count, word)| format!("{count} {word}")).collect();
+        let count = |valid| Some(format!("{} {}", self.counts.get(&valid)?, text::verdict(valid)));
+        let counts = [Valid::True, Valid::False, Valid::Unknown].into_iter().filter_map(count);
+        let counts: Vec<String> = counts.collect();
         let failures =
             self.failures.iter().map(|(name, count)| format!("{name}: {count} of {runs}"));
         let failures: Vec<String> = failures.collect();

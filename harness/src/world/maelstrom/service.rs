@@ -154,8 +154,7 @@ struct Sequential {
 
 impl Sequential {
     fn at(&self, key: &Value, state: u64) -> Option<&Value> {
-        let versions = self.versions.get(key)?.iter().rev();
-        versions.into_iter().find(|(since, _)| *since <= state).map(|(_, value)| value)
+        self.versions.get(key)?.iter().rfind(|(since, _)| *since <= state).map(|(_, value)| value)
     }
 
     /// Serves a request. The request is first applied to a random state, which is at least as new
@@ -202,11 +201,8 @@ impl Replica {
     fn learn(&mut self, other: Replica) {
         self.clock = self.clock.max(other.clock);
         for (key, (time, value)) in other.values {
-            match self.values.get(&key) {
-                Some((own, _)) if *own > time => {}
-                _ => {
-                    self.values.insert(key, (time, value));
-                }
+            if self.values.get(&key).is_none_or(|(own, _)| *own <= time) {
+                self.values.insert(key, (time, value));
             }
         }
     }

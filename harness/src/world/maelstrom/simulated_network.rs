@@ -61,10 +61,7 @@ pub(in crate::world) struct SimulatedNetwork {
 }
 
 struct State {
-    network: Network,
-    log: Log,
-    seed: Seed,
-    events: Sender<WorldEvent>,
+    options: Options,
     reported: usize,
     journal: Journal,
     services: Services,
@@ -117,12 +114,9 @@ struct PendingRequest {
 
 impl SimulatedNetwork {
     pub(super) fn new(options: Options, links: &Links) -> SimulatedNetwork {
-        let Options { members, network, log, seed, epoch, events } = options;
+        let (members, seed, epoch) = (options.members.clone(), options.seed, options.epoch);
         let state = State {
-            network,
-            log,
-            seed,
-            events,
+            options,
             reported: 0,
             journal: Journal::default(),
             services: Services::new(seed),
@@ -145,27 +139,17 @@ impl SimulatedNetwork {
         crate::sync::locked(&self.state)
     }
 
-    fn post(&self, envelope: Envelope) {
-        let (mut state, now) = (self.lock(), self.now());
+    /// Handles a line that a node printed. Returns whether it was a message.
+    pub(super) fn take(&self, node: NodeId, line: &str) -> bool {
+        let (parsed, mut state, now) =
+            (Envelope::parse(line, &self.members), self.lock(), self.now());
+        let report =
+            |why: String| state.report_message(protocol::MALFORMED_MESSAGE, node, &why, line);
+        let Ok(envelope) = parsed.map_err(report) else { return false };
+        state.inboxes.entry(node).and_modify(|inbox| inbox.has_spoken = true);
         state.send(envelope, now);
         if state.next_due(now) < state.next_wake {
             self.wake_up.notify_one();
-        }
-    }
-
-    /// Handles a line that a node printed. Returns whether it was a message.
-    pub(super) fn take(&self, node: NodeId, line: &str) -> bool {
-        match Envelope::parse(line, &self.members) {
-            Ok(envelope) => {
-                if let Some(inbox) = self.lock().inboxes.get_mut(&node) {
-                    inbox.has_spoken = true;
-                }
-                self.post(envelope);
-            }
-            Err(why) => {
-                self.lock().report_message(protocol::MALFORMED_MESSAGE, node, &why, line);
-                return false;
-            }
         }
         true
     }
@@ -281,15 +265,15 @@ impl State {
     /// the machine of its node.
     fn send(&mut self, envelope: Envelope, now: Nanos) {
         let number = self.journal.sent(&envelope, now);
-        if self.log.sent {
+        if self.options.log.sent {
             errln!("send {}", envelope.line(number).trim_end());
         }
         let link = (envelope.from, envelope.to);
         let transmission = if let (Endpoint::Client(_), _) | (_, Endpoint::Client(_)) = link {
             Transmission::default()
         } else {
-            let stream = || self.seed.stream(&format!("maelstrom/{}-{}", link.0, link.1));
-            Transmission::draw(&self.network, self.rngs.entry(link).or_insert_with(stream))
+            let stream = || self.options.seed.stream(&format!("maelstrom/{}-{}", link.0, link.1));
+            Transmission::draw(&self.options.network, self.rngs.entry(link).or_insert_with(stream))
         };
         // Services receive each request only once; otherwise no node could use them safely.
         let again = transmission.again.filter(|_| !matches!(envelope.to, Endpoint::Service(_)));
@@ -407,7 +391,7 @@ impl State {
 
     /// Puts a line into a node's inbox. If there is none, a client learns that the node is down.
     fn write(&mut self, node: NodeId, number: u64, line: Bytes, now: Nanos) {
-        if self.log.received {
+        if self.options.log.received {
             errln!("recv {}", String::from_utf8_lossy(&line).trim_end());
         }
         let inbox = self.inboxes.get(&node);
@@ -451,7 +435,7 @@ impl State {
             let line = crate::text::cut(line.trim(), LINE_MAX);
             let value = protocol::value(&node.to_string(), why, Some(&line));
             // Cannot fail: the receiver lives as long as the run.
-            let _ = self.events.send(WorldEvent::Noted { f, value });
+            let _ = self.options.events.send(WorldEvent::Noted { f, value });
         }
     }
 }
