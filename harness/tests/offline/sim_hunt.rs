@@ -57,9 +57,10 @@ fn finds_nothing(target: &str, runs: u64, change: impl FnOnce(&mut Options)) {
     let found: Vec<String> =
         tally.failures.iter().map(|f| format!("{}: {}", f.plan.command, f.failure.why)).collect();
     assert_eq!(found, [""; 0]);
-    // If faults keep a bank from opening, there is nothing to check.
+    // Shards abort a transaction whose votes are lost or late. In the worst conditions the bank
+    // never opens even without faults, and there is nothing to check.
     assert_eq!(tally.undecided, tally.starved, "{:?}", tally.first_undecided);
-    assert!(tally.starved <= if target == "shards" { tally.runs / 5 } else { 0 });
+    assert!(tally.starved <= if target == "shards" { tally.runs / 8 } else { 0 });
     let never: Vec<&str> = tally.coverage.never().collect();
     assert_eq!(never, [""; 0], "a hunt that does not get there proves nothing");
 }
