@@ -78,7 +78,8 @@ pub use ring::Ring;
 use crate::api::store::{Request, Response};
 use crate::node::{Config, Context, Input, Node, NodeId, Status};
 use cell::Cell;
-use clock::{HybridClock, Stamp};
+use clock::HybridClock;
+use message::OperationId;
 use std::collections::{BTreeMap, VecDeque};
 use store::Store;
 
@@ -100,12 +101,13 @@ pub struct Eventual {
     hints: BTreeMap<NodeId, BTreeMap<Key, Cell>>,
     /// Updates that it has issued as a coordinator. On disk.
     issued: journal::IssuedUpdates,
-    /// The operations that it coordinates now.
-    operations: BTreeMap<u64, coordinator::Operation>,
+    /// The reads and writes that it coordinates now.
+    reads: BTreeMap<OperationId, coordinator::OpenRead>,
+    writes: BTreeMap<OperationId, coordinator::OpenWrite>,
     /// The number of the last operation.
     number: u64,
-    /// Hints that were sent and are not acknowledged yet, by operation number.
-    sent_hints: BTreeMap<u64, handoff::SentHint>,
+    /// Hints that were sent and are not acknowledged yet.
+    sent_hints: BTreeMap<OperationId, handoff::SentHint>,
     detector: gossip::Detector,
     /// Tombstones about which the other homes are being asked.
     collecting: BTreeMap<Key, collect::PurgeCheck>,
@@ -188,9 +190,11 @@ impl Eventual {
     fn receive(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Eventual>) {
         self.detector.record_message(from);
         match message {
-            Message::Get { id, key } => self.on_get(from, id, &key, cx),
+            Message::Get { id, key } => {
+                self.send(from, Message::GetReply { id, cell: self.cell(&key) }, cx);
+            }
             Message::GetReply { id, cell } => self.on_get_response(from, id, cell, cx),
-            Message::Put { id, key, cell, hint } => self.on_put(from, id, key, &cell, hint, cx),
+            Message::Put { id, key, cell, hint } => self.on_put(from, id, key, cell, hint, cx),
             Message::Ack { id } => self.on_ack(from, id, cx),
             Message::Gossip { beats, time } => self.on_gossip(&beats, time),
             Message::Compare { branch, hashes } => self.on_compare(from, branch, &hashes, cx),
@@ -222,11 +226,6 @@ impl Eventual {
     fn now(&self, cx: &Context<'_, Eventual>) -> crate::node::Time {
         let skew = self.options.skew_ns.saturating_mul(u64::from(self.config.id.0));
         crate::node::Time(cx.now().0.saturating_add(skew))
-    }
-
-    fn stamp(&mut self, cx: &Context<'_, Eventual>) -> Stamp {
-        let now = self.now(cx);
-        self.clock.stamp(now, self.config.id)
     }
 
     /// Records that an interesting state was reached.

@@ -395,9 +395,8 @@ impl Stream {
         let (leads, keep_producers) = (state.leader == self.id, !self.has(Bug::NoDedup));
         let beats = self.beats;
         let part = &mut self.parts[usize::from(number)];
-        let before = part.state.replace(state);
-        let epoch = part.state.as_ref().map(|state| state.epoch);
-        let is_new = before.map(|state| state.epoch) != epoch;
+        let epoch = state.epoch;
+        let is_new = part.state.replace(state).is_none_or(|before| before.epoch != epoch);
         let deposed = part.leadership.take_if(|_| !leads);
         match &mut part.leadership {
             Some(leadership) if !is_new => leadership.pending = None,
@@ -476,7 +475,7 @@ impl Stream {
                 });
             }
         }
-        let (group, txns) = (self.controller.machine().group(), self.controller.machine().txns());
+        let (group, txns) = (self.group(), &self.controller.machine().txns);
         let dead = group.nodes().into_iter().filter(|node| !is_alive(node));
         commands.extend(
             dead.map(|node| ControllerCommand::Leave { members: group.members_on(node), node }),
@@ -508,8 +507,8 @@ impl Stream {
         let (Request::Send { key, .. } | Request::Poll { key, .. }) = &request else { return };
         let state = self.part(self.rules.partition(key)).state.as_ref();
         let Some(leader) = state.map(|state| state.leader) else {
-            let reason = "the node does not know the leader of the partition yet".to_owned();
-            return self.answer(recipient, Response::Error { definite: true, reason }, cx);
+            let reason = "the node does not know the leader of the partition yet";
+            return self.answer(recipient, leader::error(true, reason), cx);
         };
         let is_sent = matches!((recipient, &request), (Recipient::Client(_), Request::Send { .. }));
         if self.rules.acks == Acks::None && is_sent {

@@ -8,7 +8,6 @@ use crate::node::Status;
 use reqwest::StatusCode;
 use serde::{Serialize, de::DeserializeOwned};
 use std::error::Error;
-use std::fmt::Write;
 use std::time::Duration;
 
 /// On the loopback interface, a connection is established at once or never.
@@ -130,12 +129,6 @@ async fn exchange(request: reqwest::RequestBuilder) -> Result<(StatusCode, Vec<u
 
 /// Formats an error and its sources in one line.
 fn chain(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(error) = source {
-        // Writing to a string cannot fail.
-        let _ = write!(text, ": {error}");
-        source = error.source();
-    }
-    text
+    let errors = std::iter::successors(Some(error), |&error| error.source());
+    errors.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

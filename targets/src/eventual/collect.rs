@@ -100,8 +100,7 @@ impl Eventual {
     }
 
     fn purge_tombstones(&mut self, key: Key, before: u64, cx: &mut Context<'_, Eventual>) {
-        self.store.purge(&key, before);
-        self.persist(Record::Purged { key, before }, cx);
+        self.change(Record::Purged { key, before }, cx);
         self.record_state("a tombstone was purged");
     }
 }

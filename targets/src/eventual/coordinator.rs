@@ -8,7 +8,7 @@
 
 use super::cell::Cell;
 use super::clock::Stamp;
-use super::message::{Key, Message, OperationId, Timer};
+use super::message::{Key, Kind, Message, OperationId, Timer};
 use super::token::Token;
 use super::update::{self, Plan, UpdateContext};
 use super::{Eventual, OPERATIONS_MAX};
@@ -17,11 +17,11 @@ use crate::api::store::{Op, Request, Response};
 use crate::bugs::Bug;
 use crate::node::{Context, NodeId, RequestId};
 use crate::sessions::RequestStatus;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
-/// An operation in progress.
-#[derive(Clone, Debug)]
-pub(super) struct Operation {
+/// A client's operation.
+#[derive(Debug)]
+struct Operation {
     id: RequestId,
     op: Op,
     session: Option<Session>,
@@ -29,31 +29,24 @@ pub(super) struct Operation {
     key: Key,
     read_quorum: usize,
     write_quorum: usize,
-    phase: Phase,
 }
 
-#[derive(Clone, Debug)]
-enum Phase {
-    Reading(ReadState),
-    Writing(WriteState),
-}
-
-/// The state of a read: the nodes that were asked, and their replies.
-#[derive(Clone, Debug, Default)]
-struct ReadState {
+/// A read in progress: the nodes that were asked, and their replies.
+#[derive(Debug)]
+pub(super) struct OpenRead {
+    operation: Operation,
     asked: BTreeSet<NodeId>,
     replies: BTreeMap<NodeId, Option<Cell>>,
     answered: bool,
 }
 
-/// The state of a write: the update, and the nodes that have it.
-#[derive(Clone, Debug)]
-struct WriteState {
+/// A write in progress: the update, and the nodes that have it.
+#[derive(Debug)]
+pub(super) struct OpenWrite {
+    operation: Operation,
     cell: Cell,
     /// Stand-ins, each with the home that it replaces.
     stand_ins: BTreeMap<NodeId, NodeId>,
-    /// Homes that have the update, themselves or through a stand-in.
-    done: BTreeSet<NodeId>,
     /// The nodes that have acknowledged the update.
     acknowledged_by: BTreeSet<NodeId>,
 }
@@ -71,7 +64,7 @@ pub struct AcknowledgedUpdate {
     pub acknowledged_by: BTreeSet<NodeId>,
 }
 
-impl ReadState {
+impl OpenRead {
     /// Returns the number of replies that count. A node that is neither a home nor has a hint for
     /// one knows nothing about the key, not even that it does not exist.
     fn valid_replies(&self, homes: &[NodeId]) -> usize {
@@ -83,6 +76,22 @@ impl ReadState {
         let mut merged = cells.next()?.clone();
         cells.for_each(|cell| merged.merge(cell));
         Some(merged)
+    }
+}
+
+impl OpenWrite {
+    /// Returns the homes that have the update, themselves or through a stand-in.
+    fn done(&self) -> BTreeSet<NodeId> {
+        self.acknowledged_by.iter().map(|node| *self.stand_ins.get(node).unwrap_or(node)).collect()
+    }
+
+    fn put(&self, id: OperationId, hint: Option<NodeId>) -> Message {
+        Message::Put {
+            id: Some(id),
+            key: self.operation.key.clone(),
+            cell: self.cell.clone(),
+            hint,
+        }
     }
 }
 
@@ -98,10 +107,7 @@ impl Eventual {
         cx: &mut Context<'_, Eventual>,
     ) {
         match self.plan(id, request) {
-            Ok((mut operation, Plan::Update)) => {
-                let cell = self.create_update(&mut operation, None, cx);
-                self.begin_write(operation, cell, cx);
-            }
+            Ok((operation, Plan::Update)) => self.begin_write(operation, None, cx),
             Ok((operation, _)) => self.begin_read(operation, cx),
             Err(reason) => cx.reply(id, definite(reason)),
         }
@@ -110,7 +116,7 @@ impl Eventual {
     /// Returns the requested operation and its first step, or the reason for a refusal.
     fn plan(&self, id: RequestId, request: Request) -> Result<(Operation, Plan), String> {
         let Request { op, session, token, read_quorum, write_quorum } = request;
-        if self.operations.len() >= OPERATIONS_MAX {
+        if self.reads.len() + self.writes.len() >= OPERATIONS_MAX {
             return Err(format!("too many open operations ({OPERATIONS_MAX})"));
         }
         let quorum = |name: &str, requested: Option<u16>, default: usize| match requested {
@@ -128,9 +134,8 @@ impl Eventual {
             Plan::ReadThenUpdate if self.was_issued(&op, session) => Plan::Update,
             plan => plan,
         };
-        let (key, phase) = (update::key_of(&op), Phase::Reading(ReadState::default()));
-        let operation = Operation { id, op, session, token, key, read_quorum, write_quorum, phase };
-        Ok((operation, plan))
+        let key = update::key_of(&op);
+        Ok((Operation { id, op, session, token, key, read_quorum, write_quorum }, plan))
     }
 
     fn was_issued(&self, op: &Op, session: Option<Session>) -> bool {
@@ -148,7 +153,7 @@ impl Eventual {
     /// Returns the update of an operation: a new one, or the one from an earlier attempt.
     fn create_update(
         &mut self,
-        operation: &mut Operation,
+        operation: &Operation,
         found: Option<&Cell>,
         cx: &mut Context<'_, Eventual>,
     ) -> Result<Cell, Response> {
@@ -166,7 +171,7 @@ impl Eventual {
                 }
             }
         }
-        let token = operation.token.as_ref().filter(|_| self.uses_tokens());
+        let token = self.token_of(operation);
         let stamp = self.stamp_above(token, cx);
         let context = UpdateContext {
             resolve: self.options.resolve,
@@ -190,11 +195,11 @@ impl Eventual {
         if let Some(token) = token {
             self.clock.observe(token.latest());
         }
-        self.stamp(cx)
+        self.clock.stamp(self.now(cx), self.config.id)
     }
 
-    fn uses_tokens(&self) -> bool {
-        !self.config.has(Bug::NonMonotonicSession)
+    fn token_of<'a>(&self, operation: &'a Operation) -> Option<&'a Token> {
+        operation.token.as_ref().filter(|_| !self.config.has(Bug::NonMonotonicSession))
     }
 
     /// Returns the id of the next operation.
@@ -203,32 +208,39 @@ impl Eventual {
         OperationId { boot: self.boots, number: self.number }
     }
 
-    fn begin_read(&mut self, operation: Operation, cx: &mut Context<'_, Eventual>) {
+    /// Starts the timers of the next operation, and returns its id.
+    fn begin(&mut self, cx: &mut Context<'_, Eventual>) -> OperationId {
         let id = self.next_id();
-        let homes = self.homes(&operation.key);
-        let mut asked: Vec<NodeId> = if self.options.sloppy {
-            let mut alive = self.ring.walk(&operation.key);
-            alive.retain(|node| self.detector.is_alive(*node));
-            alive.truncate(homes.len());
-            alive
-        } else {
-            Vec::new()
-        };
-        // If too few nodes are alive, asks suspected homes as well: they may be alive.
-        for home in homes.iter().copied() {
-            if asked.len() < homes.len() && !asked.contains(&home) {
-                asked.push(home);
-            }
-        }
-        let key = operation.key.clone();
-        let reading = ReadState { asked: asked.iter().copied().collect(), ..ReadState::default() };
-        let phase = Phase::Reading(reading);
-        self.operations.insert(id.number, Operation { phase, ..operation });
         self.rearm(Timer::SlowReplicas(id.number), cx);
         self.rearm(Timer::Deadline(id.number), cx);
-        for node in asked {
-            self.send(node, Message::Get { id, key: key.clone() }, cx);
+        id
+    }
+
+    fn begin_read(&mut self, operation: Operation, cx: &mut Context<'_, Eventual>) {
+        let id = self.begin(cx);
+        let mut nodes = self.ring.walk(&operation.key);
+        nodes.retain(|node| self.options.sloppy && self.detector.is_alive(*node));
+        // If too few nodes are alive, asks suspected homes as well: they may be alive.
+        let mut homes = self.homes(&operation.key);
+        homes.retain(|home| !nodes.contains(home));
+        let nodes = nodes.into_iter().chain(homes).take(self.options.replicas).collect();
+        let (asked, replies) = Default::default();
+        self.ask(id, OpenRead { operation, asked, replies, answered: false }, nodes, cx);
+    }
+
+    /// Sends a read to these nodes, and waits for their replies.
+    fn ask(
+        &mut self,
+        id: OperationId,
+        mut read: OpenRead,
+        nodes: Vec<NodeId>,
+        cx: &mut Context<'_, Eventual>,
+    ) {
+        for node in nodes {
+            read.asked.insert(node);
+            self.send(node, Message::Get { id, key: read.operation.key.clone() }, cx);
         }
+        self.reads.insert(id, read);
     }
 
     pub(super) fn on_get_response(
@@ -238,140 +250,84 @@ impl Eventual {
         cell: Option<Cell>,
         cx: &mut Context<'_, Eventual>,
     ) {
-        if id.boot != self.boots {
-            return;
-        }
-        let Some(mut operation) = self.operations.remove(&id.number) else { return };
-        let homes = self.homes(&operation.key);
-        let Phase::Reading(reading) = &mut operation.phase else {
-            self.operations.insert(id.number, operation);
-            return;
-        };
+        let Some(mut read) = self.reads.remove(&id) else { return };
         if let Some(cell) = &cell {
             // A write that follows this read must be newer than what it returns.
             self.clock.observe(cell.latest());
         }
-        reading.replies.insert(from, cell);
-        let enough = reading.valid_replies(&homes) >= operation.read_quorum && !reading.answered;
-        let merged = enough.then(|| reading.merged());
-        match merged {
-            Some(merged) if self.is_recent_enough(&operation, merged.as_ref()) => {
-                self.on_read_quorum(id.number, operation, merged.as_ref(), cx);
-            }
-            Some(_) => {
+        read.replies.insert(from, cell);
+        let operation = &read.operation;
+        let replies = read.valid_replies(&self.homes(&operation.key));
+        if !read.answered && replies >= operation.read_quorum {
+            let merged = read.merged();
+            if !self.is_recent_enough(operation, merged.as_ref()) {
                 self.record_state("replicas were behind a session");
-                self.operations.insert(id.number, operation);
+            } else if operation.op.is_read_only() {
+                let response =
+                    update::answer(&operation.op, merged.as_ref(), operation.token.clone());
+                if matches!(&response, Response::Value { siblings, .. } if !siblings.is_empty()) {
+                    self.record_state("siblings were returned");
+                }
+                cx.reply(operation.id, response);
+                read.answered = true;
+            } else {
+                cancel_timers(id, cx);
+                return self.begin_write(read.operation, merged.as_ref(), cx);
             }
-            None => self.continue_read(id.number, operation, cx),
+        }
+        if read.answered && read.asked.iter().all(|node| read.replies.contains_key(node)) {
+            self.end_read(id, &read, cx);
+        } else {
+            self.reads.insert(id, read);
         }
     }
 
     /// Checks whether the data found is recent enough for the session.
     fn is_recent_enough(&self, operation: &Operation, merged: Option<&Cell>) -> bool {
-        let token = operation.token.as_ref().filter(|_| self.uses_tokens());
-        let Some(version) = token.and_then(|token| token.get(&operation.key.name)) else {
-            return true;
-        };
-        operation.key.kind != super::Kind::Register
-            || merged.is_some_and(|cell| cell.is_at_least(version))
+        let token = self.token_of(operation).filter(|_| operation.key.kind == Kind::Register);
+        let version = token.and_then(|token| token.get(&operation.key.name));
+        version.is_none_or(|version| merged.is_some_and(|cell| cell.is_at_least(version)))
     }
 
-    /// Handles the replies of a read quorum.
-    fn on_read_quorum(
-        &mut self,
-        number: u64,
-        mut operation: Operation,
-        merged: Option<&Cell>,
-        cx: &mut Context<'_, Eventual>,
-    ) {
-        if !operation.op.is_read_only() {
-            cancel_timers(number, cx);
-            let cell = self.create_update(&mut operation, merged, cx);
-            return self.begin_write(operation, cell, cx);
-        }
-        let response = update::answer(&operation.op, merged, operation.token.clone());
-        if matches!(&response, Response::Value { siblings, .. } if !siblings.is_empty()) {
-            self.record_state("siblings were returned");
-        }
-        cx.reply(operation.id, response);
-        if let Phase::Reading(reading) = &mut operation.phase {
-            reading.answered = true;
-        }
-        self.continue_read(number, operation, cx);
-    }
-
-    /// Continues a read, or ends it and repairs outdated homes if all nodes have replied.
-    fn continue_read(&mut self, number: u64, operation: Operation, cx: &mut Context<'_, Eventual>) {
-        let is_complete = match &operation.phase {
-            Phase::Reading(reading) => {
-                reading.answered
-                    && reading.asked.iter().all(|node| reading.replies.contains_key(node))
-            }
-            Phase::Writing(_) => false,
-        };
-        if !is_complete {
-            self.operations.insert(number, operation);
-            return;
-        }
-        self.end_read(number, &operation, cx);
-    }
-
-    fn end_read(&mut self, number: u64, operation: &Operation, cx: &mut Context<'_, Eventual>) {
-        cancel_timers(number, cx);
-        let Phase::Reading(reading) = &operation.phase else { return };
-        let Some(merged) = reading.merged() else { return };
+    /// Ends a read that is answered, and repairs outdated homes.
+    fn end_read(&mut self, id: OperationId, read: &OpenRead, cx: &mut Context<'_, Eventual>) {
+        cancel_timers(id, cx);
+        let Some(merged) = read.merged() else { return };
         if self.config.has(Bug::NoReadRepairNoAntiEntropy) {
             return;
         }
-        let homes = self.homes(&operation.key);
-        for (node, cell) in &reading.replies {
+        let homes = self.homes(&read.operation.key);
+        for (node, cell) in &read.replies {
             if homes.contains(node) && cell.as_ref() != Some(&merged) {
                 self.record_state("a read repaired a replica");
-                let (key, cell) = (operation.key.clone(), merged.clone());
+                let (key, cell) = (read.operation.key.clone(), merged.clone());
                 self.send(*node, Message::Put { id: None, key, cell, hint: None }, cx);
             }
         }
     }
 
+    /// Sends the update of an operation to the homes. `found` is the result of its read, if any.
     fn begin_write(
         &mut self,
         operation: Operation,
-        cell: Result<Cell, Response>,
+        found: Option<&Cell>,
         cx: &mut Context<'_, Eventual>,
     ) {
-        let cell = match cell {
+        let cell = match self.create_update(&operation, found, cx) {
             Ok(cell) => cell,
             Err(response) => return cx.reply(operation.id, response),
         };
-        let id = self.next_id();
-        let homes = self.homes(&operation.key);
-        let (stand_ins, done, acknowledged_by) =
-            (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
-        let writing = WriteState { cell, stand_ins, done, acknowledged_by };
-        let mut operation = Operation { phase: Phase::Writing(writing), ..operation };
-        self.rearm(Timer::SlowReplicas(id.number), cx);
-        self.rearm(Timer::Deadline(id.number), cx);
-        for home in homes {
+        let id = self.begin(cx);
+        let (stand_ins, acknowledged_by) = Default::default();
+        let mut write = OpenWrite { operation, cell, stand_ins, acknowledged_by };
+        for home in self.homes(&write.operation.key) {
             if self.options.sloppy && !self.detector.is_alive(home) {
-                self.stand_in(id, &mut operation, home, cx);
+                self.stand_in(id, &mut write, home, cx);
             } else {
-                self.send_put(id, &operation, home, None, cx);
+                self.send(home, write.put(id, None), cx);
             }
         }
-        self.operations.insert(id.number, operation);
-    }
-
-    fn send_put(
-        &mut self,
-        id: OperationId,
-        operation: &Operation,
-        to: NodeId,
-        hint: Option<NodeId>,
-        cx: &mut Context<'_, Eventual>,
-    ) {
-        let Phase::Writing(writing) = &operation.phase else { return };
-        let (key, cell) = (operation.key.clone(), writing.cell.clone());
-        self.send(to, Message::Put { id: Some(id), key, cell, hint }, cx);
+        self.writes.insert(id, write);
     }
 
     /// Sends a write to the next live node of the ring instead of a home, or to the home itself
@@ -379,113 +335,93 @@ impl Eventual {
     fn stand_in(
         &mut self,
         id: OperationId,
-        operation: &mut Operation,
+        write: &mut OpenWrite,
         home: NodeId,
         cx: &mut Context<'_, Eventual>,
     ) {
-        let others = self.ring.walk(&operation.key).split_off(self.options.replicas);
-        let Phase::Writing(writing) = &mut operation.phase else { return };
+        let others = self.ring.walk(&write.operation.key).split_off(self.options.replicas);
         let free =
-            |node: &NodeId| !writing.stand_ins.contains_key(node) && self.detector.is_alive(*node);
+            |node: &NodeId| !write.stand_ins.contains_key(node) && self.detector.is_alive(*node);
         let Some(node) = others.into_iter().find(free) else {
-            return self.send_put(id, operation, home, None, cx);
+            return self.send(home, write.put(id, None), cx);
         };
-        writing.stand_ins.insert(node, home);
+        write.stand_ins.insert(node, home);
         self.record_state("a stand-in was used");
-        self.send_put(id, operation, node, Some(home), cx);
+        self.send(node, write.put(id, Some(home)), cx);
     }
 
     pub(super) fn on_ack(&mut self, from: NodeId, id: OperationId, cx: &mut Context<'_, Eventual>) {
-        if id.boot != self.boots || self.on_handed_off(from, id, cx) {
+        let Entry::Occupied(mut entry) = self.writes.entry(id) else {
+            return self.on_handed_off(from, id, cx);
+        };
+        entry.get_mut().acknowledged_by.insert(from);
+        let quorum = entry.get().operation.write_quorum;
+        if entry.get().done().len() < quorum {
             return;
         }
-        let Some(mut operation) = self.operations.remove(&id.number) else { return };
-        if let Phase::Writing(writing) = &mut operation.phase {
-            writing.acknowledged_by.insert(from);
-            writing.done.insert(writing.stand_ins.get(&from).copied().unwrap_or(from));
-            if writing.done.len() >= operation.write_quorum {
-                cancel_timers(id.number, cx);
-                self.acknowledged.push(AcknowledgedUpdate {
-                    key: operation.key.clone(),
-                    cell: writing.cell.clone(),
-                    quorum: operation.write_quorum,
-                    acknowledged_by: writing.acknowledged_by.clone(),
-                });
-                let token = operation.token.map(|mut token| {
-                    update::record_seen(&mut token, &operation.key, &writing.cell);
-                    token.text()
-                });
-                return cx.reply(operation.id, Response::Done { token });
-            }
-        }
-        self.operations.insert(id.number, operation);
+        let OpenWrite { operation, cell, acknowledged_by, .. } = entry.remove();
+        cancel_timers(id, cx);
+        let token = operation.token.map(|mut token| {
+            update::record_seen(&mut token, &operation.key, &cell);
+            token.text()
+        });
+        cx.reply(operation.id, Response::Done { token });
+        let key = operation.key;
+        self.acknowledged.push(AcknowledgedUpdate { key, cell, quorum, acknowledged_by });
     }
 
     /// Asks further nodes because replicas are slow.
     pub(super) fn on_slow_replicas(&mut self, number: u64, cx: &mut Context<'_, Eventual>) {
-        let Some(mut operation) = self.operations.remove(&number) else { return };
         let id = OperationId { boot: self.boots, number };
-        let key = operation.key.clone();
-        match &mut operation.phase {
-            Phase::Reading(reading) if reading.answered => {
-                return self.end_read(number, &operation, cx);
+        if let Some(read) = self.reads.remove(&id) {
+            if read.answered {
+                return self.end_read(id, &read, cx);
             }
-            Phase::Reading(reading) => {
-                let mut nodes = self.ring.walk(&key);
-                if !self.options.sloppy {
-                    nodes.truncate(self.options.replicas);
-                }
-                reading.asked.extend(&nodes);
-                for node in nodes {
-                    self.send(node, Message::Get { id, key: key.clone() }, cx);
-                }
-            }
-            Phase::Writing(writing) => {
-                let done = writing.done.clone();
-                let replaced: BTreeSet<NodeId> = writing.stand_ins.values().copied().collect();
-                for home in self.homes(&key).into_iter().filter(|home| !done.contains(home)) {
-                    self.send_put(id, &operation, home, None, cx);
-                    if self.options.sloppy && !replaced.contains(&home) {
-                        self.stand_in(id, &mut operation, home, cx);
-                    }
+            let key = &read.operation.key;
+            let nodes = if self.options.sloppy { self.ring.walk(key) } else { self.homes(key) };
+            self.ask(id, read, nodes, cx);
+        } else if let Some(mut write) = self.writes.remove(&id) {
+            let done = write.done();
+            for home in self.homes(&write.operation.key).into_iter().filter(|it| !done.contains(it))
+            {
+                self.send(home, write.put(id, None), cx);
+                if self.options.sloppy && !write.stand_ins.values().any(|it| *it == home) {
+                    self.stand_in(id, &mut write, home, cx);
                 }
             }
+            self.writes.insert(id, write);
         }
-        self.operations.insert(number, operation);
     }
 
     pub(super) fn on_deadline(&mut self, number: u64, cx: &mut Context<'_, Eventual>) {
-        let Some(operation) = self.operations.remove(&number) else { return };
-        cancel_timers(number, cx);
-        match operation.phase {
-            Phase::Reading(reading) if reading.answered => {}
-            Phase::Reading(reading) => {
-                // An update that depends on this read was never issued.
-                let answers = reading.valid_replies(&self.homes(&operation.key));
-                let need = operation.read_quorum;
-                let reason = if answers < need {
-                    format!("only {answers} of {need} replicas answered")
-                } else {
-                    "the replicas that answered lack data that this session has seen".to_owned()
-                };
-                cx.reply(operation.id, definite(reason));
-            }
-            Phase::Writing(writing) => {
-                let (done, need) = (writing.done.len(), operation.write_quorum);
-                // The coordinator ensures that every home eventually gets the update.
-                for home in self.homes(&operation.key) {
-                    if !writing.done.contains(&home) && home != self.config.id {
-                        self.store_hint(home, operation.key.clone(), &writing.cell, cx);
-                    }
+        let id = OperationId { boot: self.boots, number };
+        cancel_timers(id, cx);
+        if let Some(read) = self.reads.remove(&id).filter(|read| !read.answered) {
+            // An update that depends on this read was never issued.
+            let answers = read.valid_replies(&self.homes(&read.operation.key));
+            let need = read.operation.read_quorum;
+            let reason = if answers < need {
+                format!("only {answers} of {need} replicas answered")
+            } else {
+                "the replicas that answered lack data that this session has seen".to_owned()
+            };
+            cx.reply(read.operation.id, definite(reason));
+        } else if let Some(write) = self.writes.remove(&id) {
+            let (done, operation) = (write.done(), write.operation);
+            // The coordinator ensures that every home eventually gets the update.
+            for home in self.homes(&operation.key) {
+                if !done.contains(&home) && home != self.config.id {
+                    self.store_hint(home, operation.key.clone(), write.cell.clone(), cx);
                 }
-                let reason = format!("only {done} of {need} replicas acknowledged the update");
-                cx.reply(operation.id, Response::Error { definite: false, reason });
             }
+            let (done, need) = (done.len(), operation.write_quorum);
+            let reason = format!("only {done} of {need} replicas acknowledged the update");
+            cx.reply(operation.id, Response::Error { definite: false, reason });
         }
     }
 }
 
-fn cancel_timers(number: u64, cx: &mut Context<'_, Eventual>) {
-    cx.cancel_timer(Timer::SlowReplicas(number));
-    cx.cancel_timer(Timer::Deadline(number));
+fn cancel_timers(id: OperationId, cx: &mut Context<'_, Eventual>) {
+    cx.cancel_timer(Timer::SlowReplicas(id.number));
+    cx.cancel_timer(Timer::Deadline(id.number));
 }

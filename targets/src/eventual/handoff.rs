@@ -31,28 +31,24 @@ impl Eventual {
         for (home, key, cell) in hints {
             let id = self.next_id();
             let hint = SentHint { home, key: key.clone(), digest: cell.digest() };
-            self.sent_hints.insert(id.number, hint);
+            self.sent_hints.insert(id, hint);
             self.send(home, Message::Put { id: Some(id), key, cell, hint: None }, cx);
         }
         self.rearm(Timer::Handoff, cx);
     }
 
-    /// Handles an acknowledgement if it is for a hint; returns whether it was.
+    /// Handles an acknowledgement, if it is for a hint.
     pub(super) fn on_handed_off(
         &mut self,
         from: NodeId,
         id: OperationId,
         cx: &mut Context<'_, Eventual>,
-    ) -> bool {
-        let Some(SentHint { home, key, digest }) = self.sent_hints.remove(&id.number) else {
-            return false;
-        };
+    ) {
+        let Some(SentHint { home, key, digest }) = self.sent_hints.remove(&id) else { return };
         let stored = self.hints.get(&home).and_then(|hints| hints.get(&key));
         if from == home && stored.is_some_and(|cell| cell.digest() == digest) {
-            self.forget_hint(home, &key);
-            self.persist(Record::Delivered { home, key }, cx);
+            self.change(Record::Delivered { home, key }, cx);
             self.record_state("a hint was delivered");
         }
-        true
     }
 }

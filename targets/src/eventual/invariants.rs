@@ -33,20 +33,13 @@ const STATES: &[&str] = &[
 ];
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants {
     /// The acknowledged updates that each home had.
     held: BTreeMap<NodeId, BTreeMap<Key, Cell>>,
     /// The cells that a node had before the current merge.
     before: Vec<(Key, Cell)>,
     counters: CoverageCounters,
-}
-
-impl Default for Invariants {
-    fn default() -> Invariants {
-        let counters = CoverageCounters::declare(STATES);
-        Invariants { held: BTreeMap::new(), before: Vec::new(), counters }
-    }
 }
 
 impl Invariants {
@@ -151,6 +144,8 @@ impl Observer<Eventual> for Invariants {
 
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
-        self.counters.clone()
+        let mut all = CoverageCounters::declare(STATES);
+        all.merge(&self.counters);
+        all
     }
 }

@@ -62,7 +62,8 @@ pub(super) fn boot(config: Config, journal: Vec<Record>) -> Result<Eventual, Str
         store: Store::default(),
         hints: BTreeMap::new(),
         issued: IssuedUpdates::default(),
-        operations: BTreeMap::new(),
+        reads: BTreeMap::new(),
+        writes: BTreeMap::new(),
         number: 0,
         sent_hints: BTreeMap::new(),
         collecting: BTreeMap::new(),
@@ -92,7 +93,7 @@ impl Eventual {
                 self.clock.observe(cell.latest());
                 cell.merge_into(self.hints.entry(home).or_default(), &key);
             }
-            Record::Delivered { home, key } => self.forget_hint(home, &key),
+            Record::Delivered { home, key } => _ = self.hints.entry(home).or_default().remove(&key),
             Record::Issued { session, key, cell } => {
                 self.clock.observe(cell.latest());
                 self.issued.add(session, &key, &cell, self.options.sessions);
@@ -103,13 +104,10 @@ impl Eventual {
         }
     }
 
-    pub(super) fn forget_hint(&mut self, home: crate::node::NodeId, key: &Key) {
-        if let Some(hints) = self.hints.get_mut(&home) {
-            hints.remove(key);
-            if hints.is_empty() {
-                self.hints.remove(&home);
-            }
-        }
+    /// Makes a change in memory and on disk.
+    pub(super) fn change(&mut self, record: Record, cx: &mut Context<'_, Eventual>) {
+        self.replay(record.clone());
+        self.persist(record, cx);
     }
 
     /// Records an update that this node coordinates, before it is sent to any replica.

@@ -71,12 +71,15 @@ impl Options {
             replicas: replicas as usize,
             read_quorum: reader.positive("read-quorum", quorum) as usize,
             write_quorum: reader.positive("write-quorum", quorum) as usize,
-            sloppy: reader.choice("sloppy", &["on", "off"]) == "on",
-            resolve: match reader.choice("resolve", &["crdt", "vector-clock", "lww"]) {
-                "lww" => Resolve::Lww,
-                "vector-clock" => Resolve::VectorClock,
-                _ => Resolve::Crdt,
-            },
+            sloppy: reader.choice("sloppy", &[("on", true), ("off", false)]),
+            resolve: reader.choice(
+                "resolve",
+                &[
+                    ("crdt", Resolve::Crdt),
+                    ("vector-clock", Resolve::VectorClock),
+                    ("lww", Resolve::Lww),
+                ],
+            ),
             virtual_nodes: reader.number("virtual-nodes", 32, 1..=4096),
             patience,
             timeout,

@@ -19,31 +19,18 @@ impl Eventual {
         Some(cell)
     }
 
-    pub(super) fn on_get(
-        &mut self,
-        from: NodeId,
-        id: OperationId,
-        key: &Key,
-        cx: &mut Context<'_, Eventual>,
-    ) {
-        let cell = self.cell(key);
-        self.send(from, Message::GetReply { id, cell }, cx);
-    }
-
     pub(super) fn on_put(
         &mut self,
         from: NodeId,
         id: Option<OperationId>,
         key: Key,
-        cell: &Cell,
+        cell: Cell,
         hint: Option<NodeId>,
         cx: &mut Context<'_, Eventual>,
     ) {
         match hint {
             Some(home) if home != self.config.id => self.store_hint(home, key, cell, cx),
-            _ => {
-                self.merge_update(key, cell, cx);
-            }
+            _ => _ = self.merge_update(key, &cell, cx),
         }
         if let Some(id) = id {
             self.send(from, Message::Ack { id }, cx);
@@ -72,16 +59,14 @@ impl Eventual {
         &mut self,
         home: NodeId,
         key: Key,
-        cell: &Cell,
+        cell: Cell,
         cx: &mut Context<'_, Eventual>,
     ) {
-        self.clock.observe(cell.latest());
         // The bug: the hint is accepted and not stored.
         if self.config.has(Bug::DropHints) {
-            return;
+            return self.clock.observe(cell.latest());
         }
         self.record_state("a hint was stored");
-        cell.merge_into(self.hints.entry(home).or_default(), &key);
-        self.persist(Record::Hint { home, key, cell: cell.clone() }, cx);
+        self.change(Record::Hint { home, key, cell }, cx);
     }
 }

@@ -13,7 +13,6 @@ use crate::api::kv::present;
 use crate::node::NodeId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::collections::BTreeMap;
 
 /// One of several concurrent values.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -55,15 +54,10 @@ impl Siblings {
     }
 
     pub(super) fn merge(&mut self, other: &Siblings) {
-        let theirs: BTreeMap<Dot, &Sibling> =
-            other.values.iter().map(|sibling| (sibling.dot, sibling)).collect();
-        let mine: Vec<Dot> = self.values.iter().map(|sibling| sibling.dot).collect();
-        self.values
-            .retain(|sibling| theirs.contains_key(&sibling.dot) || !other.seen.covers(sibling.dot));
-        let new = theirs.into_iter().filter(|(dot, _)| !mine.contains(dot));
-        let new = new.filter(|(dot, _)| !self.seen.covers(*dot));
-        let new: Vec<Sibling> = new.map(|(_, sibling)| sibling.clone()).collect();
-        self.values.extend(new);
+        let is_kept = |dot| other.values.iter().any(|theirs| theirs.dot == dot);
+        self.values.retain(|mine| !other.seen.covers(mine.dot) || is_kept(mine.dot));
+        let new = other.values.iter().filter(|theirs| !self.seen.covers(theirs.dot));
+        self.values.extend(new.cloned());
         self.values.sort_by_key(|sibling| sibling.dot);
         self.seen.join(&other.seen);
     }

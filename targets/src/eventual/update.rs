@@ -135,11 +135,7 @@ impl UpdateContext<'_> {
             (Resolve::Crdt, SetKind::OrSet) => {
                 Ok(Cell::OrSet(OrSet::add(element.to_string(), self.stamp)))
             }
-            _ => {
-                let mut elements = elements(self.found);
-                elements.insert(element.to_string());
-                self.as_single_value(&elements)
-            }
+            _ => self.whole_set(|elements| elements.insert(element.to_string())),
         }
     }
 
@@ -152,17 +148,18 @@ impl UpdateContext<'_> {
             (Resolve::Crdt, Some(Cell::OrSet(set))) => {
                 Ok(Cell::OrSet(set.remove(&element.to_string(), self.stamp.time)))
             }
-            _ => {
-                let mut elements = elements(self.found);
-                elements.remove(&element.to_string());
-                self.as_single_value(&elements)
-            }
+            _ => self.whole_set(|elements| elements.remove(&element.to_string())),
         }
     }
 
-    /// Returns a set as a single value.
-    fn as_single_value(&self, elements: &BTreeSet<String>) -> Result<Cell, String> {
-        let value = Some(Value::Array(values(elements)?));
+    /// Changes the set that was found, and returns it as a single value.
+    fn whole_set(
+        &self,
+        change: impl FnOnce(&mut BTreeSet<String>) -> bool,
+    ) -> Result<Cell, String> {
+        let mut elements = elements(self.found);
+        change(&mut elements);
+        let value = Some(Value::Array(values(&elements)?));
         Ok(match self.resolve {
             Resolve::VectorClock => self.sibling(value, None, Token::default()),
             _ => Cell::Lww(Lww { stamp: self.stamp, value, deps: Token::default() }),
@@ -226,22 +223,20 @@ fn register_answer(op: &Op, cell: Option<&Cell>, mut token: Option<Token>) -> Re
     if let (Some(token), Some(cell)) = (&mut token, cell) {
         record_seen(token, &key_of(op), cell);
     }
-    let token = token.map(|token| token.text());
-    match cell {
+    let (value, all, context) = match cell {
         Some(Cell::Siblings(siblings)) => {
-            let all: Vec<Value> = siblings.values().cloned().collect();
-            Response::Value {
-                value: siblings.newest().cloned().unwrap_or(Value::Null),
-                siblings: if all.len() > 1 { all } else { Vec::new() },
-                context: serde_json::to_string(siblings.seen()).ok(),
-                token,
-            }
+            let context = serde_json::to_string(siblings.seen()).ok();
+            (siblings.newest(), siblings.values().cloned().collect(), context)
         }
-        Some(Cell::Lww(lww)) => {
-            let value = lww.value.clone().unwrap_or(Value::Null);
-            Response::Value { value, siblings: Vec::new(), context: None, token }
-        }
-        _ => Response::Value { value: Value::Null, siblings: Vec::new(), context: None, token },
+        Some(Cell::Lww(lww)) => (lww.value.as_ref(), Vec::new(), None),
+        _ => (None, Vec::new(), None),
+    };
+    let (value, token) = (value.cloned().unwrap_or_default(), token.map(|token| token.text()));
+    Response::Value {
+        value,
+        siblings: if all.len() > 1 { all } else { Vec::new() },
+        context,
+        token,
     }
 }
 

@@ -17,52 +17,26 @@
 //! arrive more than once, and each step has an idempotency key.
 
 use super::book::OrderEvent;
-use super::message::{Event, EventKind};
-use super::stage::{Outcome, Service, Step};
+use super::message::{Event, EventKind, Message, Token};
+use super::stage::{Outcome, Step};
+use super::{ORCHESTRATORS, SHIPPING, SagaOrders};
 use crate::api::orders::Order;
+use crate::node::{Context, NodeId};
 use std::sync::Arc;
 
-/// The receiver of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Receiver {
-    /// A service with a ledger.
-    Service(Service),
-    /// The orders service, whichever of its two nodes leads.
-    Orders,
-}
-
-/// The reaction of a service to an event.
+/// The reaction to an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reaction {
-    /// None: the event is not for this service.
-    Nothing,
-    /// Executes this step.
+    /// The service of this step executes it.
     Step(Step),
-    /// Refuses to ship the order from now on.
+    /// Shipping refuses to ship the order from now on.
     RefuseShipment,
+    /// The orders service ends the order.
+    EndOrder,
 }
 
-/// Returns the receiver of events of this kind.
-pub(super) fn receiver(kind: EventKind) -> Receiver {
-    match kind {
-        EventKind::Order(OrderEvent::Placed)
-        | EventKind::Refused(Step::Charge)
-        | EventKind::Done(Step::Refund) => Receiver::Service(Service::Inventory),
-        EventKind::Done(Step::Reserve) | EventKind::Refused(Step::Ship) => {
-            Receiver::Service(Service::Payments)
-        }
-        EventKind::Done(Step::Charge) | EventKind::Order(OrderEvent::CancelRequested) => {
-            Receiver::Service(Service::Shipping)
-        }
-        EventKind::Done(_) | EventKind::Refused(_) => Receiver::Orders,
-    }
-}
-
-/// Returns the reaction of `service` to events of this kind.
-pub(super) fn reaction(service: Service, kind: EventKind) -> Reaction {
-    if receiver(kind) != Receiver::Service(service) {
-        return Reaction::Nothing;
-    }
+/// Returns the reaction to events of this kind.
+pub(super) fn reaction(kind: EventKind) -> Reaction {
     match kind {
         EventKind::Order(OrderEvent::Placed) => Reaction::Step(Step::Reserve),
         EventKind::Order(OrderEvent::CancelRequested) => Reaction::RefuseShipment,
@@ -72,7 +46,20 @@ pub(super) fn reaction(service: Service, kind: EventKind) -> Reaction {
         EventKind::Refused(Step::Charge) | EventKind::Done(Step::Refund) => {
             Reaction::Step(Step::Release)
         }
-        EventKind::Done(_) | EventKind::Refused(_) => Reaction::Nothing,
+        EventKind::Done(_) | EventKind::Refused(_) => Reaction::EndOrder,
+    }
+}
+
+/// Sends an event to the service that reacts to it. Only the orders service has a token.
+pub(super) fn deliver(event: &Event, token: Option<Token>, cx: &mut Context<'_, SagaOrders>) {
+    let receivers: &[NodeId] = match reaction(event.kind) {
+        Reaction::Step(step) => &[step.service().node()],
+        Reaction::RefuseShipment => &[SHIPPING],
+        // Only the leader handles it.
+        Reaction::EndOrder => &ORCHESTRATORS,
+    };
+    for to in receivers {
+        cx.send(*to, Message::Event { event: event.clone(), token });
     }
 }
 

@@ -14,7 +14,7 @@ use super::stage::{Outcome, Stage, Step};
 use super::{Orders, SagaOrders};
 use crate::api::orders::StageChange;
 use crate::node::{Effect, Input, NodeId};
-use crate::sim::{Coverage, CoverageCounters, Nanos, NodeEvent, Observer, View, Violation};
+use crate::sim::{Coverage, CoverageCounters, NodeEvent, Observer, View, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// States that a good hunt should reach.
@@ -33,7 +33,7 @@ const STATES: &[&str] = &[
 ];
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants {
     /// All changes of stages, and how many of them each orchestrator had at its last step.
     moves: Vec<StageChange>,
@@ -47,22 +47,11 @@ pub struct Invariants {
 
 type CheckResult = Result<(), (&'static str, String)>;
 
-impl Default for Invariants {
-    fn default() -> Invariants {
-        Invariants {
-            moves: Vec::new(),
-            checked: BTreeMap::new(),
-            decided: BTreeMap::new(),
-            led: BTreeMap::new(),
-            last_leader: None,
-            counters: CoverageCounters::declare(STATES),
-        }
-    }
-}
-
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
-        self.counters.clone()
+        let mut all = CoverageCounters::declare(STATES);
+        all.merge(&self.counters);
+        all
     }
 }
 
@@ -94,8 +83,11 @@ impl Observer<SagaOrders> for Invariants {
             }
             return Ok(());
         };
-        self.check(id, node, effects)
-            .map_err(|(property, detail)| violation(property, view.now(), detail))
+        self.check(id, node, effects).map_err(|(property, detail)| Violation {
+            property,
+            at: view.now(),
+            detail,
+        })
     }
 }
 
@@ -165,9 +157,7 @@ impl Invariants {
         }
         if let Outcome::Refused(why) = outcome {
             match (step, why.as_str()) {
-                (Step::Reserve, "no stock") => {
-                    self.counters.hit("an item was out of stock");
-                }
+                (Step::Reserve, "no stock") => self.counters.hit("an item was out of stock"),
                 (Step::Charge, "no funds") => {
                     self.counters.hit("a customer had insufficient funds");
                 }
@@ -188,8 +178,4 @@ impl Invariants {
         }
         Ok(())
     }
-}
-
-fn violation(property: &'static str, at: Nanos, detail: String) -> Violation {
-    Violation { property, at, detail }
 }

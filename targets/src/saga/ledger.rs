@@ -45,10 +45,8 @@ pub struct Account {
 }
 
 /// The parameters of a ledger.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rules {
-    /// The service that owns the ledger.
-    pub service: Service,
     /// The initial balance of each account.
     pub initial: i64,
     /// Whether charges and reservations are held until they are made final.
@@ -60,7 +58,7 @@ pub struct Rules {
 }
 
 /// The ledger of a service; see the [module](self).
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Ledger {
     rules: Rules,
     accounts: BTreeMap<String, Account>,
@@ -74,14 +72,7 @@ pub struct Ledger {
 impl Ledger {
     /// Creates an empty ledger.
     pub fn new(rules: Rules) -> Ledger {
-        Ledger {
-            rules,
-            accounts: BTreeMap::new(),
-            decided: BTreeMap::new(),
-            entries: Vec::new(),
-            effects: Vec::new(),
-            repeats: BTreeMap::new(),
-        }
+        Ledger { rules, ..Ledger::default() }
     }
 
     /// Returns the outcome of a step that was already decided, and counts the repeated request.

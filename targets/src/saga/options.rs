@@ -36,14 +36,13 @@ pub struct Options {
 impl Options {
     /// Reads the options. Times are limited, so that sagas end within the final phase of a run.
     pub fn read(reader: &mut Reader<'_>) -> Options {
-        let style = match reader.choice("style", &["orchestration", "choreography"]) {
-            "choreography" => Style::Choreography,
-            _ => Style::Orchestration,
-        };
+        let styles =
+            [("orchestration", Style::Orchestration), ("choreography", Style::Choreography)];
+        let style = reader.choice("style", &styles);
         let millis = Duration::from_millis;
         Options {
             style,
-            locks: reader.choice("isolation", &["none", "semantic-lock"]) == "semantic-lock",
+            locks: reader.choice("isolation", &[("none", false), ("semantic-lock", true)]),
             balance: reader.positive("initial-balance", 100) as i64,
             stock: reader.positive("initial-stock", 30) as i64,
             lease: millis(reader.number("lease-ms", 500, 50..=5000)),

@@ -4,11 +4,12 @@
 //! back-off until the outcome of the step is in the log; the orchestrator never guesses an outcome.
 //! So after a crash or a takeover, every open saga continues from its stage in the log.
 
-use super::book::{CANCEL_ASKED, Command, OrderBook, OrderEvent, Reply, SagaLog};
+use super::book::{CANCEL_ASKED, Command, OrderBook, Reply, SagaLog};
+use super::choreography::deliver;
 use super::message::{Event, EventKind, Message, Timer, Token};
 use super::options::Style;
 use super::stage::{Outcome, Stage, Step};
-use super::{INVENTORY, LOG, ORCHESTRATORS, SHIPPING, SagaOrders};
+use super::{LOG, ORCHESTRATORS, SagaOrders};
 use crate::api::orders::Response;
 use crate::bugs::Bug;
 use crate::node::{Config, Context, Input, Node, NodeId, RequestId};
@@ -194,10 +195,8 @@ impl Orders {
             return;
         }
         for event in &saga.outbox {
-            let to = if *event == OrderEvent::Placed { INVENTORY } else { SHIPPING };
             let (kind, order) = (EventKind::Order(*event), Arc::clone(&saga.order));
-            let event = Event { kind, order, why: String::new() };
-            cx.send(to, Message::Event { event, token: Some(token) });
+            deliver(&Event { kind, order, why: String::new() }, Some(token), cx);
         }
         let attempts = self.attempts.entry(id.clone()).or_default();
         cx.set_timer(Timer::Retry(id), self.log.rules().retry * 2u32.pow((*attempts).min(4)));

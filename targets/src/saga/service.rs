@@ -5,8 +5,8 @@
 //! old fencing token are refused.
 
 use super::book::SagaLog;
-use super::choreography::{self, Receiver};
-use super::ledger::{Ledger, Rules};
+use super::choreography::{self, Reaction, deliver};
+use super::ledger::{Entry, Ledger, Rules};
 use super::message::{Event, EventKind, Message, Record, Timer, Token};
 use super::options::{Options, Style};
 use super::stage::{self, Outcome, Step};
@@ -31,8 +31,8 @@ const RELAY_MAX: usize = 256;
 /// A service node; see the module.
 #[derive(Debug)]
 pub struct Service {
-    pub(super) config: Config,
-    pub(super) options: Options,
+    config: Config,
+    options: Options,
     role: stage::Service,
     /// The highest token seen. On disk.
     fence: Token,
@@ -61,7 +61,6 @@ impl Service {
         journal: Vec<Record>,
     ) -> Result<Service, String> {
         let rules = Rules {
-            service,
             initial: match service {
                 stage::Service::Payments => options.balance,
                 stage::Service::Inventory => options.stock,
@@ -218,35 +217,30 @@ impl Service {
         step: Step,
         cx: &mut Context<'_, SagaOrders>,
     ) {
-        let outcome = match self.ledger.decided_outcome(&order.id, step) {
-            Some(outcome) => outcome,
-            None if step == Step::Ship && self.cancelled.contains(&order.id) => {
-                let outcome = Outcome::Refused("cancelled by the client".to_owned());
-                self.record(order, step, outcome, cx)
-            }
-            None => {
-                let outcome = self.ledger.decide(order, step);
-                if self.config.has(Bug::Oversell)
-                    && (step, &outcome) == (Step::Reserve, &Outcome::Done)
-                {
-                    self.pending_reservations.insert(order.id.clone(), (from, Arc::clone(order)));
-                    cx.set_timer(Timer::TakeStock(order.id.clone()), OVERSELL_DELAY);
-                    return;
-                }
-                self.record(order, step, outcome, cx)
-            }
+        if let Some(outcome) = self.ledger.decided_outcome(&order.id, step) {
+            return send_outcome(from, &order.id, step, outcome, cx);
+        }
+        let outcome = if step == Step::Ship && self.cancelled.contains(&order.id) {
+            Outcome::Refused("cancelled by the client".to_owned())
+        } else {
+            self.ledger.decide(order, step)
         };
-        send_outcome(from, &order.id, step, outcome, cx);
+        if self.config.has(Bug::Oversell) && step == Step::Reserve && outcome == Outcome::Done {
+            self.pending_reservations.insert(order.id.clone(), (from, Arc::clone(order)));
+            return cx.set_timer(Timer::TakeStock(order.id.clone()), OVERSELL_DELAY);
+        }
+        self.record(from, order, step, outcome, cx);
     }
 
-    /// Records the outcome of a step, together with the resulting events.
+    /// Records the outcome of a step, together with the resulting events, and reports it.
     fn record(
         &mut self,
+        from: Option<NodeId>,
         order: &Arc<Order>,
         step: Step,
         outcome: Outcome,
         cx: &mut Context<'_, SagaOrders>,
-    ) -> Outcome {
+    ) {
         let entries = self.ledger.entries_for(order, step, outcome.clone(), cx.now());
         for entry in &entries {
             self.ledger.apply(entry.clone());
@@ -259,21 +253,20 @@ impl Service {
             self.late_events.insert(order.id.clone(), std::mem::take(&mut events));
             cx.set_timer(Timer::LateOutbox(order.id.clone()), LATE_OUTBOX);
         }
-        cx.persist(Record::Decided { entries, events: events.clone() });
-        self.emit(events, cx);
-        outcome
+        self.emit(entries, events, cx);
+        send_outcome(from, &order.id, step, outcome, cx);
     }
 
     /// Reacts to an event, and acknowledges it once the reaction is on disk.
     fn react(&mut self, from: NodeId, event: &Event, cx: &mut Context<'_, SagaOrders>) {
-        match choreography::reaction(self.role, event.kind) {
-            choreography::Reaction::Nothing => return,
-            choreography::Reaction::RefuseShipment => {
+        match choreography::reaction(event.kind) {
+            Reaction::EndOrder => return,
+            Reaction::RefuseShipment => {
                 if self.cancelled.insert(event.order.id.clone()) {
                     cx.persist(Record::Cancelled(event.order.id.clone()));
                 }
             }
-            choreography::Reaction::Step(step) => self.execute(None, &event.order, step, cx),
+            Reaction::Step(step) => self.execute(None, &event.order, step, cx),
         }
         if !self.pending_reservations.contains_key(&event.order.id) {
             let ack = Message::Ack { order: event.order.id.clone(), kind: event.kind };
@@ -281,12 +274,12 @@ impl Service {
         }
     }
 
-    /// Sends events and adds them to the outbox. The journal record of the step contains them.
-    fn emit(&mut self, events: Vec<Event>, cx: &mut Context<'_, SagaOrders>) {
+    /// Writes entries and events as one record, sends the events, and adds them to the outbox.
+    fn emit(&mut self, entries: Vec<Entry>, events: Vec<Event>, cx: &mut Context<'_, SagaOrders>) {
+        cx.persist(Record::Decided { entries, events: events.clone() });
         for event in events {
-            deliver(&event, cx);
-            let (key, event) = keyed(event);
-            self.outbox.insert(key, event);
+            deliver(&event, None, cx);
+            self.outbox.extend([keyed(event)]);
         }
         if !self.outbox.is_empty() && !self.relaying {
             self.relaying = true;
@@ -296,13 +289,9 @@ impl Service {
 
     /// Sends all unacknowledged events again.
     fn relay(&mut self, cx: &mut Context<'_, SagaOrders>) {
-        self.relaying = false;
-        let waiting: Vec<Event> = self.outbox.values().take(RELAY_MAX).cloned().collect();
-        for event in &waiting {
-            deliver(event, cx);
-        }
-        if !waiting.is_empty() {
-            self.relaying = true;
+        self.outbox.values().take(RELAY_MAX).for_each(|event| deliver(event, None, cx));
+        self.relaying = !self.outbox.is_empty();
+        if self.relaying {
             cx.set_timer(Timer::Relay, RELAY);
         }
     }
@@ -312,14 +301,11 @@ impl Service {
             Timer::Relay => self.relay(cx),
             Timer::TakeStock(order) => {
                 let Some((from, order)) = self.pending_reservations.remove(&order) else { return };
-                let outcome = self.record(&order, Step::Reserve, Outcome::Done, cx);
-                send_outcome(from, &order.id, Step::Reserve, outcome, cx);
+                self.record(from, &order, Step::Reserve, Outcome::Done, cx);
             }
             Timer::LateOutbox(order) => {
                 let Some(events) = self.late_events.remove(&order) else { return };
-                let record = Record::Decided { entries: Vec::new(), events: events.clone() };
-                cx.persist(record);
-                self.emit(events, cx);
+                self.emit(Vec::new(), events, cx);
             }
             // Timers of orchestrators.
             Timer::Log(GroupTimer::StartBallot) | Timer::Retry(_) | Timer::WaitTimeout(_) => {}
@@ -367,16 +353,5 @@ fn send_outcome(
 ) {
     if let Some(to) = to {
         cx.send(to, Message::StepResult { order: order.to_owned(), step, outcome });
-    }
-}
-
-fn deliver(event: &Event, cx: &mut Context<'_, SagaOrders>) {
-    let receivers = match choreography::receiver(event.kind) {
-        Receiver::Service(service) => vec![service.node()],
-        // Only the leader handles it.
-        Receiver::Orders => super::ORCHESTRATORS.to_vec(),
-    };
-    for to in receivers {
-        cx.send(to, Message::Event { event: event.clone(), token: None });
     }
 }

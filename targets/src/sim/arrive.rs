@@ -122,7 +122,7 @@ impl Simulation {
             self.answer(node, Output::Refused { token, node: self.hosts[node].config.id });
             return Ok(());
         }
-        self.hosts[node].open(token);
+        self.hosts[node].open.insert(token);
         if self.hosts[node].is_paused() {
             self.queue_input(node, Event::Request { node, token, request });
             return Ok(());

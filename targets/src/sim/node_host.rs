@@ -14,7 +14,7 @@ use crate::node::{Config, Status};
 use crate::seed::Seed;
 use rand_chacha::ChaCha8Rng;
 use std::any::Any;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 /// The maximum number of inputs that wait for a paused node; further ones are lost.
 pub const BACKLOG_MAX: usize = 1 << 16;
@@ -83,8 +83,8 @@ pub(super) struct NodeHost {
     pub(super) waiting: VecDeque<Waiting>,
     /// Inputs that arrived while the node was paused, in order.
     pub(super) backlog: VecDeque<Event>,
-    /// Unanswered requests in ascending order; most are added and removed at the ends.
-    pub(super) open: VecDeque<Token>,
+    /// Unanswered requests.
+    pub(super) open: BTreeSet<Token>,
 }
 
 impl NodeHost {
@@ -103,7 +103,7 @@ impl NodeHost {
             boot_rng: stream("boot/"),
             waiting: VecDeque::new(),
             backlog: VecDeque::new(),
-            open: VecDeque::new(),
+            open: BTreeSet::new(),
             config,
         }
     }
@@ -119,24 +119,12 @@ impl NodeHost {
     }
 
     /// Clears everything that lives in memory; returns the open requests.
-    pub(super) fn die(&mut self) -> VecDeque<Token> {
+    pub(super) fn die(&mut self) -> BTreeSet<Token> {
         self.state = ProcessState::Down;
         self.incarnation += 1;
         self.timers.clear();
         self.waiting.clear();
         self.backlog.clear();
         std::mem::take(&mut self.open)
-    }
-
-    /// Closes an open request. Returns `false` if it was not open.
-    pub(super) fn close(&mut self, token: Token) -> bool {
-        let position = self.open.binary_search(&token);
-        position.is_ok_and(|position| self.open.remove(position).is_some())
-    }
-
-    pub(super) fn open(&mut self, token: Token) {
-        if let Err(position) = self.open.binary_search(&token) {
-            self.open.insert(position, token);
-        }
     }
 }

@@ -95,6 +95,14 @@ impl CoverageCounters {
         CoverageCounters(names.iter().map(|name| (*name, 0)).collect())
     }
 
+    /// Returns these counters, together with those of `names` that are still at zero.
+    #[must_use]
+    pub fn with(&self, names: &[&'static str]) -> CoverageCounters {
+        let mut all = CoverageCounters::declare(names);
+        all.merge(self);
+        all
+    }
+
     /// Increments the counter of a state.
     pub fn hit(&mut self, name: &'static str) {
         *self.0.entry(name).or_default() += 1;

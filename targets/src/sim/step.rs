@@ -160,7 +160,7 @@ impl Simulation {
 
     fn reply(&mut self, node: usize, id: RequestId, response: Payload) {
         let token = Token(id.0);
-        if !self.hosts[node].close(token) {
+        if !self.hosts[node].open.remove(&token) {
             self.counts.strays += 1;
             self.record(EventKind::Stray, node, id.0, Some(&response));
             return;

@@ -46,18 +46,13 @@ impl<T: Ord + Clone> Timers<T> {
     /// Starts `timer` with a `deadline` (an oscillator count) that is reached at the time `when`.
     /// Returns a ticket if an event must be scheduled for `when`.
     pub(crate) fn set(&mut self, timer: &T, deadline: Nanos, when: Nanos) -> Option<u64> {
-        if let Some(entry) = self.entries.get_mut(timer) {
+        if let Some(entry) = self.entries.get_mut(timer).filter(|entry| entry.planned <= when) {
             entry.deadline = Some(deadline);
-            if entry.planned <= when {
-                return None;
-            }
-            self.tickets += 1;
-            (entry.planned, entry.ticket) = (when, self.tickets);
-        } else {
-            self.tickets += 1;
-            let entry = Entry { deadline: Some(deadline), planned: when, ticket: self.tickets };
-            self.entries.insert(timer.clone(), entry);
+            return None;
         }
+        self.tickets += 1;
+        let entry = Entry { deadline: Some(deadline), planned: when, ticket: self.tickets };
+        self.entries.insert(timer.clone(), entry);
         Some(self.tickets)
     }
 
@@ -86,13 +81,9 @@ impl<T: Ord + Clone> Timers<T> {
                 entry.planned = when(deadline);
                 TimerCheck::Later(entry.planned)
             }
-            Some(_) => {
+            deadline => {
                 self.entries.remove(timer);
-                TimerCheck::Fire
-            }
-            None => {
-                self.entries.remove(timer);
-                TimerCheck::Stale
+                if deadline.is_some() { TimerCheck::Fire } else { TimerCheck::Stale }
             }
         }
     }

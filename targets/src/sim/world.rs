@@ -199,7 +199,7 @@ impl Simulation {
     /// request; a response that it has not sent yet is discarded.
     pub fn forget(&mut self, node: NodeId, token: Token) {
         if let Some(index) = self.index(node) {
-            self.hosts[index].close(token);
+            self.hosts[index].open.remove(&token);
         }
     }
 

@@ -148,6 +148,6 @@ impl Stream {
 
     /// Returns the consumer group that this node knows.
     pub fn group(&self) -> &Group {
-        self.controller.machine().group()
+        &self.controller.machine().group
     }
 }

@@ -26,8 +26,8 @@ pub struct ControllerState {
     partitions: BTreeMap<u16, PartitionState>,
     /// The last known start of each node, as its boot count.
     boots: BTreeMap<NodeId, u64>,
-    group: Group,
-    txns: Txns,
+    pub(super) group: Group,
+    pub(super) txns: Txns,
 }
 
 /// The state of a partition.
@@ -164,20 +164,10 @@ impl ControllerState {
         })
     }
 
-    /// Returns the consumer group.
-    pub(super) fn group(&self) -> &Group {
-        &self.group
-    }
-
     /// Checks whether there are consumers or transactions. Their clients wait until their node has
     /// learned the controller's decisions, so the leader announces these at once.
     pub(super) fn has_clients(&self) -> bool {
         !self.group.nodes().is_empty() || !self.txns.is_empty()
-    }
-
-    /// Returns the transactions of producers.
-    pub(super) fn txns(&self) -> &Txns {
-        &self.txns
     }
 
     /// Returns the boot count of a node at its last known start; 0 if there is none.
@@ -195,11 +185,8 @@ impl StateMachine for ControllerState {
     type Rules = Rules;
 
     fn rules(options: &mut Reader<'_>, config: &Config) -> Rules {
-        let acks = match options.choice("acks", &["all", "1", "0"]) {
-            "0" => Acks::None,
-            "1" => Acks::One,
-            _ => Acks::All,
-        };
+        let acks =
+            options.choice("acks", &[("all", Acks::All), ("1", Acks::One), ("0", Acks::None)]);
         let partitions = options.number("partitions", 8, 1..=1024) as u16;
         let replicas = REPLICAS.min(config.members.len()) as u64;
         let min_in_sync = options.number("min-isr", 2.min(replicas), 1..=replicas) as usize;

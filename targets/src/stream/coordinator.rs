@@ -58,9 +58,8 @@ impl CoordinatedTxn {
         // be repeated.
         for step in &self.steps[results.len()..] {
             if !matches!(step, Request::Send { .. }) {
-                let reason = "the transaction is committed, but the results of its polls are lost"
-                    .to_owned();
-                return Response::Error { definite: false, reason };
+                let reason = "the transaction is committed, but the results of its polls are lost";
+                return error(false, reason);
             }
             results.push(Response::Sent { offset: None });
         }
@@ -92,7 +91,7 @@ impl Stream {
     fn next_action(&self, name: Session, txn: &CoordinatedTxn) -> Option<TxnAction> {
         let is_late = self.beats - txn.since > TXN_TIMEOUT;
         let is_done = txn.done.len() == txn.steps.len();
-        Some(match self.controller.machine().txns().state(name) {
+        Some(match self.controller.machine().txns.state(name) {
             TxnState::New | TxnState::Blocked if is_late => {
                 TxnAction::Answer(error(true, "the transaction could not begin in time"))
             }
@@ -177,7 +176,7 @@ impl Stream {
     /// Repeats all unanswered actions, and lets the controller abort the transactions that this
     /// node has forgotten in a restart.
     pub(super) fn watch_txns(&mut self, cx: &mut Context<'_, Stream>) {
-        let open = self.controller.machine().txns().open();
+        let open = self.controller.machine().txns.open();
         let forgotten =
             open.filter(|(name, node)| *node == self.id && !self.coordinated.contains_key(name));
         for (name, _) in forgotten.collect::<Vec<_>>() {
@@ -191,13 +190,13 @@ impl Stream {
     /// As a partition leader: writes the markers of ended transactions, and reports them to the
     /// controller once they are committed.
     pub(super) fn write_markers(&mut self, cx: &mut Context<'_, Stream>) {
-        let unmarked = self.controller.machine().txns().unmarked();
+        let unmarked = self.controller.machine().txns.unmarked();
         let led = unmarked.filter(|(.., number)| self.part(*number).leadership.is_some());
         for (name, commits, partition) in led.collect::<Vec<_>>() {
             let part = self.part(partition);
             match part.log.marker(name) {
                 None => {
-                    let epoch = part.state.as_ref().map_or(0, |state| state.epoch);
+                    let epoch = self.epoch(partition);
                     let role = Some(if commits { RecordRole::Commit } else { RecordRole::Abort });
                     let (key, value, session) =
                         (String::new(), serde_json::Value::Null, Some(name));

@@ -32,7 +32,7 @@ const STATES: &[&str] = &[
 ];
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants {
     /// For each partition, all committed messages, with the epoch in which a follower first learned
     /// of the commit.
@@ -55,20 +55,6 @@ struct TxnOutcome {
     commits: bool,
     /// The partitions in which its marker is committed.
     marked: BTreeSet<u16>,
-}
-
-impl Default for Invariants {
-    fn default() -> Invariants {
-        Invariants {
-            committed: BTreeMap::new(),
-            leaders: BTreeMap::new(),
-            compared: BTreeMap::new(),
-            groups: BTreeMap::new(),
-            in_sync: BTreeMap::new(),
-            txns: BTreeMap::new(),
-            counters: CoverageCounters::declare(STATES),
-        }
-    }
 }
 
 impl Invariants {
@@ -251,6 +237,8 @@ impl Observer<Stream> for Invariants {
 
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
-        self.counters.clone()
+        let mut all = CoverageCounters::declare(STATES);
+        all.merge(&self.counters);
+        all
     }
 }

@@ -104,7 +104,7 @@ impl Stream {
             }
             Request::Poll { key, from } => part.poll(key, from, recipient),
             Request::Send { key, value, session } => {
-                let epoch = part.state.as_ref().map_or(0, |state| state.epoch);
+                let epoch = self.epoch(number);
                 let role = match recipient {
                     Recipient::Client(_) => None,
                     Recipient::Txn { step, .. } => Some(RecordRole::Step(step)),
@@ -197,9 +197,8 @@ impl Stream {
         cx: &mut Context<'_, Stream>,
     ) {
         let part = self.part(number);
-        let Some(epoch) = part.state.as_ref().map(|state| state.epoch) else { return };
         let records = part.log.range(from, from + BATCH_MAX).to_vec();
-        let high = part.log.high;
+        let (epoch, high) = (self.epoch(number), part.log.high);
         let message = Message::Records { partition: number, epoch, fetch, from, records, high };
         cx.send(to, message);
     }
