@@ -159,18 +159,11 @@ impl ClientOperation {
     pub fn on(&mut self, event: Event, now: Duration) -> NextAction {
         match (self.state, event) {
             (State::Trying { until }, Event::Wake) if now >= until => {
-                self.mark_reached();
-                self.retry(RetryReason::Other("no answer in time".into()), now)
+                self.on_unknown("no answer in time".into(), now)
             }
             (State::Waiting { until }, Event::Wake) if now >= until => self.send(now),
             (State::Trying { .. }, Event::Refused(why)) => self.retry(RetryReason::Other(why), now),
-            (State::Trying { .. }, Event::Lost(why)) => {
-                self.mark_reached();
-                self.retry(RetryReason::Other(why), now)
-            }
-            (State::Trying { .. }, Event::Answered(Response::Txn(response))) => {
-                self.on_txn_response(response, now)
-            }
+            (State::Trying { .. }, Event::Lost(why)) => self.on_unknown(why, now),
             (State::Trying { .. }, Event::Answered(response)) => self.on_response(response, now),
             (State::Trying { until } | State::Waiting { until }, _) => NextAction::Wait { until },
             (State::Over, _) => NextAction::Wait { until: Duration::MAX },
@@ -178,72 +171,54 @@ impl ClientOperation {
     }
 
     fn on_response(&mut self, response: Response, now: Duration) -> NextAction {
-        if let Response::Queue(queue::Response::Delivered { value, tag }) = response {
-            self.delivered = Some(value);
-            return self.begin_request(Request::Queue(queue::Request::Settle { tag }), now);
-        }
-        if let (Response::Events(events::Response::Begun(txn)), Request::Events(append)) =
-            (&response, &self.request)
-        {
-            let commit = events::Request { op: events::Op::Commit(txn.clone()), ..append.clone() };
-            return self.begin_request(Request::Events(commit), now);
-        }
         let response = response.in_api_of(&self.request);
         match error_of(&response) {
-            None => self.finish(Outcome::Answered(response)),
+            None => self.on_result(response, now),
             Some((true, _)) => self.retry(RetryReason::Definite(response), now),
-            Some((false, reason)) => {
-                let reason = reason.to_owned();
-                self.mark_reached();
-                self.retry(RetryReason::Other(reason), now)
-            }
+            Some((false, reason)) => self.on_unknown(reason.to_owned(), now),
         }
     }
 
-    /// Handles a response to a transaction.
-    fn on_txn_response(&mut self, response: txn::Response, now: Duration) -> NextAction {
-        match response {
-            txn::Response::Begun { txn } => {
-                if let Request::Txn(request) = &self.request {
-                    self.interactive = Interactive::begun(request, txn);
+    /// Handles a response that is not an error: sends the next request, or ends the operation.
+    fn on_result(&mut self, mut response: Response, now: Duration) -> NextAction {
+        match (&mut response, &self.request, &mut self.interactive) {
+            (Response::Queue(queue::Response::Delivered { value, tag }), ..) => {
+                self.delivered = Some(value.take());
+                let settle = queue::Request::Settle { tag: *tag };
+                return self.begin_request(Request::Queue(settle), now);
+            }
+            (Response::Events(events::Response::Begun(txn)), Request::Events(append), _) => {
+                let (feed, op) = (append.feed.clone(), events::Op::Commit(txn.clone()));
+                return self.begin_request(Request::Events(events::Request { feed, op }), now);
+            }
+            (Response::Txn(txn::Response::Begun { txn }), request, interactive) => {
+                *interactive = Interactive::begun(request, *txn);
+                return self.continue_txn(now);
+            }
+            (Response::Txn(txn::Response::Step { step }), _, interactive) => {
+                if let Some(interactive) = interactive {
+                    interactive.done.push(step.clone());
                 }
-                self.continue_txn(now)
+                return self.continue_txn(now);
             }
-            txn::Response::Step { step } => {
-                if let Some(interactive) = &mut self.interactive {
-                    interactive.done.push(step);
-                }
-                self.continue_txn(now)
+            (Response::Txn(txn::Response::Gone { reason }), ..) if self.reached => {
+                let why = format!("{reason}; its commit may have taken effect");
+                return self.finish(Outcome::Unknown(why));
             }
-            txn::Response::Committed { ops } => {
-                let whole = interactive::committed(self.interactive.as_ref(), ops);
-                self.finish(Outcome::Answered(Response::Txn(whole)))
+            (Response::Txn(txn::Response::Committed { ops }), _, Some(interactive)) => {
+                *ops = std::mem::take(&mut interactive.done);
             }
-            txn::Response::Gone { reason } if self.reached => {
-                self.finish(Outcome::Unknown(format!("{reason}; its commit may have taken effect")))
-            }
-            over @ (txn::Response::Aborted { .. } | txn::Response::Gone { .. }) => {
-                self.finish(Outcome::Answered(Response::Txn(over)))
-            }
-            refused @ txn::Response::Refused { .. } => {
-                self.retry(RetryReason::Definite(Response::Txn(refused)), now)
-            }
-            txn::Response::Unknown { reason } => {
-                self.mark_reached();
-                self.retry(RetryReason::Other(reason), now)
-            }
+            _ => {}
         }
+        self.finish(Outcome::Answered(response))
     }
 
     /// Sends the next request of a transaction that is executed step by step.
     fn continue_txn(&mut self, now: Duration) -> NextAction {
         let Some(interactive) = &self.interactive else {
-            self.mark_reached();
-            return self
-                .retry(RetryReason::Other("the response does not match the request".into()), now);
+            return self.on_unknown("the response does not match the request".into(), now);
         };
-        let request = interactive.next();
-        self.begin_request(Request::Txn(request), now)
+        self.begin_request(Request::Txn(interactive.next()), now)
     }
 
     /// Sends the next request of an operation that needs several.
@@ -257,8 +232,8 @@ impl ClientOperation {
         self.send(now)
     }
 
-    /// Records that the current attempt may have reached the target and had an effect.
-    fn mark_reached(&mut self) {
+    /// Handles an attempt that may have reached the target and had an effect.
+    fn on_unknown(&mut self, why: String, now: Duration) -> NextAction {
         self.reached |= match &self.request {
             Request::Txn(request) => interactive::has_effect(request),
             // A delivered message returns to its queue unless it is settled.
@@ -269,6 +244,7 @@ impl ClientOperation {
             }
             _ => true,
         };
+        self.retry(RetryReason::Other(why), now)
     }
 
     /// Schedules another attempt, if there is time for one and it is harmless.
@@ -337,6 +313,7 @@ pub fn error_of(response: &Response) -> Option<(bool, &str)> {
         | Response::Queue(queue::Response::Error { definite, reason })
         | Response::Store(store::Response::Error { definite, reason }) => Some((*definite, reason)),
         Response::Txn(txn::Response::Refused { reason }) => Some((true, reason)),
+        Response::Txn(txn::Response::Unknown { reason }) => Some((false, reason)),
         _ => None,
     }
 }

@@ -99,10 +99,10 @@ impl StateMachine for Events {
 
     fn rules(options: &mut Reader<'_>, config: &Config) -> Rules {
         Rules {
-            draws_at_begin: options.choice("positions", &["commit", "begin"]) == "begin"
+            draws_at_begin: options.choice("positions", &[("commit", false), ("begin", true)])
                 || BUGS_OF_GAPS.iter().any(|bug| config.has(*bug)),
             gap_beats: options.positive("gap-beats", 6),
-            reads_view: options.choice("reads", &["view", "events"]) == "view",
+            reads_view: options.choice("reads", &[("view", true), ("events", false)]),
             bugs: config.bugs.clone(),
         }
     }

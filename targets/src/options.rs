@@ -42,17 +42,17 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Reads one of the given words; returns the first if the option is missing.
-    pub fn choice(&mut self, name: &'static str, words: &[&'static str]) -> &'static str {
+    /// Reads one of the given words and returns its meaning; the first is the default.
+    pub fn choice<T: Copy>(&mut self, name: &'static str, choices: &[(&str, T)]) -> T {
         self.known.push(name);
-        let first = words.first().copied().unwrap_or_default();
-        let Some(text) = self.given.get(name) else { return first };
-        words.iter().copied().find(|word| word == text).unwrap_or_else(|| {
-            let words = words.join(", ");
+        let Some(text) = self.given.get(name) else { return choices[0].1 };
+        let chosen = choices.iter().find(|(word, _)| word == text).unwrap_or_else(|| {
+            let words = choices.iter().map(|(word, _)| *word).collect::<Vec<_>>().join(", ");
             self.problem
                 .get_or_insert(format!("option `{name}` must be one of {words}, not `{text}`"));
-            first
-        })
+            &choices[0]
+        });
+        chosen.1
     }
 
     /// Returns an error if a value was invalid or if an option was given that was never read.

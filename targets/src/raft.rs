@@ -55,12 +55,11 @@ pub use kv::{KvTimer, RaftKv};
 pub use log::{Entry, Log, Term};
 pub use machine::Machine;
 pub use message::{Append, AppendReply, AppendResult, Message, Record, Timer, Vote, VoteRequest};
-pub use store::UndoLog;
 pub use txn::Isolation;
 
 pub(crate) use draft::{Draft, ReadView};
 /// Building blocks for other targets with transactions.
-pub(crate) use store::Store;
+pub(crate) use store::{Store, UndoLog};
 
 use crate::bugs::Bug;
 use crate::node::{Config, NodeId};

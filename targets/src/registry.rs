@@ -20,7 +20,6 @@ use crate::shards::{self, Shards};
 use crate::sim::{Cluster, Coverage, Observer, Setup, SetupError, World};
 use crate::stream::{self, Stream};
 use std::collections::BTreeMap;
-use std::fmt;
 
 /// The description of a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +46,7 @@ pub struct TargetInfo {
 type Simulate = fn(Seed, Setup, Policy) -> Result<Cluster, SetupError>;
 
 /// A bundled database.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Target {
     /// The description.
     pub info: TargetInfo,
@@ -302,24 +301,13 @@ impl Target {
     ) -> Result<Cluster, SetupError> {
         (self.simulate)(seed, setup, policy)
     }
-
-    /// Hosts one node in this process, until it is asked to stop by SIGTERM or SIGINT, or fails.
-    #[cfg(feature = "host")]
-    pub fn host(&self, options: &crate::host::HostOptions) -> Result<(), crate::host::HostError> {
-        (self.host)(options)
-    }
 }
 
-/// Hosts a node of the target that `options` name; see [`Target::host`].
+/// Hosts a node of the target that `options` name in this process, until it is asked to stop by
+/// SIGTERM or SIGINT, or fails.
 #[cfg(feature = "host")]
 pub fn host(options: &crate::host::HostOptions) -> Result<(), crate::host::HostError> {
-    find(&options.target)?.host(options)
-}
-
-impl fmt::Debug for Target {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Target").field("about", &self.info).finish_non_exhaustive()
-    }
+    (find(&options.target)?.host)(options)
 }
 
 #[cfg(test)]

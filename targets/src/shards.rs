@@ -110,11 +110,14 @@ impl Node for Shards {
 
     fn boot(config: Config, journal: Vec<Record>) -> Result<Shards, String> {
         let mut reader = Reader::new(&config.options);
-        let protocol = match reader.choice("commit", &["2pc", "3pc", "paxos"]) {
-            "3pc" => Protocol::ThreePhase,
-            "paxos" => Protocol::Paxos,
-            _ => Protocol::TwoPhase,
-        };
+        let protocol = reader.choice(
+            "commit",
+            &[
+                ("2pc", Protocol::TwoPhase),
+                ("3pc", Protocol::ThreePhase),
+                ("paxos", Protocol::Paxos),
+            ],
+        );
         let sweep = Duration::from_millis(reader.positive("patience-ms", 200));
         let snapshot_every = reader.positive("snapshot-every", 500);
         let sessions = reader.positive("sessions", 4096) as usize;
@@ -271,10 +274,5 @@ impl Shards {
     /// Returns all values by key.
     pub fn values(&self) -> BTreeMap<&String, &serde_json::Value> {
         self.state.store.iter().collect()
-    }
-
-    /// Returns the known outcomes of past transactions.
-    pub fn outcomes(&self) -> &Outcomes {
-        &self.state.outcomes
     }
 }

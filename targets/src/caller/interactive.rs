@@ -3,8 +3,8 @@
 //! Before its commit is requested, a transaction has no effect, whatever happens to its steps. So
 //! only the commit can have an unknown outcome.
 
-use crate::api::kv::Session;
-use crate::api::txn::{MicroOp, Op, Request, Response, TxnId};
+use crate::api::txn::{MicroOp, Op, Request, TxnId};
+use crate::api::{self, kv::Session};
 
 /// A transaction in progress.
 #[derive(Clone, Debug)]
@@ -18,8 +18,10 @@ pub(super) struct Interactive {
 
 impl Interactive {
     /// Returns the transaction that was begun for `request`, if that contained a complete one.
-    pub(super) fn begun(request: &Request, txn: TxnId) -> Option<Interactive> {
-        let Request { op: Op::Txn { ops, .. }, session } = request else { return None };
+    pub(super) fn begun(request: &api::Request, txn: TxnId) -> Option<Interactive> {
+        let api::Request::Txn(Request { op: Op::Txn { ops, .. }, session }) = request else {
+            return None;
+        };
         Some(Interactive { txn, session: *session, ops: ops.clone(), done: Vec::new() })
     }
 
@@ -41,20 +43,12 @@ pub(super) fn has_effect(request: &Request) -> bool {
     matches!(request.op, Op::Txn { .. } | Op::Commit { .. })
 }
 
-/// Returns the response to a committed transaction, with the results of its operations.
-pub(super) fn committed(interactive: Option<&Interactive>, ops: Vec<MicroOp>) -> Response {
-    match interactive {
-        Some(interactive) => Response::Committed { ops: interactive.done.clone() },
-        None => Response::Committed { ops },
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::{ClientOperation, Event, NextAction, Policy};
     use super::*;
-    use crate::api::txn::Kind;
-    use crate::api::{self, Outcome};
+    use crate::api::Outcome;
+    use crate::api::txn::{Kind, Response};
     use crate::node::NodeId;
     use proptest::prelude::*;
     use serde_json::json;

@@ -25,24 +25,13 @@ const STATES: [&str; 3] = [
 ];
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants {
     log: invariants::Invariants<Events>,
     /// The highest index that any node has applied, and the folds of each feed there.
     applied: Index,
     checked: BTreeMap<String, Projection>,
     counters: CoverageCounters,
-}
-
-impl Default for Invariants {
-    fn default() -> Invariants {
-        Invariants {
-            log: invariants::Invariants::default(),
-            applied: Index(0),
-            checked: BTreeMap::new(),
-            counters: CoverageCounters::declare(&STATES),
-        }
-    }
 }
 
 fn check_versions(store: &Store) -> Result<(), String> {
@@ -111,7 +100,7 @@ impl Observer<EventsNode> for Invariants {
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
         let mut all = self.log.coverage();
-        all.merge(&self.counters);
+        all.merge(&self.counters.with(&STATES));
         all
     }
 }

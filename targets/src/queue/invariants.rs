@@ -6,7 +6,7 @@
 //!   locations.
 //! * *One location*: each message that was added and not settled is in exactly one location.
 
-use super::{Counts, QueueNode, Queues};
+use super::{QueueNode, Queues};
 use crate::api::queue::Response;
 use crate::node::{Effect, Input, NodeId};
 use crate::paxos::{Slot, invariants};
@@ -26,29 +26,18 @@ const STATES: &[&str] = &[
 #[derive(Clone, Copy, Debug, Default)]
 struct StateBefore {
     applied: Slot,
-    counts: Counts,
+    returned: u64,
     dead: usize,
 }
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants {
     log: invariants::Invariants<Queues>,
     /// Hashes of all message locations after each slot, from the first node that applied it.
     hashes: BTreeMap<Slot, u64>,
     before: StateBefore,
     counters: CoverageCounters,
-}
-
-impl Default for Invariants {
-    fn default() -> Invariants {
-        Invariants {
-            log: invariants::Invariants::default(),
-            hashes: BTreeMap::new(),
-            before: StateBefore::default(),
-            counters: CoverageCounters::declare(STATES),
-        }
-    }
 }
 
 /// The maximum number of slots with a recorded hash; nodes are rarely further apart.
@@ -72,7 +61,7 @@ impl Invariants {
 
     fn count(&mut self, node: &QueueNode, effects: &[Effect<QueueNode>]) {
         let queues = node.machine();
-        if queues.counts.returned > self.before.counts.returned {
+        if queues.counts.returned > self.before.returned {
             self.counters.hit("a message returned to its queue");
         }
         if queues.dead_letters() > self.before.dead {
@@ -114,7 +103,7 @@ impl Observer<QueueNode> for Invariants {
             let queues = node.machine();
             self.before = StateBefore {
                 applied: node.applied(),
-                counts: queues.counts,
+                returned: queues.counts.returned,
                 dead: queues.dead_letters(),
             };
         }
@@ -147,7 +136,7 @@ impl Observer<QueueNode> for Invariants {
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
         let mut all = self.log.coverage();
-        all.merge(&self.counters);
+        all.merge(&self.counters.with(STATES));
         all
     }
 }

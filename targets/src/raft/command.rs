@@ -151,6 +151,19 @@ impl Write {
             Write::Set(key, _) | Write::Append(key, _) => key,
         }
     }
+
+    /// Returns the key's value after this change. An append to a value that is not a list replaces
+    /// the value by a new list; that happens only after a race that the isolation level allows.
+    pub(super) fn apply_to(&self, before: Value) -> Value {
+        match (self, before) {
+            (Write::Set(_, value), _) => value.clone(),
+            (Write::Append(_, last), Value::Array(mut list)) => {
+                list.push(last.clone());
+                Value::Array(list)
+            }
+            (Write::Append(_, last), _) => Value::Array(vec![last.clone()]),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 
 use crate::api::txn::{Kind, MicroOp};
 use crate::raft::command::Write;
-use crate::raft::store::{Store, UndoLog, appended};
+use crate::raft::store::{Store, UndoLog};
 use crate::replica::Index;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,12 +67,7 @@ impl<'a> ReadView<'a> {
 
 /// Applies those of the writes that concern `key` to its value.
 fn with_writes<'a>(value: Value, key: &str, writes: impl Iterator<Item = &'a Write>) -> Value {
-    writes.filter(|write| write.key() == key).fold(value, |value, write| match write {
-        Write::Set(_, new) => new.clone(),
-        Write::Append(_, last) => {
-            Value::Array(appended(value, last).unwrap_or_else(|| vec![last.clone()]))
-        }
-    })
+    writes.filter(|write| write.key() == key).fold(value, |value, write| write.apply_to(value))
 }
 
 impl Draft {
@@ -86,23 +81,20 @@ impl Draft {
         self.writes.iter().any(|write| write.key() == key)
     }
 
-    /// Checks whether it has only appended to `key`, so that the value depends on other writes.
-    pub(super) fn has_appended(&self, key: &str) -> bool {
-        let set = |write: &Write| matches!(write, Write::Set(set, _) if set == key);
-        self.has_written(key) && !self.writes.iter().any(set)
+    /// Checks whether it has set `key`, so that the value no longer depends on other writes.
+    pub(super) fn has_set(&self, key: &str) -> bool {
+        self.writes.iter().any(|write| matches!(write, Write::Set(set, _) if set == key))
     }
 
-    /// Discards the buffered writes.
-    pub(super) fn clear(&mut self) {
-        self.writes.clear();
+    /// Removes and returns the buffered writes.
+    pub(super) fn take_writes(&mut self) -> Vec<Write> {
+        std::mem::take(&mut self.writes)
     }
 
     /// Returns the value of a key as the transaction sees it.
     fn get(&mut self, key: &str, view: &ReadView<'_>) -> Value {
         // After a write of its own, the transaction learns nothing about the earlier value.
-        let hidden =
-            self.writes.iter().any(|write| matches!(write, Write::Set(set, _) if set == key));
-        if !hidden {
+        if !self.has_set(key) {
             self.read.insert(key.to_owned());
         }
         with_writes(view.get(key), key, self.writes.iter())
@@ -119,7 +111,7 @@ impl Draft {
             }
             Kind::Append => {
                 let list = with_writes(view.get(key), key, self.writes.iter());
-                if appended(list, value).is_none() {
+                if !matches!(list, Value::Null | Value::Array(_)) {
                     return Err(format!("{key} is not a list"));
                 }
                 self.writes.push(Write::Append(key.clone(), value.clone()));
@@ -133,19 +125,14 @@ impl Draft {
                 }
                 current => current,
             },
-            Kind::Scan => Value::Array(self.scan(key, view)),
-            Kind::None if self.scan(key, view).is_empty() => Value::Null,
+            Kind::Scan => self.rows(key, view).into_iter().map(|(_, value)| value).collect(),
+            Kind::None if self.rows(key, view).is_empty() => Value::Null,
             Kind::None => return Err(format!("a key with the prefix {key} exists")),
         };
         Ok(MicroOp(*kind, key.clone(), result))
     }
 
-    /// Returns the values of the keys with a prefix, in key order.
-    fn scan(&mut self, prefix: &str, view: &ReadView<'_>) -> Vec<Value> {
-        self.rows(prefix, view).into_iter().map(|(_, value)| value).collect()
-    }
-
-    /// Returns the keys with a prefix that have a value, with their values.
+    /// Returns the keys with a prefix that have a value, with their values, in key order.
     pub(crate) fn rows(&mut self, prefix: &str, view: &ReadView<'_>) -> Vec<(String, Value)> {
         let mut keys = view.keys_below(prefix);
         let own = self.writes.iter().map(Write::key);

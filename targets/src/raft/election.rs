@@ -70,9 +70,7 @@ impl<V: Data> Raft<V> {
     /// Requests votes, and sets a random timeout after which to try again.
     fn request_votes(&mut self, message: fn(VoteRequest) -> Message<V>, term: Term) {
         let request = VoteRequest { term, last: self.log.last(), last_term: self.log.last_term() };
-        for peer in self.peers() {
-            self.send(peer, message(request));
-        }
+        self.out.extend(self.config.peers().map(|peer| Action::Send(peer, message(request))));
         self.start_timer(Timer::Campaign, 1, 2);
     }
 

@@ -18,7 +18,7 @@
 //! leader's log.
 //!
 //! An invariant that is never put to the test proves nothing, so the observer also counts how
-//! often interesting states were reached ([`Invariants::counters`]).
+//! often interesting states were reached ([`Coverage`]).
 
 mod commitment;
 mod confirmation;
@@ -34,7 +34,7 @@ mod state_machine_safety;
 use super::{Index, Machine, Raft, RaftKv, Record, Term};
 use crate::node::{Effect, Input, NodeId};
 use crate::replica::{self, Consensus, LogValue};
-use crate::sim::{Coverage, CoverageCounters, Nanos, NodeEvent, Observer, View, Violation};
+use crate::sim::{Coverage, CoverageCounters, NodeEvent, Observer, View, Violation};
 use commitment::Commitment;
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ type Entry = super::Entry<LogValue<Machine>>;
 type Message = super::Message<LogValue<Machine>>;
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants {
     election_safety: election_safety::Votes,
     confirmation: confirmation::Answers,
@@ -79,26 +79,7 @@ struct Step<'a> {
 /// Log entries by index.
 type Mirror = BTreeMap<Index, Entry>;
 
-impl Default for Invariants {
-    fn default() -> Invariants {
-        Invariants {
-            election_safety: election_safety::Votes::default(),
-            confirmation: confirmation::Answers::default(),
-            log_matching: log_matching::Entries::default(),
-            commitment: Commitment::default(),
-            before: BTreeMap::new(),
-            mirrors: BTreeMap::new(),
-            counters: CoverageCounters::declare(coverage::STATES),
-        }
-    }
-}
-
 impl Invariants {
-    /// Returns how often the interesting states were reached.
-    pub fn counters(&self) -> &CoverageCounters {
-        &self.counters
-    }
-
     /// Returns the committed entries in order, from index 1.
     pub fn committed(&self) -> &[Entry] {
         self.commitment.entries()
@@ -124,7 +105,7 @@ impl Invariants {
 
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
-        self.counters.clone()
+        self.counters.with(coverage::STATES)
     }
 }
 
@@ -146,7 +127,8 @@ impl Observer<RaftKv> for Invariants {
         id: NodeId,
         event: &NodeEvent<'_, RaftKv>,
     ) -> Result<(), Violation> {
-        let unsafe_machine = |detail| violation("state machine safety", view.now(), detail);
+        let violation = |(property, detail)| Violation { property, at: view.now(), detail };
+        let unsafe_machine = |detail| violation(("state machine safety", detail));
         self.commitment.release(view).map_err(unsafe_machine)?;
         let Some(node) = view.node(id) else { return Ok(()) };
         let (node, applied) = (node.replica.consensus(), node.replica.applied());
@@ -163,7 +145,6 @@ impl Observer<RaftKv> for Invariants {
             NodeEvent::Stepped(effects) => {
                 let Some(before) = self.before.remove(&id) else { return Ok(()) };
                 let step = Step { id, node, applied, before, effects };
-                let violation = |(property, detail)| violation(property, view.now(), detail);
                 self.check(&step).map_err(violation)?;
             }
         }
@@ -176,7 +157,6 @@ impl StateBefore {
         StateBefore {
             term: node.term,
             commit: node.commit,
-
             last: node.log().last(),
             leads: node.is_leader(),
             knows_leader: node.leader.is_some(),
@@ -221,8 +201,4 @@ fn update(mirror: &mut Mirror, step: &Step<'_>) {
     if base > step.before.commit && mirror.get(&base).is_none_or(|entry| entry.term != term) {
         mirror.clear();
     }
-}
-
-fn violation(property: &'static str, at: Nanos, detail: String) -> Violation {
-    Violation { property, at, detail }
 }

@@ -47,8 +47,7 @@ impl Node for RaftKv {
 
     fn boot(config: Config, journal: Vec<Self::Record>) -> Result<RaftKv, String> {
         let mut options = Reader::new(&config.options);
-        let isolation = Isolation::named(options.choice("isolation", &Isolation::NAMES))
-            .unwrap_or(Isolation::StrictSerializable);
+        let isolation = options.choice("isolation", &Isolation::ALL);
         let txn_timeout = Duration::from_millis(options.positive("txn-timeout-ms", 2000));
         let replica = Replica::recover(&config, options, journal)?;
         let mut node = RaftKv { replica, config, isolation, txn_timeout, txns: Txns::default() };

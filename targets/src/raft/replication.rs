@@ -146,27 +146,22 @@ impl<V: Data> Raft<V> {
         if progress.next <= base && !matches!(progress.flow, Flow::Install { .. }) {
             progress.flow = Flow::Install { heartbeats_left: 0 };
         }
+        let mut prev = progress.next.prev();
         match &mut progress.flow {
             Flow::Install { heartbeats_left: 0 } => {
                 progress.flow = Flow::Install { heartbeats_left: INSTALL_HEARTBEATS };
                 let header = self.message_after(self.commit, Vec::new());
-                self.out.extend(header.map(|header| Action::SendState(to, header)));
+                return self.out.extend(header.map(|header| Action::SendState(to, header)));
             }
             Flow::Install { heartbeats_left } => {
                 *heartbeats_left -= 1;
-                self.send_entries(to, base, Vec::new());
+                prev = base;
             }
-            Flow::Stream { in_flight } => {
-                // Messages that are still unacknowledged at the next heartbeat may be lost.
-                *in_flight = 0;
-                let prev = progress.next.prev();
-                self.send_entries(to, prev, Vec::new());
-            }
-            Flow::Probe => {
-                let prev = progress.next.prev();
-                self.send_entries(to, prev, Vec::new());
-            }
+            // Messages that are still unacknowledged at the next heartbeat may be lost.
+            Flow::Stream { in_flight } => *in_flight = 0,
+            Flow::Probe => {}
         }
+        self.send_entries(to, prev, Vec::new());
     }
 
     /// Sends new entries to a follower that is in streaming mode.

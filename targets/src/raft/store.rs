@@ -33,7 +33,7 @@ struct Cell {
 
 /// The old versions that open transactions may read.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct UndoLog {
+pub(crate) struct UndoLog {
     /// Replaced values, by key and by the log index of the change.
     replaced: BTreeMap<(String, Index), Value>,
     /// Changed keys by log index, which is the order in which they are discarded.
@@ -79,17 +79,9 @@ impl Store {
         undo_log.record(key, at, before.map_or(Value::Null, |cell| cell.value));
     }
 
-    /// Applies a write at a log index. An append to a value that is not a list replaces the value
-    /// by a new list; a commit can contain such an append only after a race that its isolation
-    /// level allows.
+    /// Applies a write at a log index.
     pub(crate) fn write(&mut self, write: &Write, at: Index, undo_log: &mut UndoLog) {
-        match write {
-            Write::Set(key, value) => self.put(key, value.clone(), at, undo_log),
-            Write::Append(key, value) => {
-                let list = appended(self.get(key), value).unwrap_or_else(|| vec![value.clone()]);
-                self.put(key, Value::Array(list), at, undo_log);
-            }
-        }
+        self.put(write.key(), write.apply_to(self.get(write.key())), at, undo_log);
     }
 
     /// Returns the value that a key had at log index `at`, which must not be before
@@ -101,17 +93,6 @@ impl Store {
             None => self.get(key),
         }
     }
-}
-
-/// Returns `list` with `value` appended; `None` if it is not a list.
-pub(super) fn appended(list: Value, value: &Value) -> Option<Vec<Value>> {
-    let mut list = match list {
-        Value::Null => Vec::new(),
-        Value::Array(list) => list,
-        _ => return None,
-    };
-    list.push(value.clone());
-    Some(list)
 }
 
 impl UndoLog {
@@ -143,16 +124,6 @@ impl UndoLog {
             vacant.insert(before);
             self.order.entry(at).or_default().push(key.to_owned());
         }
-    }
-
-    /// Returns the number of changes that are kept.
-    pub fn len(&self) -> usize {
-        self.replaced.len()
-    }
-
-    /// Checks whether no changes are kept.
-    pub fn is_empty(&self) -> bool {
-        self.replaced.is_empty()
     }
 }
 
@@ -189,7 +160,7 @@ mod tests {
                 states.push(store.clone());
             }
             let Some(from) = from else {
-                prop_assert!(undo_log.is_empty());
+                prop_assert!(undo_log.replaced.is_empty());
                 return Ok(());
             };
             let last = Index(states.len() as u64 - 1);
@@ -204,7 +175,7 @@ mod tests {
                 }
             }
             undo_log.keep(None);
-            prop_assert!(undo_log.is_empty() && undo_log.order.is_empty());
+            prop_assert!(undo_log.replaced.is_empty() && undo_log.order.is_empty());
         }
     }
 

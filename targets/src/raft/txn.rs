@@ -72,20 +72,6 @@ impl Isolation {
         ("read-uncommitted", Isolation::ReadUncommitted),
     ];
 
-    /// The names of all levels.
-    pub const NAMES: [&'static str; 5] = [
-        Isolation::ALL[0].0,
-        Isolation::ALL[1].0,
-        Isolation::ALL[2].0,
-        Isolation::ALL[3].0,
-        Isolation::ALL[4].0,
-    ];
-
-    /// Returns the level with this name.
-    pub fn named(name: &str) -> Option<Isolation> {
-        Isolation::ALL.iter().find(|(known, _)| *known == name).map(|(_, level)| *level)
-    }
-
     /// Checks whether all reads of a transaction see one snapshot.
     fn has_snapshot(self) -> bool {
         self >= Isolation::Snapshot

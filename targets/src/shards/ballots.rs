@@ -50,8 +50,7 @@ impl Shards {
             self.undecided.entry(txn).or_insert_with(|| VoteConsensus::new(participants));
         consensus.session = session;
         consensus.leadership = Some(LeaderState { proposed: true, ..LeaderState::default() });
-        let record = Record::Consensus(txn, consensus.clone());
-        cx.persist(record);
+        cx.persist(Record::Consensus(txn, consensus.clone()));
     }
 
     /// Phase 2a: asks the acceptors to accept these votes.
@@ -86,8 +85,7 @@ impl Shards {
         if votes.is_empty() {
             return;
         }
-        let record = Record::Consensus(txn, consensus.clone());
-        cx.persist(record);
+        cx.persist(Record::Consensus(txn, consensus.clone()));
         self.send(leader, Message::Accepted { txn, ballot, votes }, cx);
     }
 
@@ -102,12 +100,8 @@ impl Shards {
     ) {
         let Some(leadership) = self.led_ballot(txn, ballot) else { return };
         for (who, vote) in votes {
-            leadership
-                .accepted
-                .entry(who)
-                .or_insert_with(|| (vote, BTreeSet::new()))
-                .1
-                .insert(from);
+            let (_, acceptors) = leadership.accepted.entry(who).or_insert((vote, BTreeSet::new()));
+            acceptors.insert(from);
         }
         self.advance_ballot(txn, false, cx);
     }
@@ -142,8 +136,7 @@ impl Shards {
         }
         let accepted = consensus.acceptor.accepted_from(NodeId(0));
         let accepted = accepted.map(|(who, known)| (who, known.ballot, known.value)).collect();
-        let record = Record::Consensus(txn, consensus.clone());
-        cx.persist(record);
+        cx.persist(Record::Consensus(txn, consensus.clone()));
         self.send(ballot.node, Message::Promise { txn, ballot, accepted }, cx);
     }
 

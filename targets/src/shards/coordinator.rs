@@ -198,17 +198,16 @@ impl Shards {
         cx: &mut Context<'_, Shards>,
     ) {
         let attempt = self.coordinator.attempts.remove(&txn);
-        let client = attempt.as_ref().map(|attempt| (attempt.request, attempt.session));
-        let response = attempt.map(|attempt| self.answer(attempt));
-        let session = client.and_then(|(_, session)| session);
-        let answer = session.zip(response.clone());
-        if let Some((session, response)) = answer.clone() {
-            self.state.sessions.record(session, response, self.sessions);
+        let client = attempt.map(|it| (it.request, it.session, self.answer(it)));
+        let mut answer = None;
+        if let Some((_, Some(session), response)) = &client {
+            self.state.sessions.record(*session, response.clone(), self.sessions);
+            answer = Some((*session, response.clone()));
         }
         let participants = self.acceptors(txn, participants);
         let committed = Record::Committed { txn, participants: participants.clone(), answer };
         let reply = |cx: &mut Context<'_, Shards>| {
-            if let Some(((request, _), response)) = client.zip(response) {
+            if let Some((request, _, response)) = client {
                 cx.reply(request, response);
             }
         };

@@ -25,20 +25,13 @@ const STATES: &[&str] = &[
 ];
 
 /// The observer that checks the invariants of a simulated cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Invariants {
     /// The outcomes of transactions, as reported to nodes in doubt.
     outcomes: BTreeMap<TxnId, bool>,
     /// A violation found while handling a message.
     violation: Option<(&'static str, String)>,
     counters: CoverageCounters,
-}
-
-impl Default for Invariants {
-    fn default() -> Invariants {
-        let counters = CoverageCounters::declare(STATES);
-        Invariants { outcomes: BTreeMap::new(), violation: None, counters }
-    }
 }
 
 impl Invariants {
@@ -48,7 +41,7 @@ impl Invariants {
         let first = *self.outcomes.entry(txn).or_insert(commit);
         // Some nodes may have ended the transaction themselves, without such a message.
         let otherwise = TxnState::Ended(Some(!commit));
-        let differs = view.nodes().any(|(_, node)| node.outcomes().state_of(txn) == otherwise);
+        let differs = view.nodes().any(|(_, node)| node.state.outcomes.state_of(txn) == otherwise);
         if first != commit || differs {
             self.counters.hit("nodes split: one committed, another aborted");
             let detail = format!("transaction {txn} has both committed and aborted");
@@ -59,7 +52,8 @@ impl Invariants {
         }
         self.counters.hit("a node in doubt learned of a commit");
         let knows = |node: &Shards| {
-            node.prepared().contains_key(&txn) || node.outcomes().state_of(txn) != TxnState::Open
+            node.prepared().contains_key(&txn)
+                || node.state.outcomes.state_of(txn) != TxnState::Open
         };
         let missing =
             open.participants.iter().find(|id| view.node(**id).is_some_and(|n| !knows(n)));
@@ -182,6 +176,6 @@ impl Observer<Shards> for Invariants {
 
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
-        self.counters.clone()
+        self.counters.with(STATES)
     }
 }

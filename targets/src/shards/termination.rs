@@ -48,26 +48,20 @@ impl Shards {
     pub(super) fn on_ask(&mut self, from: NodeId, txn: TxnId, cx: &mut Context<'_, Shards>) {
         let known = if self.protocol != Protocol::TwoPhase {
             // An open transaction can be ended only by a ballot.
-            match self.state_of(txn) {
-                TxnState::Ended(known) => known,
-                TxnState::Open => None,
-            }
+            if let TxnState::Ended(known) = self.state_of(txn) { known } else { None }
         } else if txn.coordinator == self.config.id {
             self.decision(txn)
         } else if self.prepared.contains_key(&txn) {
             // Both are in doubt, and the coordinator may have decided either way.
             self.config.has(Bug::TwoVerdicts).then_some(false)
+        } else if let TxnState::Ended(known) = self.state.outcomes.state_of(txn) {
+            known
         } else {
-            match self.state.outcomes.state_of(txn) {
-                TxnState::Ended(known) => known,
-                TxnState::Open => {
-                    if !self.config.has(Bug::ForgottenAbort) {
-                        cx.persist(Record::Decided(txn, false));
-                        self.finish(txn, false);
-                    }
-                    Some(false)
-                }
+            if !self.config.has(Bug::ForgottenAbort) {
+                cx.persist(Record::Decided(txn, false));
+                self.finish(txn, false);
             }
+            Some(false)
         };
         if let Some(commit) = known {
             self.send(from, Message::Decide { txn, commit }, cx);

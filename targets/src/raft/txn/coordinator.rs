@@ -11,7 +11,6 @@ use crate::api::txn::{Kind, MicroOp, Op, Request, Response, TxnId};
 use crate::bugs::Bug;
 use crate::node::{Context, RequestId};
 use crate::raft::command::{self, Command, Transact, Work, Write};
-use crate::raft::draft::Draft;
 use crate::raft::{KvTimer, RaftKv};
 use crate::replica::{Index, OPEN_MAX};
 use crate::sessions::RequestStatus;
@@ -76,11 +75,8 @@ impl RaftKv {
         let Request { op, session } = request;
         match op {
             Op::Txn { ops, .. } if self.isolation == Isolation::StrictSerializable => {
-                self.submit(
-                    id,
-                    Command::Txn(Transact { work: Work::Complete { ops }, session }),
-                    cx,
-                );
+                let work = Work::Complete { ops };
+                self.submit(id, Command::Txn(Transact { work, session }), cx);
             }
             Op::Txn { .. } | Op::Begin => self.on_begin(id, cx),
             Op::Step { txn, number, step } => self.on_step(id, txn, number, step, cx),
@@ -147,27 +143,26 @@ impl RaftKv {
     /// Returns the writes of this node's transactions whose commit is under way (bug
     /// `long-fork`).
     fn commits_in_progress(&self) -> Vec<Write> {
-        let open = self.txns.open.values();
-        let early = open.filter(|open| open.committing().is_some_and(|one| self.is_unapplied(one)));
+        let early = self.txns.open.values().filter(|open| self.is_unapplied(open));
         early.flat_map(|open| open.draft.writes().to_vec()).collect()
     }
 
-    /// Checks whether a requested commit is not applied here yet.
-    fn is_unapplied(&self, transact: &Transact) -> bool {
-        let sessions = &self.replica.state.sessions;
-        transact.session.is_some_and(|session| sessions.look_up(session) == RequestStatus::New)
+    /// Checks whether the commit of a transaction is under way, but not applied here yet.
+    fn is_unapplied(&self, open: &OpenTxn) -> bool {
+        matches!(open.state, State::Committing(Transact { session: Some(session), .. })
+            if self.replica.state.sessions.look_up(session) == RequestStatus::New)
     }
 
-    /// Returns the drafts of other transactions if they are visible.
-    fn visible_drafts(&self, own: u64) -> Vec<Draft> {
-        let seen = self.isolation == Isolation::ReadUncommitted || self.config.has(Bug::DirtyRead);
-        let others = self.txns.open.iter().filter(|(number, open)| match &open.state {
-            _ if !seen || **number == own => false,
-            State::Active => true,
-            State::Committing(transact) => self.is_unapplied(transact),
-            State::Ended(_) => false,
-        });
-        others.map(|(_, open)| open.draft.clone()).collect()
+    /// Returns the uncommitted writes that are visible to an operation on `key`. If several drafts
+    /// write the key, only the oldest is visible, because they do not build on each other.
+    fn dirty_writes(&self, key: &str) -> Vec<Write> {
+        if self.isolation != Isolation::ReadUncommitted && !self.config.has(Bug::DirtyRead) {
+            return Vec::new();
+        }
+        let mut writers = self.txns.open.values().filter(|open| open.draft.has_written(key));
+        let oldest =
+            writers.find(|open| matches!(open.state, State::Active) || self.is_unapplied(open));
+        oldest.map_or_else(Vec::new, |open| open.draft.writes().to_vec())
     }
 
     fn on_step(
@@ -178,31 +173,22 @@ impl RaftKv {
         step: MicroOp,
         cx: &mut Context<'_, RaftKv>,
     ) {
-        let known = match self.find_open(txn) {
-            Ok(open) => open.repeated(number),
-            Err(gone) => Err(gone),
-        };
-        match known {
-            Ok(Some(answer)) | Err(answer) => return respond(id, answer, cx),
-            Ok(None) => {}
+        if let Some(answer) = self.find_open(txn).map_or_else(Some, |it| it.known_response(number))
+        {
+            return respond(id, answer, cx);
         }
-        let others = self.visible_drafts(txn.number);
         let context = TxnContext {
             config: &self.config,
             isolation: self.isolation,
             store: &self.replica.machine().values,
             undo_log: &self.replica.machine().undo_log,
             applied: self.replica.applied(),
-            others: others.iter().collect(),
+            dirty: self.dirty_writes(&step.1),
         };
         let Some(open) = self.txns.open.get_mut(&txn.number) else { return };
         let answer = open.step(number, &step, &context);
         if self.config.has(Bug::DirtyWrite) && matches!(step.0, Kind::W | Kind::Append) {
-            let Work::Commit { writes, .. } = open.commit(Isolation::ReadUncommitted, &self.config)
-            else {
-                return;
-            };
-            open.draft.clear();
+            let writes = open.draft.take_writes();
             self.txns.track_request(id, LeaderRequest::Write(step));
             let (unchanged, unchanged_below) = (BTreeMap::new(), BTreeMap::new());
             let work = Work::Commit { unchanged, unchanged_below, writes };
@@ -225,10 +211,7 @@ impl RaftKv {
             Err(gone) => return respond(id, gone, cx),
         };
         let transact = match &open.state {
-            State::Ended(end) => {
-                let end = end.clone();
-                return respond(id, end, cx);
-            }
+            State::Ended(end) => return respond(id, end.clone(), cx),
             // A retry of the commit; the session ensures that it is applied once.
             State::Committing(transact) => transact.clone(),
             State::Active => Transact { work: open.commit(isolation, &config), session },
@@ -279,10 +262,9 @@ impl RaftKv {
 
     /// Begins the transactions that were waiting for the entries applied so far.
     pub(in crate::raft) fn begin_waiting(&mut self, cx: &mut Context<'_, RaftKv>) {
-        while let Some((index, id)) = self.txns.waiting.first().copied() {
-            if index > self.replica.applied() {
-                return;
-            }
+        while let Some(&(index, id)) = self.txns.waiting.first()
+            && index <= self.replica.applied()
+        {
             self.txns.waiting.pop_first();
             self.begin(id, cx);
         }

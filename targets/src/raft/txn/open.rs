@@ -44,8 +44,8 @@ pub(super) struct TxnContext<'a> {
     pub(super) undo_log: &'a UndoLog,
     /// The index up to which the log is applied to `store`.
     pub(super) applied: Index,
-    /// The drafts of other open transactions on this node, oldest first.
-    pub(super) others: Vec<&'a Draft>,
+    /// The writes of another open transaction, if the operation may see them.
+    pub(super) dirty: Vec<Write>,
 }
 
 impl OpenTxn {
@@ -54,26 +54,16 @@ impl OpenTxn {
         OpenTxn { snapshot, draft, last: (0, None), state, idle: 0, early }
     }
 
-    /// Returns the commit command if the commit is under way.
-    pub(super) fn committing(&self) -> Option<&Transact> {
-        match &self.state {
-            State::Committing(transact) => Some(transact),
-            State::Active | State::Ended(_) => None,
-        }
-    }
-
-    /// Returns the recorded response if the transaction has ended or the operation is a retry of
-    /// the last one. Fails if it is neither the last nor the next operation.
-    pub(super) fn repeated(&self, number: u32) -> Result<Option<Response>, Response> {
-        if let State::Ended(end) = &self.state {
-            return Ok(Some(end.clone()));
-        }
-        match &self.last {
-            (last, Some(answer)) if *last == number => Ok(Some(answer.clone())),
-            (last, _) if last + 1 == number && matches!(self.state, State::Active) => Ok(None),
-            (last, _) => {
+    /// Returns the response to an operation that must not be executed: the transaction has ended,
+    /// or the operation is not the next one. A retry of the last one gets the same response.
+    pub(super) fn known_response(&self, number: u32) -> Option<Response> {
+        match (&self.state, &self.last) {
+            (State::Ended(end), _) => Some(end.clone()),
+            (_, (last, Some(answer))) if *last == number => Some(answer.clone()),
+            (State::Active, (last, _)) if last + 1 == number => None,
+            (_, (last, _)) => {
                 let reason = format!("operation {number} cannot follow operation {last}");
-                Err(Response::Gone { reason })
+                Some(Response::Gone { reason })
             }
         }
     }
@@ -83,10 +73,18 @@ impl OpenTxn {
         let bug = |bug| context.config.has(bug);
         let MicroOp(kind, key, _) = op;
         let reads_own = *kind == Kind::R && self.draft.has_written(key);
-        if reads_own && self.draft.has_appended(key) && !context.isolation.has_snapshot() {
+        if reads_own && !self.draft.has_set(key) && !context.isolation.has_snapshot() {
             self.draft.reread.entry(key.clone()).or_insert(context.applied);
         }
-        let view = view_of(self.snapshot, &self.early, &self.draft, key, context);
+        let is_repeated = self.draft.read.contains(key) && bug(Bug::NonRepeatableRead);
+        let view = match self.snapshot {
+            Some(index) if !is_repeated && !bug(Bug::ReadSkew) => {
+                ReadView::at(context.store, index, context.undo_log)
+            }
+            _ => ReadView::latest(context.store),
+        };
+        let dirty = context.dirty.iter().filter(|_| !self.draft.has_written(key));
+        let view = view.with(self.early.iter().chain(dirty).collect());
         let result = if reads_own && bug(Bug::InternalInconsistency) {
             // The bug: this read ignores the transaction's own writes.
             Draft::default().perform(op, &view)
@@ -126,30 +124,4 @@ impl OpenTxn {
         }
         Work::Commit { unchanged, unchanged_below, writes }
     }
-}
-
-/// Returns the view that a transaction has of `key`, without its own writes.
-fn view_of<'a>(
-    snapshot: Option<Index>,
-    early: &'a [Write],
-    own: &Draft,
-    key: &str,
-    context: &'a TxnContext<'a>,
-) -> ReadView<'a> {
-    let bug = |bug| context.config.has(bug);
-    let is_repeated = own.read.contains(key) && bug(Bug::NonRepeatableRead);
-    let view = match snapshot {
-        Some(index) if !is_repeated && !bug(Bug::ReadSkew) => {
-            ReadView::at(context.store, index, context.undo_log)
-        }
-        _ => ReadView::latest(context.store),
-    };
-    let dirty = context.isolation == Isolation::ReadUncommitted || bug(Bug::DirtyRead);
-    if dirty && !own.has_written(key) {
-        // If several drafts write the key, only the oldest is visible, because they do not build on
-        // each other.
-        let writer = context.others.iter().find(|draft| draft.has_written(key));
-        return view.with(writer.map_or_else(Vec::new, |draft| draft.writes().iter().collect()));
-    }
-    view.with(early.iter().collect())
 }

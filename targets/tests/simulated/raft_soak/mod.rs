@@ -16,7 +16,7 @@ use quorate_targets::raft::RaftKv;
 use quorate_targets::raft::invariants::Invariants;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
-    CoverageCounters, Delay, Detail, DiskBehaviour, Nanos, Output, Setup, Survival, World,
+    Coverage, CoverageCounters, Delay, Detail, DiskBehaviour, Nanos, Output, Setup, Survival, World,
 };
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -63,7 +63,7 @@ fn soak(seed: u64, bugs: &[Bug]) -> Result<CoverageCounters, String> {
         return Err("no progress after all faults were healed".to_owned());
     }
     checks::check(&clients.operations, world.observer().committed(), sessions)?;
-    Ok(world.observer().counters().clone())
+    Ok(world.observer().coverage())
 }
 
 fn draw_setup(rng: &mut ChaCha8Rng, bugs: &[Bug]) -> Setup {
