@@ -164,6 +164,10 @@ impl StateMachine for Events {
     fn beat(&mut self, term: u64, _: &Rules) -> Option<Command> {
         Some(Command::Beat(term))
     }
+
+    fn timeout_beats(rules: &Rules) -> Option<(&'static str, u64)> {
+        rules.draws_at_begin.then_some(("gap-beats", rules.gap_beats))
+    }
 }
 
 impl Events {

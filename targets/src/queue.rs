@@ -131,8 +131,7 @@ impl StateMachine for Queues {
 
     fn rules(options: &mut Reader<'_>, config: &Config) -> Rules {
         Rules {
-            // A message that returns only after the final phase of a run would count as lost.
-            lease: options.number("lease-beats", 20, 1..=200),
+            lease: options.positive("lease-beats", 20),
             returns: options.positive("returns", 5),
             plain_tags: config.has(Bug::StaleAck),
             dead_letter_once: config.has(Bug::DeadLetterOnce),
@@ -174,6 +173,10 @@ impl StateMachine for Queues {
             }
         }
         (term != self.term || !self.out.is_empty()).then_some(Command::Beat(term))
+    }
+
+    fn timeout_beats(rules: &Rules) -> Option<(&'static str, u64)> {
+        Some(("lease-beats", rules.lease))
     }
 }
 

@@ -321,6 +321,23 @@ mod tests {
     }
 
     #[test]
+    fn timeouts_that_outlast_a_run_are_refused() {
+        for (target, options, is_valid) in [
+            ("queue", "lease-beats=200 heartbeat-ms=100", true),
+            ("queue", "lease-beats=200 heartbeat-ms=250", false),
+            ("events", "gap-beats=400 positions=begin", true),
+            ("events", "gap-beats=1000 positions=begin", false),
+            ("shards", "patience-ms=10000", false),
+            ("eventual", "handoff-ms=100000", false),
+        ] {
+            let pairs = options.split(' ').filter_map(|option| option.split_once('='));
+            let given = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            let result = find(target).unwrap().validate(config(given));
+            assert_eq!(result.is_ok(), is_valid, "{target} {options}: {result:?}");
+        }
+    }
+
+    #[test]
     fn hunts_vary_all_options_within_their_limits() {
         for target in TARGETS {
             let TargetInfo { name, workloads, hunt_options, rare_options, .. } = target.info;

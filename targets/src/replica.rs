@@ -50,6 +50,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The longest time for which a machine may wait for a crashed client. What it holds back beyond
+/// the final phase of a run would count as lost.
+const TIMEOUT_MAX_MS: u128 = 20_000;
+
 /// A value in the log of the machine `M`. Logs, messages and journals share one copy.
 pub type LogValue<M> = Arc<Entry<<M as StateMachine>::Command>>;
 
@@ -165,9 +169,10 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
         if !config.members.contains(&config.id) {
             return Err(format!("{} is not among the members", config.id));
         }
+        let timing = Timing::read(&mut options)?;
         let mut node = Self {
             id: config.id,
-            consensus: C::new(config.clone(), Timing::read(&mut options)?, &mut options),
+            consensus: C::new(config.clone(), timing, &mut options),
             state: State::default(),
             snapshot_every: options.positive("snapshot-every", 500),
             sessions: if M::HAS_SESSIONS { options.positive("sessions", 4096) as usize } else { 0 },
@@ -178,6 +183,14 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
             reads_begun: 0,
         };
         options.finish()?;
+        if let Some((option, beats)) = M::timeout_beats(&node.rules)
+            && timing.heartbeat.as_millis() * u128::from(beats) > TIMEOUT_MAX_MS
+        {
+            return Err(format!(
+                "option `{option}` times `heartbeat-ms` must be at most {TIMEOUT_MAX_MS}, so that \
+                 a run can wait for the timeout"
+            ));
+        }
         for (number, record) in journal.into_iter().enumerate() {
             let error = |why: &str| format!("journal, record {number}: {why}");
             match record {

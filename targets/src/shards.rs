@@ -118,7 +118,8 @@ impl Node for Shards {
                 ("paxos", Protocol::Paxos),
             ],
         );
-        let sweep = Duration::from_millis(reader.positive("patience-ms", 200));
+        // A transaction in doubt keeps its locks for several sweeps, and a run must outlast them.
+        let sweep = Duration::from_millis(reader.number("patience-ms", 200, 1..=2000));
         let snapshot_every = reader.positive("snapshot-every", 500);
         let sessions = reader.positive("sessions", 4096) as usize;
         reader.finish()?;

@@ -73,6 +73,12 @@ pub trait StateMachine: Data + Default {
     fn beat(&mut self, _term: u64, _: &Self::Rules) -> Option<Self::Command> {
         None
     }
+
+    /// Returns the option that says for how many heartbeats the machine waits for a crashed client,
+    /// and its value.
+    fn timeout_beats(_: &Self::Rules) -> Option<(&'static str, u64)> {
+        None
+    }
 }
 
 /// The place where a command is executed.
