@@ -12,19 +12,22 @@ use crate::replica::{Action, Data};
 /// The number of unanswered heartbeats after which a leader resigns. Otherwise, a leader that can
 /// send but not receive would keep the others from electing a new one.
 const UNANSWERED_MAX: u64 = 12;
+/// The minimum time that a leader waits for answers. Without it, frequent heartbeats would make
+/// every leader resign before the first answer arrives.
+const PATIENCE_MIN_MS: u64 = 250;
 
 impl<V: Data> Group<V> {
     /// Sends a heartbeat, or resigns if too many heartbeats were not answered.
     pub(super) fn on_heartbeat(&mut self) {
-        let quorum = self.accept_quorum;
+        let (quorum, interval) = (self.accept_quorum, self.timing.heartbeat);
         let Role::Leader(leader) = &self.role else { return };
-        if leader.rounds.latest > leader.rounds.confirmed(quorum) + UNANSWERED_MAX {
+        let patience = UNANSWERED_MAX.max(PATIENCE_MIN_MS / interval.as_millis() as u64);
+        if leader.rounds.latest > leader.rounds.confirmed(quorum) + patience {
             return self.step_down();
         }
         if self.has(Bug::AckBeforeJournal) {
             self.out.push(Action::Sync);
         }
-        let interval = self.timing.heartbeat;
         self.out.push(Action::SetTimer(GroupTimer::Heartbeat, interval..=interval));
         self.begin_round();
     }

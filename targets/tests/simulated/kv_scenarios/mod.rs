@@ -93,6 +93,7 @@ scenarios! {
     log_gap,
     returning_node,
     quorums,
+    frequent_heartbeats,
     state_transfer,
     bug_old_promise,
     bug_accept_without_promise,
