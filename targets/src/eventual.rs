@@ -109,7 +109,7 @@ pub struct Eventual {
     /// Hints that were sent and are not acknowledged yet.
     sent_hints: BTreeMap<OperationId, handoff::SentHint>,
     detector: gossip::Detector,
-    /// Tombstones about which the other homes are being asked.
+    /// Tombstones about which the other nodes are being asked.
     collecting: BTreeMap<Key, collect::PurgeCheck>,
     /// Messages to itself, handled at the end of the step.
     own: VecDeque<Message>,

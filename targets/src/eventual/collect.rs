@@ -3,9 +3,10 @@
 //! Tombstones are removed only after a grace period (Cassandra's `gc_grace_seconds`) and only when
 //! all homes have them (its `only_purge_repaired_tombstones`). A replica that missed the delete
 //! still has the value. If the others had already dropped their tombstones, they would take the old
-//! value for a new one, and it would return. So the first home of a key asks the others whether
-//! they have exactly the same cell. When all have confirmed this, it lets them purge the
-//! tombstones. The grace period covers messages in transit and hints.
+//! value for a new one, and it would return. The same happens if a hint still has the value. So the
+//! first home of a key asks all nodes: homes must have exactly the same cell, and no node may have
+//! a hint or an open operation for the key. When all have confirmed this, it lets the homes purge
+//! the tombstones. The grace period covers messages in transit.
 
 use super::Eventual;
 use super::message::{Key, Message, Record, Timer};
@@ -16,7 +17,7 @@ use std::collections::BTreeSet;
 /// The maximum number of keys that are checked at once.
 const CHECKS_MAX: usize = 64;
 
-/// A pending check whether all homes have the same cell.
+/// A pending check whether all nodes agree to a purge.
 #[derive(Clone, Debug)]
 pub(super) struct PurgeCheck {
     hash: u64,
@@ -30,7 +31,7 @@ impl Eventual {
         // Checks that are still pending are repeated.
         self.collecting.clear();
         let now = self.now(cx).0;
-        // The bug: no grace period, and no check with the other homes.
+        // The bug: no grace period, and no check with the other nodes.
         let is_unchecked = self.config.has(Bug::ResurrectDeleted);
         let before =
             if is_unchecked { u64::MAX } else { now.saturating_sub(self.options.grace_ns) };
@@ -40,17 +41,17 @@ impl Eventual {
             if is_unchecked {
                 self.purge_tombstones(key, before, cx);
             } else if self.homes(&key).first() == Some(&self.config.id) {
-                self.check_homes(&key, before, cx);
+                self.ask_all_nodes(&key, before, cx);
             }
         }
     }
 
-    fn check_homes(&mut self, key: &Key, before: u64, cx: &mut Context<'_, Eventual>) {
+    fn ask_all_nodes(&mut self, key: &Key, before: u64, cx: &mut Context<'_, Eventual>) {
         let hash = self.store.digest(key);
         let check = PurgeCheck { hash, before, agreed: BTreeSet::new() };
         self.collecting.insert(key.clone(), check);
-        for home in self.homes(key) {
-            self.send(home, Message::Collect { key: key.clone(), hash }, cx);
+        for node in self.ring.walk(key) {
+            self.send(node, Message::Collect { key: key.clone(), hash }, cx);
         }
     }
 
@@ -61,7 +62,9 @@ impl Eventual {
         hash: u64,
         cx: &mut Context<'_, Eventual>,
     ) {
-        if self.store.digest(&key) == hash {
+        let differs = self.homes(&key).contains(&self.config.id) && self.store.digest(&key) != hash;
+        let has_hint = self.hints.values().any(|hints| hints.contains_key(&key));
+        if !differs && !has_hint && !self.coordinates(&key) {
             self.send(from, Message::Same { key, hash }, cx);
         }
     }
@@ -73,15 +76,14 @@ impl Eventual {
         hash: u64,
         cx: &mut Context<'_, Eventual>,
     ) {
-        let homes = self.homes(key);
         let Some(check) = self.collecting.get_mut(key).filter(|check| check.hash == hash) else {
             return;
         };
         check.agreed.insert(from);
-        if homes.iter().all(|home| check.agreed.contains(home)) {
+        if check.agreed.len() == self.config.members.len() {
             let before = check.before;
             self.collecting.remove(key);
-            for home in homes {
+            for home in self.homes(key) {
                 self.send(home, Message::Purge { key: key.clone(), hash, before }, cx);
             }
         }

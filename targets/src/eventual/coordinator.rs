@@ -138,6 +138,12 @@ impl Eventual {
         Ok((Operation { id, op, session, token, key, read_quorum, write_quorum }, plan))
     }
 
+    /// Checks whether an operation on this key is in progress.
+    pub(super) fn coordinates(&self, key: &Key) -> bool {
+        self.reads.values().any(|read| read.operation.key == *key)
+            || self.writes.values().any(|write| write.operation.key == *key)
+    }
+
     fn was_issued(&self, op: &Op, session: Option<Session>) -> bool {
         session.is_some_and(|session| self.status_of(op, session) != RequestStatus::New)
     }

@@ -8,6 +8,8 @@ use crate::node::{Context, NodeId};
 
 /// The maximum number of hints that are sent at once.
 const HINTS_MAX: usize = 64;
+/// The number of sent hints whose acknowledgements are still awaited.
+const SENT_MAX: usize = 64 * HINTS_MAX;
 
 /// A hint that was sent.
 #[derive(Clone, Debug)]
@@ -20,8 +22,11 @@ pub(super) struct SentHint {
 
 impl Eventual {
     pub(super) fn on_handoff_due(&mut self, cx: &mut Context<'_, Eventual>) {
-        // Unacknowledged hints are sent again.
-        self.sent_hints.clear();
+        // Unacknowledged hints are sent again, but a late acknowledgement still counts: a round
+        // trip may take longer than the interval.
+        while self.sent_hints.len() > SENT_MAX {
+            self.sent_hints.pop_first();
+        }
         let alive = self.hints.iter().filter(|(home, _)| self.detector.is_alive(**home));
         let hints: Vec<_> = alive
             .flat_map(|(home, hints)| hints.iter().map(|(key, cell)| (*home, key, cell)))

@@ -110,7 +110,7 @@ pub enum Message {
         /// The keys whose cells are to be sent back.
         wanted: Vec<Key>,
     },
-    /// Asks whether the receiver has exactly this cell, including tombstones.
+    /// Asks whether the receiver agrees that the tombstones of exactly this cell are purged.
     Collect {
         /// The key.
         key: Key,
@@ -124,7 +124,7 @@ pub enum Message {
         /// The hash of the cell.
         hash: u64,
     },
-    /// All homes have exactly this cell, so its tombstones can be purged.
+    /// All nodes have agreed, so the tombstones can be purged.
     Purge {
         /// The key.
         key: Key,

@@ -43,8 +43,8 @@ pub struct Options {
     pub handoff: Duration,
     /// `anti-entropy-ms` (1000): the interval between two comparisons with other nodes.
     pub anti_entropy: Duration,
-    /// `grace-ms` (3600000): the minimum age of a tombstone before it is purged. A message or
-    /// hint that is older may bring a deleted value back.
+    /// `grace-ms` (3600000): the minimum age of a tombstone before it is purged. A message that
+    /// is in transit for longer may bring a deleted value back.
     pub grace_ns: u64,
     /// `sweep-ms` (1000): the interval at which a node looks for old tombstones.
     pub sweep: Duration,
@@ -65,8 +65,10 @@ impl Options {
         let quorum = 2.min(replicas);
         let mut ms = |name, default| Duration::from_millis(reader.positive(name, default));
         let (patience, timeout) = (ms("patience-ms", 150), ms("timeout-ms", 500));
-        let (gossip, handoff) = (ms("gossip-ms", 100), ms("handoff-ms", 500));
+        let gossip = ms("gossip-ms", 100);
         let (anti_entropy, sweep) = (ms("anti-entropy-ms", 1000), ms("sweep-ms", 1000));
+        // An update that is only in a hint when the final phase of a run ends would count as lost.
+        let handoff = Duration::from_millis(reader.number("handoff-ms", 500, 1..=10_000));
         let options = Options {
             replicas: replicas as usize,
             read_quorum: reader.positive("read-quorum", quorum) as usize,

@@ -58,6 +58,8 @@ impl ScenarioCluster<Eventual, Commands> {
             ("stored", [node]) => return self.stored(id(node)?),
             ("cut", [a, b]) => self.both_ways(id(a)?, id(b)?, Gate::Cut),
             ("open", [a, b]) => self.both_ways(id(a)?, id(b)?, Gate::Open),
+            ("block", [from, to]) => self.gate(id(from)?, id(to)?, Gate::Cut),
+            ("hold", [from, to]) => self.gate(id(from)?, id(to)?, Gate::Held),
             ("heal", []) => self.inject(&Fault::OpenAll),
             ("power-off", [node]) => self.inject(&Fault::PowerOff { node: id(node)? }),
             ("start", [node]) => self.inject(&Fault::Start { node: id(node)? }),

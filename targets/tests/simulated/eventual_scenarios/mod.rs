@@ -32,6 +32,8 @@ scenarios! {
     null,
     siblings_remove,
     siblings_delete,
+    hint_delays_purge,
+    late_hint_ack,
     bug_drop_hints,
     bug_no_read_repair_no_anti_entropy,
     bug_lww_drops_concurrent,
