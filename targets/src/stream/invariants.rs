@@ -12,9 +12,10 @@
 //!   none of their messages comes after their marker.
 //!
 //! A leader's commit counts when a follower learns of it: before that, the messages may not be on
-//! the leader's disk.
+//! the leader's disk. Likewise, with `accept-quorum=1` a node may make itself a leader and forget
+//! that in a power failure. So its epoch outlasts a crash only if a follower has fetched in it.
 
-use super::{Log, LogRecord, RecordRole, Stream};
+use super::{Log, LogRecord, Message, RecordRole, Stream};
 use crate::api::kv::Session;
 use crate::node::{Effect, NodeId};
 use crate::sim::{Coverage, CoverageCounters, NodeEvent, Observer, View, Violation};
@@ -39,6 +40,8 @@ pub struct Invariants {
     committed: BTreeMap<u16, Vec<(Arc<LogRecord>, u64)>>,
     /// The leader of each epoch, by partition and epoch.
     leaders: BTreeMap<(u16, u64), NodeId>,
+    /// The epochs in which a leader has answered a fetch, by partition and epoch.
+    followed: BTreeSet<(u16, u64)>,
     /// The offset up to which each node's log was compared with the committed messages.
     compared: BTreeMap<(NodeId, u16), u64>,
     /// The generation and positions of the consumer group that each node knows.
@@ -184,10 +187,16 @@ impl Invariants {
         Ok(())
     }
 
-    fn count(&mut self, effects: &[Effect<Stream>]) {
+    fn record_effects(&mut self, effects: &[Effect<Stream>]) {
         for effect in effects {
-            if let Effect::Append(super::Record::Truncate(..)) = effect {
-                self.counters.hit("a follower truncated messages that its leader lacks");
+            match effect {
+                Effect::Append(super::Record::Truncate(..)) => {
+                    self.counters.hit("a follower truncated messages that its leader lacks");
+                }
+                Effect::Send { message: Message::Records { partition, epoch, .. }, .. } => {
+                    self.followed.insert((*partition, *epoch));
+                }
+                _ => {}
             }
         }
     }
@@ -213,9 +222,10 @@ impl Observer<Stream> for Invariants {
         let (Some(node), NodeEvent::Stepped(effects)) = (view.node(id), event) else {
             self.compared.retain(|(of, _), _| *of != id);
             self.groups.remove(&id);
+            self.leaders.retain(|epoch, leader| *leader != id || self.followed.contains(epoch));
             return Ok(());
         };
-        self.count(effects);
+        self.record_effects(effects);
         let at = view.now();
         let violation = |property| move |detail| Violation { property, at, detail };
         let leads: Vec<u16> = node.led_partitions().map(|(partition, ..)| partition).collect();

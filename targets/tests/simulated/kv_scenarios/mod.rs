@@ -145,6 +145,7 @@ scenarios! {
     state_transfer,
     refusal,
     commit_after_sync,
+    forgotten_epoch,
     bug_truncate_to_hw,
     bug_unclean_leader,
     bug_lazy_flush,

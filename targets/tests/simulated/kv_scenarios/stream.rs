@@ -4,10 +4,16 @@
 use super::commands::ScenarioNode;
 use super::words::{answer, list, logged, position};
 use quorate_targets::paxos::GroupTimer;
+use quorate_targets::sim::Observer;
+use quorate_targets::stream::invariants::Invariants;
 use quorate_targets::stream::{LogRecord, Message, RecordRole, Stream, Timer};
 use std::sync::Arc;
 
 impl ScenarioNode for Stream {
+    fn invariants() -> Box<dyn Observer<Stream>> {
+        Box::new(Invariants::default())
+    }
+
     fn timer(command: &str) -> Option<Timer> {
         Some(match command {
             "beat" => Timer::Beat,
