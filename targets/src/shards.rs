@@ -110,12 +110,16 @@ impl Node for Shards {
 
     fn boot(config: Config, journal: Vec<Record>) -> Result<Shards, String> {
         let mut reader = Reader::new(&config.options);
-        let protocol = match reader.choice("commit", &["2pc", "3pc", "paxos"]) {
-            "3pc" => Protocol::ThreePhase,
-            "paxos" => Protocol::Paxos,
-            _ => Protocol::TwoPhase,
-        };
-        let sweep = Duration::from_millis(reader.positive("patience-ms", 200));
+        let protocol = reader.choice(
+            "commit",
+            &[
+                ("2pc", Protocol::TwoPhase),
+                ("3pc", Protocol::ThreePhase),
+                ("paxos", Protocol::Paxos),
+            ],
+        );
+        // A transaction in doubt keeps its locks for several sweeps, and a run must outlast them.
+        let sweep = Duration::from_millis(reader.number("patience-ms", 200, 1..=2000));
         let snapshot_every = reader.positive("snapshot-every", 500);
         let sessions = reader.positive("sessions", 4096) as usize;
         reader.finish()?;
@@ -271,10 +275,5 @@ impl Shards {
     /// Returns all values by key.
     pub fn values(&self) -> BTreeMap<&String, &serde_json::Value> {
         self.state.store.iter().collect()
-    }
-
-    /// Returns the known outcomes of past transactions.
-    pub fn outcomes(&self) -> &Outcomes {
-        &self.state.outcomes
     }
 }

@@ -8,6 +8,8 @@ use crate::node::{Context, NodeId};
 
 /// The maximum number of hints that are sent at once.
 const HINTS_MAX: usize = 64;
+/// The number of sent hints whose acknowledgements are still awaited.
+const SENT_MAX: usize = 64 * HINTS_MAX;
 
 /// A hint that was sent.
 #[derive(Clone, Debug)]
@@ -20,8 +22,11 @@ pub(super) struct SentHint {
 
 impl Eventual {
     pub(super) fn on_handoff_due(&mut self, cx: &mut Context<'_, Eventual>) {
-        // Unacknowledged hints are sent again.
-        self.sent_hints.clear();
+        // Unacknowledged hints are sent again, but a late acknowledgement still counts: a round
+        // trip may take longer than the interval.
+        while self.sent_hints.len() > SENT_MAX {
+            self.sent_hints.pop_first();
+        }
         let alive = self.hints.iter().filter(|(home, _)| self.detector.is_alive(**home));
         let hints: Vec<_> = alive
             .flat_map(|(home, hints)| hints.iter().map(|(key, cell)| (*home, key, cell)))
@@ -31,28 +36,24 @@ impl Eventual {
         for (home, key, cell) in hints {
             let id = self.next_id();
             let hint = SentHint { home, key: key.clone(), digest: cell.digest() };
-            self.sent_hints.insert(id.number, hint);
+            self.sent_hints.insert(id, hint);
             self.send(home, Message::Put { id: Some(id), key, cell, hint: None }, cx);
         }
         self.rearm(Timer::Handoff, cx);
     }
 
-    /// Handles an acknowledgement if it is for a hint; returns whether it was.
+    /// Handles an acknowledgement, if it is for a hint.
     pub(super) fn on_handed_off(
         &mut self,
         from: NodeId,
         id: OperationId,
         cx: &mut Context<'_, Eventual>,
-    ) -> bool {
-        let Some(SentHint { home, key, digest }) = self.sent_hints.remove(&id.number) else {
-            return false;
-        };
+    ) {
+        let Some(SentHint { home, key, digest }) = self.sent_hints.remove(&id) else { return };
         let stored = self.hints.get(&home).and_then(|hints| hints.get(&key));
         if from == home && stored.is_some_and(|cell| cell.digest() == digest) {
-            self.forget_hint(home, &key);
-            self.persist(Record::Delivered { home, key }, cx);
+            self.change(Record::Delivered { home, key }, cx);
             self.record_state("a hint was delivered");
         }
-        true
     }
 }
