@@ -22,6 +22,8 @@
 //! violates the model, the result is undecided. A crashed write counts if its value was read. A
 //! compare-and-set reads and writes at one moment; in the views of other processes it is a write.
 //!
+//! *Lists* that single operations append to and read can be checked for causal consistency too.
+//!
 //! *Limits* are those of linearizability. The limit on bytes applies to the causal pasts of all
 //! operations together and to the view of each process, and the limit on steps to the search for
 //! a sequential order.
@@ -34,6 +36,7 @@ mod causal;
 mod checker;
 mod derived;
 mod explain;
+mod lists;
 mod operations;
 mod past;
 mod reduce;
@@ -45,10 +48,14 @@ mod views;
 pub use crate::linearizable::Options;
 pub use atomicity::{Atomicity, SmallestK, atomicity};
 pub use checker::{ConsistencyChecker, ModelResult, unit};
+pub use lists::is_lists;
 pub use operations::Operations;
 pub use report::{CHECKER, check};
 
+use crate::evidence::Evidence;
+use crate::history::OpIndex;
 use crate::transactions::registers::Node;
+use crate::verdict::Anomaly;
 use std::collections::BTreeSet;
 
 /// A violation before it is explained.
@@ -62,3 +69,8 @@ struct UnexplainedViolation {
 
 /// The violation of a model, if there is one. An error explains why the model is undecided.
 type CheckResult = Result<Option<UnexplainedViolation>, String>;
+
+fn anomaly(kind: &str, explanation: String, ops: Vec<OpIndex>) -> Anomaly {
+    let (kind, checker) = (kind.to_owned(), CHECKER.to_owned());
+    Anomaly { kind, checker, explanation, ops, evidence: Evidence::default() }
+}

@@ -33,6 +33,7 @@ pub use model_options::{ModelOptions, models};
 
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
+use quorate_checkers::invariants::feed;
 use quorate_checkers::transactions::Workload;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid, Verdict};
@@ -141,12 +142,18 @@ fn ambiguity(
 
 /// Explains that the database may have had this value before the history began.
 fn earlier_writes(history: &History, value: &Value) -> String {
+    if feed::is_feed(history) {
+        return format!(
+            "If the feed had events up to position {value} before the history began, the history \
+             may be right. Then check the whole history"
+        );
+    }
     let remedy = match value {
         _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
             "Then list its rows in an operation `init`, or check the whole history".to_owned()
         }
         Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
-            "Then check the whole history; for linearizability, --initial can list them".to_owned()
+            "Then list all of them in --initial, or check the whole history".to_owned()
         }
         _ => format!("Then say what it held, as in --initial {value}, or check the whole history"),
     };

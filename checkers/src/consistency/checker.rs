@@ -8,8 +8,9 @@ use super::operations::Operations;
 use super::past::CausalPasts;
 use super::view::View;
 use super::views::Views;
-use super::{CheckResult, UnexplainedViolation, causal, explain, reduce, sequential};
-use crate::evidence::Evidence;
+use super::{
+    CheckResult, UnexplainedViolation, anomaly, causal, explain, lists, reduce, sequential,
+};
 use crate::history::History;
 use crate::linearizable::{self, ModelKind, Options};
 use crate::models::{self, Model};
@@ -40,6 +41,8 @@ pub struct ModelResult {
 #[derive(Debug)]
 pub struct ConsistencyChecker<'h, 'o> {
     history: &'h History,
+    /// A register, or a list.
+    object: ModelKind,
     operations: Result<Operations, String>,
     options: Options<'o>,
 }
@@ -60,7 +63,12 @@ const ORDER: [Model; 6] = [
 impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     /// Prepares a history. Takes linear time.
     pub fn new(history: &'h History, options: Options<'o>) -> ConsistencyChecker<'h, 'o> {
-        ConsistencyChecker { history, operations: Operations::of(history), options }
+        let (object, operations) = if lists::is_lists(history) {
+            (ModelKind::AppendList, Err("it is not checked for lists".to_owned()))
+        } else {
+            (ModelKind::Register, Operations::of(history))
+        };
+        ConsistencyChecker { history, object, operations, options }
     }
 
     /// Checks these models, and returns the results in the same order.
@@ -78,6 +86,9 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
                 Some(result) => result,
                 None => match &registers {
                     _ if model == Model::Linearizable => self.linearizable(u64::MAX),
+                    _ if (self.object, model) == (ModelKind::AppendList, Model::Causal) => {
+                        self.causal_lists()
+                    }
                     Err(why) => undecided(model, why),
                     Ok(registers) => self.one(registers, model),
                 },
@@ -110,7 +121,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
 
     fn linearizable(&self, steps: u64) -> ModelResult {
         let options = Options { steps: self.options.steps.min(steps), ..self.options };
-        let mut report = linearizable::check(self.history, ModelKind::Register, &options);
+        let mut report = linearizable::check(self.history, self.object, &options);
         ModelResult {
             model: Model::Linearizable,
             valid: report.valid,
@@ -118,6 +129,14 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             violations: report.anomalies.len() as u64,
             anomaly: (!report.anomalies.is_empty()).then(|| report.anomalies.swap_remove(0)),
             implied_by: None,
+        }
+    }
+
+    fn causal_lists(&self) -> ModelResult {
+        match lists::causal(self.history, &self.options) {
+            Err(why) => undecided(Model::Causal, &why),
+            Ok(None) => holds(Model::Causal),
+            Ok(Some(anomaly)) => violated(Model::Causal, 1, anomaly),
         }
     }
 
@@ -261,16 +280,6 @@ fn undecided(model: Model, why: &str) -> ModelResult {
 fn violated(model: Model, violations: u64, anomaly: Anomaly) -> ModelResult {
     let (why, anomaly) = (Some(anomaly.explanation.clone()), Some(anomaly));
     ModelResult { model, valid: Valid::False, why, violations, anomaly, implied_by: None }
-}
-
-fn anomaly(kind: &str, explanation: String, ops: Vec<crate::history::OpIndex>) -> Anomaly {
-    Anomaly {
-        kind: kind.to_owned(),
-        checker: super::CHECKER.to_owned(),
-        explanation,
-        ops,
-        evidence: Evidence::default(),
-    }
 }
 
 /// Returns whether a small table violates a model.

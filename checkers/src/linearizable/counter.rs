@@ -19,7 +19,7 @@
 use super::Outcome;
 use super::by_model::ModelCalls;
 use super::describe::{counted, describe};
-use super::key::{Algorithm, KeyContext, KeyReport, decided};
+use super::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
 use super::objects::{counter_by_search, counter_calls};
 use super::options::Unknown;
 use crate::history::OpView;
@@ -58,8 +58,7 @@ fn with_sums(
     let is_read = calls.calls.iter().any(|call| call.input == CounterInput::Read);
     if !is_read && results.len() > 1 && results.iter().all(is_alike) {
         let why = "all increments return the same number, and no read shows whether it is the sum";
-        let outcome = Outcome::Unknown(Unknown::Input(why.into()));
-        return Some(KeyReport { outcome, algorithm: Algorithm::Levels, anomaly: None });
+        return Some(undecided(Algorithm::Levels, Unknown::Input(why.into())));
     }
     // One function may return sums while another repeats its argument.
     let differs =
@@ -79,12 +78,7 @@ fn with_sums(
             .sum();
         let may_be_sum = (2..=total).contains(&u128::from(results.get(1)?.2.unsigned_abs()));
         let why = "several additions return the same number, which may be a status or a wrong sum";
-        let outcome = Outcome::Unknown(Unknown::Input(why.into()));
-        return may_be_sum.then_some(KeyReport {
-            outcome,
-            algorithm: Algorithm::Levels,
-            anomaly: None,
-        });
+        return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));
     }
     let mut check = |is_before: bool| {
         for (at, delta, result) in &results {

@@ -3,7 +3,7 @@
 use super::describe::{CHECKER, describe, events, of_key};
 use super::search::{self, Failure};
 use crate::evidence::{Alternative, Evidence, LinearizedOperation, LongestPrefix};
-use crate::history::{KeyGroup, OpView};
+use crate::history::{EventType, KeyGroup, OpView};
 use crate::verdict::Anomaly;
 use serde_json::Value as Json;
 
@@ -85,7 +85,7 @@ fn pattern<'a, S>(
             };
             if placed.any(wrote) { "stale-read" } else { "nonlinearizable" }
         }
-        ("cas", None) => "contradictory-cas",
+        ("cas", _) if culprit.outcome == EventType::Fail => "contradictory-cas",
         _ => "nonlinearizable",
     }
 }

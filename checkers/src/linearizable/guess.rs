@@ -48,6 +48,10 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
         Some(ModelKind::Set) if history.ops().any(|op| op.f().as_str() != op.verb()) => {
             vec![ModelKind::Counter]
         }
+        Some(ModelKind::Set) if may_return_sums(history) => {
+            vec![ModelKind::Counter, ModelKind::Set]
+        }
+        Some(ModelKind::AppendList) if reads_text(history) => vec![ModelKind::AppendString],
         Some(kind) => vec![kind],
         None if within(&["txn"]) && uses_long_names(history) => vec![ModelKind::MultiRegister],
         None if within(&["add", "read"]) => {
@@ -59,6 +63,23 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
         }
         None => Vec::new(),
     }
+}
+
+/// Returns whether all operations add numbers, and one returns neither its argument nor 0 or 1.
+/// That may be the sum of a counter, or something that a set does not define, such as a revision.
+fn may_return_sums(history: &History) -> bool {
+    let is_sum = |op: OpView<'_>| {
+        let result = op.output().filter(|result| *result != op.input());
+        result.and_then(Value::as_int).is_some_and(|result| !matches!(result, 0 | 1))
+    };
+    history.ops().all(|op| op.verb() == "add" && op.input().as_int().is_some())
+        && history.ops().any(is_sum)
+}
+
+/// Returns whether a read returned a string.
+fn reads_text(history: &History) -> bool {
+    let reads = history.ops().filter(|op| op.verb() == "read");
+    reads.filter_map(|op| op.output()).any(|result| result.as_str().is_some())
 }
 
 /// Returns whether writes insert rows, which reads return as a list. These are no registers.

@@ -3,6 +3,7 @@
 use super::Outcome;
 use super::describe::{CHECKER, events, on_key};
 use super::meter::Meter;
+use super::options::Unknown;
 use super::variant::Deadlines;
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup, OpView};
@@ -55,6 +56,11 @@ pub(crate) struct KeyReport {
 pub(crate) fn decided(algorithm: Algorithm, anomaly: Option<Anomaly>) -> KeyReport {
     let outcome = if anomaly.is_some() { Outcome::Violation } else { Outcome::Linearizable };
     KeyReport { outcome, algorithm, anomaly }
+}
+
+/// Returns the report of an algorithm that could not decide.
+pub(crate) fn undecided(algorithm: Algorithm, why: Unknown) -> KeyReport {
+    KeyReport { outcome: Outcome::Unknown(why), algorithm, anomaly: None }
 }
 
 /// Returns the first violation among the reports on independent parts, or else the first that is

@@ -217,7 +217,7 @@ pub(super) fn success(op: &OpView<'_>) -> Option<bool> {
 }
 
 /// Returns the outcome of an operation on a list or a string. An append that returns false failed.
-pub(super) fn outcome(op: &OpView<'_>) -> EventType {
+pub(crate) fn outcome(op: &OpView<'_>) -> EventType {
     if op.f().as_str() == "append" && success(op) == Some(false) {
         EventType::Fail
     } else {

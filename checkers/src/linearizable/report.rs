@@ -1,7 +1,7 @@
 //! Checks a recorded history: splits it by key, decides each key, and merges the results.
 
 use super::describe::{CHECKER, of_key, on_key};
-use super::key::{Algorithm, KeyContext, KeyReport};
+use super::key::{Algorithm, KeyContext, KeyReport, undecided};
 use super::kind::ModelKind;
 use super::lock::with_tokens;
 use super::meter::{Meter, SharedBudget};
@@ -37,9 +37,11 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
         let why = "the history has no real-time order, so linearizability does not apply";
         return CheckerReport::unknown(why.into());
     }
-    if let Some(report) = initial::check_filled(history, kind, options) {
-        return report;
-    }
+    initial::after_filling(history, kind, |filled| check_from_empty(filled, kind, options))
+}
+
+/// Checks a history whose objects start empty, or are registers.
+fn check_from_empty(history: &History, kind: ModelKind, options: &Options<'_>) -> CheckerReport {
     if kind == ModelKind::AppendString
         && let Some(lists) = strings::as_lists(history)
     {
@@ -158,11 +160,7 @@ pub(super) fn check_key(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> Ke
         ModelKind::OwnedLock => lock::check(context).map(|found| with_tokens(context, found)),
     };
     // An error means that the object lacks some of the operations, or that they are malformed.
-    checked.unwrap_or_else(|why| KeyReport {
-        outcome: Outcome::Unknown(why),
-        algorithm: Algorithm::Search,
-        anomaly: None,
-    })
+    checked.unwrap_or_else(|why| undecided(Algorithm::Search, why))
 }
 
 /// The maximum number of keys that a report lists for each algorithm.

@@ -326,6 +326,13 @@ fn initial_values_and_unusual_results_count() {
         - null True 0 append "a" false; 0 append "ab" true; 0 get null "ab"
         semaphore null True 0 release 1 false; 0 acquire 1 false
         lock null True 0 acquire null 0; 0 release null 0; 1 acquire null 0
+        - null Unknown 0 lock null 1; 0 unlock null 1; 1 lock null 1
+        - null Unknown 0 lock null 1; 1 lock null 0
+        - null nonlinearizable 0 lock null 1; 1 lock null 1
+        - null True 0 add 5 5; 0 add 3 8; 0 add 3 11
+        - null Unknown 0 add 5 5; 0 add 3 8; 0 add 3 8
+        - null True 0 add 5 1; 0 add 5 0
+        - null True 0 append "a" "a"; 0 append "b" "b"; 0 read null "ab"
         queue null True 0 offer 1 false; 0 poll null null
         queue null Unknown 0 enqueue null null; 0 dequeue null null
         queue null phantom 0 dequeue null 1; 0 dequeue null 1
@@ -368,4 +375,55 @@ fn causal_checks_respect_the_limits_of_time_and_memory() {
         let verdicts = limited.map(|options| consistency::check(&history, &[model], options).valid);
         assert_eq!(verdicts, [Valid::False, Valid::Unknown, Valid::Unknown]);
     }
+}
+
+#[test]
+fn each_read_of_a_causal_list_shows_its_causal_past_in_order() {
+    use quorate_checkers::{consistency, models::Model};
+    // The initial value, the outcome, and the operations.
+    let cases = "null True 0 read null []
+        null True 0 append 1 1; 1 read null []; 1 read null [1]
+        null True 0 append 1 1; 1 append 2 2; 0 read null [1,2]; 0 read null [2,1]
+        null True 0 append 1 ?; 1 append 2 ?; 2 read null [1]; 3 read null null
+        null not-causal 0 append 1 1; 0 read null []
+        null not-causal 0 append 1 1; 0 append 2 2; 1 read null [2]
+        null not-causal 0 append 1 1; 1 read null [1]; 1 append 2 2; 2 read null [2,1]
+        null not-causal 0 read null [1]; 0 append 1 1
+        null thin-air-read 0 append 1 false; 0 read null [1]
+        null duplicated-element 0 append 1 1; 0 read null [1,1]
+        null Unknown 0 append 1 1; 0 append 1 1; 1 read null [1]
+        [7] True 0 append 1 1; 1 read null [7]; 0 read null [7,1]
+        [7] not-causal 0 append 1 1; 0 read null [1]";
+    for case in cases.lines() {
+        let words: Vec<&str> = case.trim().splitn(3, ' ').collect();
+        let mut history = successive(words[2]);
+        history.set_initial(json(words[0]));
+        let report = consistency::check(&history, &[Model::Causal], Options::default());
+        assert_eq!(outcome(&report), words[1], "{case}: {:?}", report.why);
+    }
+}
+
+#[test]
+fn replicated_sets_and_queues_may_have_items_at_first() {
+    use quorate_checkers::checker::{Case, Claims, SET, TOTAL_QUEUE};
+    for (checker, text, expected) in [
+        (&SET, "0 remove 1 1; 0 read null [2]", "True"),
+        (&SET, "0 remove 1 1; 0 read null []", "lost"),
+        (&TOTAL_QUEUE, "0 dequeue null 2; 0 drain null [1]", "True"),
+        (&TOTAL_QUEUE, "0 dequeue null 2; 0 drain null []", "lost"),
+    ] {
+        let mut history = successive(text);
+        history.set_initial(json("[1,2]"));
+        let claims = Claims::default();
+        let case = Case { history: &history, claims: &claims, threads: 1, stop: &|| false };
+        assert_eq!(outcome(&(checker.check)(&case)), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_successful_cas_is_never_called_refused() {
+    let text = "0 write 1 1; 0 write 1 1; 0 write 2 2; 0 cas [1,3] null";
+    let strict = Options { variant: Variant::Strict, ..Options::default() };
+    let report = check(&successive(&format!("1 write 2 ?; {text}")), ModelKind::Register, &strict);
+    assert_eq!(outcome(&report), "nonlinearizable");
 }

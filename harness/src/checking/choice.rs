@@ -12,6 +12,7 @@ use crate::plan::Plan;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_checkers::checker::Claims;
+use quorate_checkers::consistency;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{DecidedBy, Family, Model};
@@ -159,7 +160,8 @@ fn for_empty_history(requested: &ModelOptions) -> Result<Claims> {
 fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request> {
     if let Some(registers) = requested.models_of(Family::Registers)
         && registers.iter().any(|model| *model != Model::Linearizable)
-        && linearizable::guess(history).contains(&ModelKind::Register)
+        && (linearizable::guess(history).contains(&ModelKind::Register)
+            || registers == [Model::Causal] && consistency::is_lists(history))
         && !is_transactional(history)
     {
         return Some(Claims { registers, ..Claims::default() }.into());

@@ -1,0 +1,161 @@
+//! Causal consistency of lists that single operations append to and read.
+//!
+//! The definition is the same as for registers. An append comes causally before each read that
+//! contains its element. A read must return exactly the elements that were appended in its causal
+//! past, in an order that respects the causal order. Different reads may order concurrent appends
+//! differently.
+//!
+//! The causal order is computed as for registers, with one register for each element. Each read
+//! then takes O(a + e · sessions), for e elements and a appends to its list.
+
+use super::Options;
+use super::past::CausalPasts;
+use super::views::Views;
+use crate::history::{EventType, History, OpView, Process};
+use crate::linearizable::describe::{describe, events, on_key};
+use crate::linearizable::{ModelKind, Unknown, filling, outcome};
+use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
+use crate::transactions::weak::Graph;
+use crate::transactions::{Action, Outcome, Table};
+use crate::value::Value;
+use crate::verdict::Anomaly;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Returns whether all operations append to lists or read them. Without appends, a list that is not
+/// empty may as well be the value of a register.
+pub fn is_lists(history: &History) -> bool {
+    let reads = || history.ops().filter(|op| op.f().as_str() == "read");
+    let results = || reads().filter_map(|op| op.output()).filter(|list| !list.is_null());
+    let appends = history.ops().filter(|op| op.f().as_str() == "append").count();
+    let fits = |list: &Value| list.as_list().is_some_and(|list| appends > 0 || list.is_empty());
+    appends + reads().count() == history.operations().len()
+        && results().all(fits)
+        && (appends > 0 || results().next().is_some())
+}
+
+/// Returns the first violation of causal consistency. An error explains why it is undecided.
+pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<Anomaly>, String> {
+    let table = match elements(history, &appends(history)?) {
+        Ok(table) => table,
+        Err(anomaly) => return Ok(Some(*anomaly)),
+    };
+    let registers = ReadsFrom::new(&table);
+    let op = |node: Node| history.ops_at(&registers.events([node]))[0];
+    let graph = Graph::new(&registers, &[]);
+    let order = match graph.order() {
+        Ok(order) => order,
+        Err(cycle) => {
+            let ops: Vec<OpView<'_>> = graph.shorten(cycle).into_iter().map(op).collect();
+            let words: Vec<String> = ops.iter().map(describe).collect();
+            let text = format!("The causal order has a cycle: {}.", words.join(", "));
+            return Ok(Some(super::anomaly("not-causal", text, events(ops))));
+        }
+    };
+    let pasts = CausalPasts::new(&registers, &order, options.bytes);
+    let pasts = pasts.ok_or_else(|| Unknown::Bytes(options.bytes).to_string())?;
+    let views = Views::new(&registers, Some(pasts));
+    let nodes = order.into_iter().filter(|node| *node != INITIAL);
+    let (reads, writes): (Vec<Node>, _) = nodes.partition(|n| registers.writes(*n).is_empty());
+    let mut lists: BTreeMap<Option<&Value>, Vec<Node>> = BTreeMap::new();
+    for append in writes {
+        lists.entry(op(append).key()).or_default().push(append);
+    }
+    for read in reads {
+        if options.is_stopped() {
+            return Err(Unknown::Stopped.to_string());
+        }
+        let seen: Vec<Node> = registers.reads(read).iter().filter_map(|r| r.writer()).collect();
+        let known: BTreeSet<Node> = seen.iter().copied().collect();
+        let mut all = lists.get(&op(read).key()).into_iter().flatten().copied();
+        if let Some(append) = all.find(|one| views.before(*one, read) && !known.contains(one)) {
+            let (append, read) = (op(append), op(read));
+            let (element, words) = (append.input(), describe(&append));
+            let text = format!("lacks {element}, although {words} is in its causal past");
+            return Ok(Some(violation("not-causal", read, &[append], &text)));
+        }
+        if let Some([early, late]) = reversed(&views, &seen).map(|pair| pair.map(op)) {
+            let (first, second) = (describe(&early), describe(&late));
+            let text = format!("has {second} before {first}, which is in its causal past");
+            return Ok(Some(violation("not-causal", op(read), &[early, late], &text)));
+        }
+    }
+    Ok(None)
+}
+
+/// The appends that may have happened, by list and element.
+type Appends<'a> = BTreeMap<(Option<&'a Value>, &'a Value), OpView<'a>>;
+
+/// Returns the appends that may have happened. Fails if an element was appended twice.
+fn appends(history: &History) -> Result<Appends<'_>, String> {
+    let mut appends = Appends::new();
+    let happened = |op: &OpView<'_>| op.f().as_str() == "append" && outcome(op) != EventType::Fail;
+    for op in history.ops().filter(happened) {
+        if appends.insert((op.key(), op.input()), op).is_some() {
+            return Err(format!(
+                "{} was appended several times{}, so it is unclear which append a read saw",
+                op.input(),
+                on_key(op.key())
+            ));
+        }
+    }
+    Ok(appends)
+}
+
+/// Returns a table in which each append writes a register of its own, and each read reads those of
+/// its elements. Fails if no appends can produce the list of a read.
+fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anomaly>> {
+    let (_, initial) = filling(history, ModelKind::AppendList);
+    let mut table = Table::default();
+    for op in history.ops() {
+        let Process::Client(process) = op.process() else { continue };
+        let wrong = |kind, text: String| Box::new(violation(kind, op, &[], &text));
+        let (elements, action): (_, fn(_) -> _) = match (op.f().as_str(), op.output()) {
+            // A crashed append ends its session, so it is in no causal past unless it was read.
+            ("append", _) if outcome(&op) != EventType::Fail => {
+                (std::slice::from_ref(op.input()), Action::Write)
+            }
+            ("read", Some(list)) => {
+                let new = list.as_list().unwrap_or_default().strip_prefix(initial);
+                let text = || format!("does not begin with {}", history.initial());
+                (new.ok_or_else(|| wrong("not-causal", text()))?, Action::Read)
+            }
+            _ => continue,
+        };
+        let session = table.session(process);
+        table.begin(session, Outcome::Ok, Some(op.invoke.index), op.complete.map(|end| end.index));
+        let mut seen = BTreeSet::new();
+        for element in elements {
+            let Some(append) = appends.get(&(op.key(), element)) else {
+                let text = format!("contains {element}, which no append can have added");
+                return Err(wrong("thin-air-read", text));
+            };
+            if !seen.insert(append.position) {
+                return Err(wrong("duplicated-element", format!("contains {element} twice")));
+            }
+            let name = Value::from(append.position as u64);
+            let (key, value) = (table.key_id(&name), table.value_id(&name));
+            table.push(key, action(value));
+        }
+    }
+    Ok(table)
+}
+
+/// Returns two of these appends, of which the first is in the causal past of the second, but comes
+/// later in the list.
+fn reversed(views: &Views<'_, '_>, list: &[Node]) -> Option<[Node; 2]> {
+    // For each session, its first append among the later elements.
+    let mut later: BTreeMap<usize, Node> = BTreeMap::new();
+    for append in list.iter().rev() {
+        if let Some(early) = later.values().find(|other| views.before(**other, *append)) {
+            return Some([*early, *append]);
+        }
+        later.insert(views.slot(*append), *append);
+    }
+    None
+}
+
+/// Creates an anomaly of a read. `text` continues a sentence that begins with this read.
+fn violation(kind: &str, read: OpView<'_>, appends: &[OpView<'_>], text: &str) -> Anomaly {
+    let text = format!("{} {text}{}.", describe(&read), on_key(read.key()));
+    super::anomaly(kind, text, events(appends.iter().copied().chain([read])))
+}
