@@ -32,7 +32,35 @@ impl<T: Clone> Grouped<T> {
     }
 }
 
+impl<T> Default for Grouped<T> {
+    fn default() -> Self {
+        Grouped { starts: vec![0], items: Vec::new() }
+    }
+}
+
 impl<T> Grouped<T> {
+    /// Adds a group at the end, and returns its number.
+    pub(crate) fn push(&mut self, items: impl IntoIterator<Item = T>) -> u32 {
+        self.items.extend(items);
+        self.starts.push(self.items.len() as u32);
+        self.count() as u32 - 1
+    }
+
+    /// Sorts the items of each group.
+    pub(crate) fn sort(&mut self)
+    where
+        T: Ord,
+    {
+        for ends in self.starts.windows(2) {
+            self.items[ends[0] as usize..ends[1] as usize].sort_unstable();
+        }
+    }
+
+    /// Returns the positions of a group's items among all items.
+    pub(crate) fn range(&self, group: u32) -> std::ops::Range<u32> {
+        self.starts[group as usize]..self.starts[group as usize + 1]
+    }
+
     /// Returns the number of groups.
     pub(crate) fn count(&self) -> usize {
         self.starts.len() - 1

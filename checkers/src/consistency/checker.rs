@@ -180,7 +180,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     /// satisfied.
     fn assumption(&self, registers: &ReadsFrom<'_>) -> Option<String> {
         let refusals = self.operations.as_ref().map_or(0, |ops| ops.refusals_without_value);
-        match (registers.candidates().len(), refusals) {
+        match (registers.ambiguous(), refusals) {
             (0, 0) => None,
             (0, 1) => Some(
                 "one compare-and-set failed without reporting the value that it found".to_owned(),

@@ -81,20 +81,18 @@ pub struct Flaw {
 #[derive(Debug)]
 pub struct ReadsFrom<'t> {
     table: &'t Table,
-    /// The table row of each node; meaningless for node 0.
-    rows: Vec<TxnId>,
+    /// The table row of each node, grouped by session. Session 0 is node 0, which has no row.
+    rows: Grouped<TxnId>,
     /// All nodes except the first, in the order of their rows.
     by_row: Vec<Node>,
-    /// The first node of each session, followed by the number of nodes. Session 0 is node 0.
-    session_starts: Vec<u32>,
+    /// The session, the reads and the writes of each node.
     sessions: Vec<u32>,
-    reads: Vec<Read>,
-    read_starts: Vec<u32>,
-    writes: Vec<Write>,
-    write_starts: Vec<u32>,
+    reads: Grouped<Read>,
+    writes: Grouped<Write>,
     /// The nodes that write each key, in ascending order; computed on first use.
     writers: OnceLock<Grouped<Node>>,
-    /// For each ambiguous read the nodes that can have written its value, in ascending order.
+    /// The nodes that can have written the value of an ambiguous read, in ascending order. Reads
+    /// of the same value share an entry.
     candidates: Vec<Vec<Node>>,
     flaws: Vec<Flaw>,
     /// The number of reads that are wrong.
@@ -109,7 +107,7 @@ impl<'t> ReadsFrom<'t> {
 
     /// Returns the number of nodes, including the initial one.
     pub fn len(&self) -> usize {
-        self.rows.len()
+        self.sessions.len()
     }
 
     /// Returns whether no transaction takes part.
@@ -119,7 +117,7 @@ impl<'t> ReadsFrom<'t> {
 
     /// Returns the number of sessions. The first one contains only the initial node.
     pub fn sessions(&self) -> usize {
-        self.session_starts.len() - 1
+        self.rows.count()
     }
 
     /// Returns the session of a node.
@@ -129,12 +127,12 @@ impl<'t> ReadsFrom<'t> {
 
     /// Returns the nodes of a session, in its order.
     pub fn session_nodes(&self, session: u32) -> std::ops::Range<Node> {
-        self.session_starts[session as usize]..self.session_starts[session as usize + 1]
+        self.rows.range(session)
     }
 
     /// Returns the position of a node in its session.
     pub fn position(&self, node: Node) -> u32 {
-        node - self.session_starts[self.session(node) as usize]
+        node - self.rows.range(self.session(node)).start
     }
 
     /// Returns the preceding transaction of the same session, or the initial state for the first
@@ -149,34 +147,32 @@ impl<'t> ReadsFrom<'t> {
 
     /// Returns a node's reads from other transactions, in order.
     pub fn reads(&self, node: Node) -> &[Read] {
-        &self.reads
-            [self.read_starts[node as usize] as usize..self.read_starts[node as usize + 1] as usize]
+        self.reads.of(node)
     }
 
     /// Returns a node's last write to each key, sorted by key.
     pub fn writes(&self, node: Node) -> &[Write] {
-        &self.writes[self.write_starts[node as usize] as usize
-            ..self.write_starts[node as usize + 1] as usize]
+        self.writes.of(node)
     }
 
     /// Returns the index of a node's write to a key among all writes. The initial writes, one for
     /// each key, come after those of transactions.
     pub(super) fn slot(&self, node: Node, key: u32) -> Option<usize> {
         if node == INITIAL {
-            return Some(self.writes.len() + key as usize);
+            return Some(self.writes.items().len() + key as usize);
         }
         let found = self.writes(node).binary_search_by_key(&key, |write| write.key).ok()?;
-        Some(self.write_starts[node as usize] as usize + found)
+        Some(self.writes.range(node).start as usize + found)
     }
 
     /// Returns the number of writes, including the initial ones.
     pub(super) fn slots(&self) -> usize {
-        self.writes.len() + self.keys()
+        self.writes.items().len() + self.keys()
     }
 
     /// Returns whether a node writes a key.
     pub fn writes_key(&self, node: Node, key: u32) -> bool {
-        node == INITIAL || self.writes(node).binary_search_by_key(&key, |write| write.key).is_ok()
+        self.slot(node, key).is_some()
     }
 
     /// Returns the number of keys.
@@ -187,12 +183,14 @@ impl<'t> ReadsFrom<'t> {
     /// Returns the nodes that write a key, in ascending order and therefore grouped by session,
     /// without the initial node.
     pub fn writers(&self, key: u32) -> &[Node] {
-        self.writers.get_or_init(|| self.writer_index()).of(key)
+        let of = |node| self.writes(node).iter().map(move |write| (write.key, node));
+        let index = || Grouped::new(self.keys(), || (1..self.len() as Node).flat_map(of));
+        self.writers.get_or_init(index).of(key)
     }
 
-    /// Returns the possible writers of each ambiguous read.
-    pub fn candidates(&self) -> &[Vec<Node>] {
-        &self.candidates
+    /// Counts the reads that have several possible writers.
+    pub fn ambiguous(&self) -> usize {
+        self.reads.items().iter().filter(|read| read.writer().is_none()).count()
     }
 
     /// Returns the nodes that can have written what a read returned.
@@ -212,7 +210,7 @@ impl<'t> ReadsFrom<'t> {
 
     /// Returns the table row of a node other than the initial one.
     pub fn row(&self, node: Node) -> TxnId {
-        self.rows[node as usize]
+        self.rows.items()[node as usize]
     }
 
     /// Returns all nodes except the initial one in the order of the table. If this is the order

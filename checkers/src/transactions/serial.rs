@@ -36,6 +36,7 @@ use super::weak::{self, Conclusion, Level};
 use crate::models::Model;
 use crate::verdict::Anomaly;
 use problem::Problem;
+use reduce::Parts;
 use saturate::Saturation;
 use search::Search;
 
@@ -203,14 +204,15 @@ pub fn check_with_effort(
         }
         (decided, effort) = decide(registers, stronger, options);
     }
+    let parts = |model| Parts { registers, model, options, checked: 0 };
     // If there is no such order, the smallest part without one usually shows that sessions were
     // not the reason.
     if stronger != goal {
         match decided {
             Decision::Impossible(blamed) => {
-                let part = reduce::smallest(registers, stronger, options, &blamed);
-                if let Some(anomaly) = reduce::explain_also(registers, &part, goal, options) {
-                    return (found(vec![anomaly]), effort);
+                let part = parts(stronger).smallest(&blamed);
+                if parts(goal).impossible(&part) {
+                    return (found(vec![parts(goal).report(&part)]), effort);
                 }
             }
             Decision::Possible => return (Conclusion::default(), effort),
@@ -221,7 +223,10 @@ pub fn check_with_effort(
     match decided {
         Decision::Possible => (Conclusion::default(), effort),
         Decision::Impossible(blamed) => {
-            (found(vec![reduce::explain(registers, goal, options, &blamed)]), effort)
+            (found(vec![parts(goal).report(&parts(goal).smallest(&blamed))]), effort)
+        }
+        Decision::Open if options.must_stop() && effort == Effort::default() => {
+            (Conclusion::out_of_time(), effort)
         }
         Decision::Open => {
             let why = format!(
@@ -255,6 +260,9 @@ type Decision = Solution<Vec<Node>>;
 /// Runs saturation and search, without the checks that come before them.
 fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Decision, Effort) {
     let stop = &|| options.must_stop();
+    if stop() {
+        return (Decision::Open, Effort::default());
+    }
     let mut problem = Problem::new(registers, goal);
     let saturated = saturate::saturate(&mut problem, stop);
     let mut effort = Effort { links: problem.links.len(), ..Effort::default() };
@@ -277,10 +285,8 @@ fn lost_update(registers: &ReadsFrom<'_>) -> Option<Anomaly> {
     let mut first: Vec<Node> = vec![INITIAL; registers.slots()];
     for node in 1..registers.len() as Node {
         for read in registers.reads(node) {
-            let Some(writer) = read.writer() else { continue };
-            if !registers.writes_key(node, read.key) {
-                continue;
-            }
+            let overwrites = registers.writes_key(node, read.key);
+            let Some(writer) = read.writer().filter(|_| overwrites) else { continue };
             let Some(slot) = registers.slot(writer, read.key) else { continue };
             match first[slot] {
                 INITIAL => first[slot] = node,

@@ -13,8 +13,9 @@
 //!
 //! The cost is that of sorting the timestamps, plus one step for each read and write.
 
+use super::check::fits;
 use super::registers::anomaly;
-use super::{Action, KeyId, Outcome, Table, TxnId, ValueId};
+use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload};
 use crate::history::{Event, EventType, History};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
@@ -61,6 +62,9 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
             return CheckerReport::unknown(format!("A transaction is malformed: {error}."));
         }
     };
+    if let Err(why) = fits(&table, Workload::Register) {
+        return CheckerReport::unknown(why);
+    }
     let times = times(history, &table);
     let mut replay = Replay::new(&table);
     for moment in moments(&table, &times) {
@@ -74,8 +78,7 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
 
 /// Returns a timestamp of an event.
 fn field(event: &Event, name: &str) -> Option<i64> {
-    let mut extra = event.extra.as_deref().unwrap_or_default().iter();
-    extra.find(|(field, _)| field.as_str() == name).and_then(|(_, value)| value.as_int())
+    event.field(name)?.as_int()
 }
 
 fn times(history: &History, table: &Table) -> Times {

@@ -23,12 +23,12 @@ mod witness;
 
 pub(crate) use causal::{BLOCK, Clocks, infer as infer_causal};
 pub(crate) use graph::Graph;
-pub(crate) use infer::{EdgeSet, infer};
+pub(crate) use infer::EdgeSet;
 
 use super::registers::{Node, ReadsFrom};
+use super::stop::Stop;
 use crate::models::Model;
 use crate::verdict::{Anomaly, Valid};
-use std::cell::Cell;
 
 /// An isolation level that does not require an order of all transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -85,6 +85,14 @@ pub struct Conclusion {
 }
 
 impl Conclusion {
+    /// Returns the conclusion of a check that was stopped.
+    pub(super) fn out_of_time() -> Conclusion {
+        Conclusion {
+            anomalies: Vec::new(),
+            undecided: Some("the check reached its time limit".into()),
+        }
+    }
+
     /// Returns the verdict.
     pub fn valid(&self) -> Valid {
         match (&self.anomalies[..], &self.undecided) {
@@ -101,36 +109,27 @@ pub fn check(registers: &ReadsFrom<'_>, level: Level) -> Conclusion {
     check_until(registers, level, &|| false)
 }
 
-/// Like [`check`], but gives up if `stop` returns true. Only causal consistency with many sessions
-/// takes long enough to poll it.
+/// Like [`check`], but gives up if `stop` returns true. Small histories do not poll it.
 pub(super) fn check_until(
     registers: &ReadsFrom<'_>,
     level: Level,
     stop: &dyn Fn() -> bool,
 ) -> Conclusion {
-    let stopped = Cell::new(false);
-    let poll = || {
-        stopped.set(stopped.get() || (registers.sessions() > BLOCK && stop()));
-        stopped.get()
-    };
+    let stop = Stop::when(stop);
     let mut anomalies = flaws(registers, level == Level::ReadCommitted);
     if anomalies.is_empty() {
-        anomalies.extend(cycle(registers, level, &poll));
+        anomalies.extend(cycle(registers, level, &stop));
     }
-    if stopped.get() {
-        return Conclusion {
-            anomalies,
-            undecided: Some("the check reached its time limit".into()),
-        };
-    }
-    let undecided = (anomalies.is_empty() && !registers.candidates().is_empty()).then(|| {
-        format!(
-            "{} reads return a value that several transactions wrote, and {} can be decided only \
-             if values are unique",
-            registers.candidates().len(),
+    let undecided = match registers.ambiguous() {
+        _ if !anomalies.is_empty() => None,
+        _ if stop.has_stopped() => return Conclusion::out_of_time(),
+        0 => None,
+        reads => Some(format!(
+            "{reads} reads return a value that several transactions wrote, and {} can be decided \
+             only if values are unique",
             level.model()
-        )
-    });
+        )),
+    };
     Conclusion { anomalies, undecided }
 }
 
@@ -144,35 +143,27 @@ pub(super) fn flaws(registers: &ReadsFrom<'_>, read_committed: bool) -> Vec<Anom
 
 /// Explains the cycle that violates a level. Prefers a cycle without inferred edges, if there is
 /// one.
-fn cycle(registers: &ReadsFrom<'_>, level: Level, stop: &dyn Fn() -> bool) -> Option<Anomaly> {
+fn cycle(registers: &ReadsFrom<'_>, level: Level, stop: &Stop<'_>) -> Option<Anomaly> {
+    let explain = |graph: &Graph<'_, '_>, cycle, order: &[Node]| {
+        witness::explain(registers, level, &graph.shorten_until(cycle, &|| stop.now()), order, stop)
+    };
     let base = Graph::new(registers, &[]);
     // Only causal consistency needs an order for the inference. For the other levels, the graph
     // without inferred edges is examined only if a cycle was found, because most histories have
     // none.
-    let order = match level {
-        Level::Causal => base.order(),
-        Level::ReadCommitted | Level::ReadAtomic => Ok(Vec::new()),
-    };
-    let broken = |cycle| Some(witness::explain(registers, level, &base.shorten(cycle), &[]));
-    let order = match order {
+    let order = match if level == Level::Causal { base.order() } else { Ok(Vec::new()) } {
         Ok(order) => order,
-        Err(cycle) => return broken(cycle),
+        Err(cycle) => return Some(explain(&base, cycle, &[])),
     };
-    let mut inferred = infer::EdgeSet::default();
-    let mut add = |edge: Edge| inferred.add(edge);
-    if level == Level::Causal {
-        causal::infer(registers, &order, stop, &mut add);
-        // An explanation would infer all edges again.
-        if stop() {
-            return None;
-        }
-    } else {
-        infer::infer(registers, level, &order, &mut add);
+    let mut inferred = EdgeSet::default();
+    infer::infer(registers, level, &order, stop, &mut |edge| inferred.add(edge));
+    if stop.has_stopped() {
+        return None;
     }
     let graph = Graph::new(registers, &inferred.edges());
     let cycle = graph.order().err()?;
-    match base.order() {
-        Ok(_) => Some(witness::explain(registers, level, &graph.shorten(cycle), &order)),
-        Err(cycle) => broken(cycle),
-    }
+    Some(match base.order() {
+        Ok(_) => explain(&graph, cycle, &order),
+        Err(cycle) => explain(&base, cycle, &[]),
+    })
 }

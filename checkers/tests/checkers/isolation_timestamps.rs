@@ -90,3 +90,8 @@ fn only_writers_need_a_commit_timestamp() {
     check(&[(1, r#"[["w","x",1]]"#, FIRST), reads], Valid::True, &[]);
     check(&[(1, r#"[["w","x",1]]"#, r#","start-ts":1"#), reads], Valid::True, &[]);
 }
+
+#[test]
+fn timestamps_prove_nothing_about_lists() {
+    check(&[(0, r#"[["append","x",1],["r","x",[5]]]"#, FIRST)], Valid::Unknown, &[]);
+}

@@ -435,3 +435,37 @@ fn unread_appends_may_hide_an_anomaly_until_their_order_is_found() {
         assert_eq!(check(&appends, &options).valid, valid);
     }
 }
+
+#[test]
+fn read_committed_and_read_atomic_can_be_stopped() {
+    let reads: Vec<String> = (0..300).map(|key| format!(r#"["r",{key},null]"#)).collect();
+    let reads = history(&format!("0 ok {}", reads.join(",")));
+    for model in [Model::SessionReadCommitted, Model::SessionReadAtomic] {
+        for (is_late, valid) in [(false, Valid::True), (true, Valid::Unknown)] {
+            let stop = || is_late;
+            let options = serial::Options { stop: Some(&stop), ..serial::Options::default() };
+            assert_eq!(isolation::check(&reads, &[model], &options).valid, valid, "{model}");
+        }
+    }
+}
+
+#[test]
+fn an_explanation_keeps_the_order_of_a_session() {
+    let early = r#"0 ok ["w","x",1]
+        0 ok ["w","x",1]
+        0 ok ["w","y",1]
+        1 ok ["r","y",1]
+        1 ok ["w","x",5]
+        1 ok ["w","q",1]
+        0 ok ["r","q",1]
+        0 ok ["r","x",1]
+        0 ok ["w","x",2]"#;
+    // Only in long histories does the explanation start from the writers of the key.
+    let others = (0..400).map(|value| format!("\n2 ok [\"w\",\"z\",{value}]"));
+    let long = history(&others.fold(early.to_owned(), |all, line| all + &line));
+    let options = serial::Options::default();
+    let report = isolation::check(&long, &[Model::StrongSessionSerializable], &options);
+    let explanation = &report.anomalies[0].explanation;
+    assert!(explanation.contains(r#"w "x" 5"#), "{explanation}");
+    assert!(!explanation.contains(r#"w "x" 2"#), "{explanation}");
+}

@@ -15,7 +15,7 @@ impl ReadsFrom<'_> {
             facts.add_writers(KeyId(key), &[], &writers);
         }
         // The sets of versions added so far, by the index of the write or of the candidates.
-        let mut known = vec![NO_WRITER; self.slots() + self.candidates().len()];
+        let mut known = vec![NO_WRITER; self.slots() + self.candidates.len()];
         for reader in 1..self.len() as Node {
             for read in self.reads(reader) {
                 let ambiguous = read.choice().map(|choice| self.slots() + choice);

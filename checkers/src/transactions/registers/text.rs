@@ -137,6 +137,17 @@ impl ReadsFrom<'_> {
         }
     }
 
+    /// States that one transaction read a key from another, such as `T3 read x = 5 from T1`.
+    pub(in crate::transactions) fn read_from(
+        &self,
+        reader: Node,
+        writer: Node,
+        key: u32,
+    ) -> String {
+        let saw = self.saw(reader, writer, key);
+        format!("{} read {saw} from {}", self.name(reader), self.name(writer))
+    }
+
     fn flaw(&mut self, kind: &str, explanation: String, rows: &[TxnId], weak: bool) {
         self.flawed += 1;
         let room = self.flaws.len() < REPORTED_MAX;

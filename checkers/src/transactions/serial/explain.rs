@@ -197,11 +197,10 @@ fn step(problem: &Problem<'_, '_>, link: Link) -> String {
     match link.cause {
         Cause::Time | Cause::Tried => "this case assumes it".to_owned(),
         Cause::Session => registers.session_order(from, to),
-        Cause::Reads(key) => format!("{b} read {} from {a}", registers.saw(to, from, key)),
+        Cause::Reads(key) => registers.read_from(to, from, key),
         Cause::Overwritten { key, reader } => format!(
-            "{} read {} from {b} after {a} had written {}",
-            registers.name(reader),
-            registers.saw(reader, to, key),
+            "{} after {a} had written {}",
+            registers.read_from(reader, to, key),
             registers.written(from, key)
         ),
         Cause::Overlap { key } => {

@@ -34,23 +34,27 @@ pub(super) fn order(problem: &Problem<'_, '_>) -> Vec<Point> {
         out[link.from as usize].push(link.to);
     }
     let ready = (0..problem.points() as Point).filter(|point| missing[*point as usize] == 0);
-    let current = |key: u32| {
-        let slot = problem.registers.slot(INITIAL, key);
-        (INITIAL, slot.map_or(0, |slot| problem.readers[slot].len() as u32))
-    };
     let mut greedy = Greedy {
         ready: ready.collect(),
         missing,
         out,
         waiting: VecDeque::new(),
         is_waiting: vec![false; problem.points()],
-        current: (0..problem.registers.keys() as u32).map(current).collect(),
+        current: (0..problem.registers.keys() as u32)
+            .map(|key| version(problem, INITIAL, key))
+            .collect(),
         watchers: vec![Vec::new(); problem.registers.keys()],
         order: Vec::with_capacity(problem.points()),
         problem,
     };
     greedy.run();
     greedy.order
+}
+
+/// Returns a writer of a key with the number of its readers.
+fn version(problem: &Problem<'_, '_>, writer: Node, key: u32) -> (Node, u32) {
+    let slot = problem.registers.slot(writer, key);
+    (writer, slot.map_or(0, |slot| problem.readers[slot].len() as u32))
 }
 
 impl Greedy<'_, '_, '_> {
@@ -78,13 +82,9 @@ impl Greedy<'_, '_, '_> {
         let writes = self.problem.registers.writes(node).iter();
         writes.map(|write| write.key).find(|key| {
             let (writer, readers) = self.current[*key as usize];
+            let mut reads = self.problem.registers.reads(node).iter();
             let own = !self.problem.separate_begin_end
-                && self
-                    .problem
-                    .registers
-                    .reads(node)
-                    .iter()
-                    .any(|read| read.key == *key && read.writer() == Some(writer));
+                && reads.any(|read| read.key == *key && read.writer() == Some(writer));
             readers > u32::from(own)
         })
     }
@@ -104,9 +104,7 @@ impl Greedy<'_, '_, '_> {
             }
             if self.problem.end(node) == point {
                 for write in self.problem.registers.writes(node) {
-                    let slot = self.problem.registers.slot(node, write.key);
-                    let readers = slot.map_or(0, |slot| self.problem.readers[slot].len() as u32);
-                    self.current[write.key as usize] = (node, readers);
+                    self.current[write.key as usize] = version(self.problem, node, write.key);
                     self.wake(write.key);
                 }
             }
@@ -120,11 +118,9 @@ impl Greedy<'_, '_, '_> {
     }
 
     fn read(&mut self, node: Node) {
-        let reads = self.problem.registers.reads(node);
-        for (at, read) in reads.iter().enumerate() {
-            let again = reads[..at].iter().any(|earlier| earlier == read);
+        for read in self.problem.registers.reads(node) {
             let (writer, readers) = &mut self.current[read.key as usize];
-            if !again && read.writer() == Some(*writer) && *readers > 0 {
+            if read.writer() == Some(*writer) && *readers > 0 {
                 *readers -= 1;
                 if *readers <= 1 {
                     self.wake(read.key);

@@ -13,8 +13,9 @@
 
 use super::Goal;
 use crate::grouped::Grouped;
-use crate::transactions::Outcome;
+use crate::transactions::order::Intervals;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
+use std::borrow::Cow;
 
 /// A moment that must be ordered.
 pub(super) type Point = u32;
@@ -61,14 +62,14 @@ pub(super) struct Link {
 
 /// A read of a key, with its possible sources.
 #[derive(Clone, Debug)]
-pub(super) struct PendingRead {
+pub(super) struct PendingRead<'r> {
     pub(super) reader: Node,
     pub(super) key: u32,
     /// The possible writers; more than one only if the value was written several times.
-    pub(super) writers: Vec<Node>,
+    pub(super) writers: Cow<'r, [Node]>,
 }
 
-impl PendingRead {
+impl PendingRead<'_> {
     /// Returns the writer, if it is known.
     pub(super) fn writer(&self) -> Option<Node> {
         match self.writers[..] {
@@ -88,7 +89,7 @@ pub(super) struct Problem<'r, 't> {
     /// chain.
     pub(super) sessions: bool,
     pub(super) links: Vec<Link>,
-    pub(super) pending_reads: Vec<PendingRead>,
+    pub(super) pending_reads: Vec<PendingRead<'r>>,
     /// The reads of each key.
     pub(super) pending_reads_of: Vec<Vec<u32>>,
     /// The known readers of each write, by its slot.
@@ -222,7 +223,7 @@ impl<'r, 't> Problem<'r, 't> {
                 if std::mem::replace(&mut read_by[read.key as usize], node) == node {
                     continue;
                 }
-                let writers = self.registers.sources(read).to_vec();
+                let writers = Cow::Borrowed(self.registers.sources(read));
                 let site = self.pending_reads.len();
                 self.pending_reads_of[read.key as usize].push(site as u32);
                 self.pending_reads.push(PendingRead { reader: node, key: read.key, writers });
@@ -248,20 +249,16 @@ impl<'r, 't> Problem<'r, 't> {
     /// Adds a moment for each known end of a transaction, after that transaction and before all
     /// that began later.
     fn add_real_time(&mut self) {
-        let table = self.registers.table();
-        let mut ends: Vec<(u32, Node)> = Vec::new();
-        let mut begins: Vec<(u32, Node)> = Vec::new();
-        for node in 1..self.registers.len() as Node {
-            let txn = table.txn(self.registers.row(node));
-            if let (Outcome::Ok, Some(end)) = (txn.outcome, txn.complete) {
-                ends.push((end.0, node));
-            }
-            if let Some(begin) = txn.invoke {
-                begins.push((begin.0, node));
-            }
-        }
-        ends.sort_unstable();
-        begins.sort_unstable();
+        let registers = self.registers;
+        let sorted = |times: &[u32]| {
+            let time = |node| (times[registers.row(node).0 as usize], node);
+            let mut all: Vec<(u32, Node)> = (1..registers.len() as Node).map(time).collect();
+            all.retain(|(time, _)| *time != Intervals::NEVER);
+            all.sort_unstable();
+            all
+        };
+        let intervals = Intervals::of(registers.table(), |_| true);
+        let ends = sorted(&intervals.end);
         let first = self.points() as u32;
         self.moments = ends.len() as u32;
         for (moment, (_, node)) in (first..).zip(&ends) {
@@ -270,11 +267,8 @@ impl<'r, 't> Problem<'r, 't> {
             }
             self.link(self.end(*node), moment, Cause::Time);
         }
-        let mut over = 0;
-        for (begin, node) in begins {
-            while ends.get(over).is_some_and(|(end, _)| *end < begin) {
-                over += 1;
-            }
+        for (begin, node) in sorted(&intervals.begin) {
+            let over = ends.partition_point(|(end, _)| *end < begin);
             if over > 0 {
                 self.link(first + over as u32 - 1, self.begin(node), Cause::Time);
             }

@@ -14,6 +14,7 @@ use super::{Decision, Goal, Options, decide, explain};
 use crate::ddmin::ddmin;
 use crate::graph::Paths;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
+use crate::transactions::solver::distinct;
 use crate::transactions::{Action, KeyId, Table, ValueId};
 use crate::verdict::Anomaly;
 use std::collections::BTreeSet;
@@ -26,7 +27,7 @@ const WORK_MAX: usize = 4_000_000;
 
 /// A read or write that is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Item {
+pub(super) struct Item {
     node: Node,
     write: bool,
     /// Its index among the node's reads or writes.
@@ -77,80 +78,45 @@ pub(super) fn transactions_behind_read(problem: &Problem<'_, '_>, read: usize) -
     if problem.registers.len() <= 400 {
         return all.collect();
     }
-    near.iter().copied().chain([read.reader]).collect()
+    // The reader may be one of the writers, and a part takes the order of sessions from this list.
+    distinct(near.iter().copied().chain([read.reader]).collect())
 }
 
 /// Returns the transactions that the conflicts of a search depend on.
 pub(super) fn transactions_behind_search(search: &Search<'_, '_, '_>) -> Vec<Node> {
     let links = search.blamed_links.iter().enumerate().filter(|(_, blamed)| **blamed);
     let links: Vec<u32> = links.map(|(at, _)| at as u32).collect();
-    let mut nodes: BTreeSet<Node> =
-        transactions_behind(search.problem, &links).into_iter().collect();
-    let blamed = search.blamed.iter().enumerate().filter(|(_, blamed)| **blamed);
-    nodes.extend(blamed.map(|(node, _)| node as Node));
-    nodes.remove(&INITIAL);
-    nodes.into_iter().collect()
+    let blamed = (0..).zip(&search.blamed).filter(|(node, blamed)| **blamed && *node != INITIAL);
+    let behind = transactions_behind(search.problem, &links);
+    distinct(blamed.map(|(node, _)| node).chain(behind).collect())
 }
 
 /// Checks whether parts of a history are impossible by themselves.
-struct Parts<'a, 'r, 't> {
-    registers: &'r ReadsFrom<'t>,
-    model: Goal,
-    options: &'a Options<'a>,
+pub(super) struct Parts<'a, 'r, 't> {
+    pub(super) registers: &'r ReadsFrom<'t>,
+    pub(super) model: Goal,
+    pub(super) options: &'a Options<'a>,
     /// The total number of reads and writes in all parts checked so far.
-    checked: usize,
-}
-
-/// Explains in words why a history has no valid order, starting from the transactions in
-/// conflict.
-pub(super) fn explain(
-    registers: &ReadsFrom<'_>,
-    model: Goal,
-    options: &Options<'_>,
-    blamed: &[Node],
-) -> Anomaly {
-    let part = smallest(registers, model, options, blamed);
-    Parts { registers, model, options, checked: 0 }.report(&part)
-}
-
-/// Explains why a part has no order under another model either, if that is the case.
-pub(super) fn explain_also(
-    registers: &ReadsFrom<'_>,
-    part: &Part,
-    model: Goal,
-    options: &Options<'_>,
-) -> Option<Anomaly> {
-    let mut parts = Parts { registers, model, options, checked: 0 };
-    parts.impossible(&part.0).then(|| parts.report(part))
-}
-
-/// A part of a history.
-pub(super) struct Part(Vec<Item>);
-
-/// Returns a part without a valid order from which nothing more can be removed, if the budget
-/// allows.
-pub(super) fn smallest(
-    registers: &ReadsFrom<'_>,
-    model: Goal,
-    options: &Options<'_>,
-    blamed: &[Node],
-) -> Part {
-    let mut parts = Parts { registers, model, options, checked: 0 };
-    let some = parts.closed(&parts.items(blamed));
-    let whole: Vec<Node> = (1..registers.len() as Node).collect();
-    let found = if parts.impossible(&some) {
-        some
-    } else {
-        // The blamed transactions alone have a valid order, so start with the whole history.
-        parts.closed(&parts.items(&whole))
-    };
-    let fewer = parts.fewer_transactions(&found);
-    Part(parts.fewer_items(fewer))
+    pub(super) checked: usize,
 }
 
 impl Parts<'_, '_, '_> {
-    fn report(&self, part: &Part) -> Anomaly {
-        let (table, rows) = self.table(&part.0);
+    /// Returns a part without a valid order from which nothing more can be removed, if the budget
+    /// allows. Starts with the transactions in conflict, which must be in ascending order.
+    pub(super) fn smallest(&mut self, blamed: &[Node]) -> Vec<Item> {
+        let mut found = self.closed(&self.items(blamed));
+        if !self.impossible(&found) {
+            // The blamed transactions alone have a valid order, so start with the whole history.
+            let whole: Vec<Node> = (1..self.registers.len() as Node).collect();
+            found = self.items(&whole);
+        }
+        let fewer = self.fewer_transactions(&found);
+        self.fewer_items(fewer)
+    }
+
+    /// Explains in words why a part has no valid order.
+    pub(super) fn report(&self, part: &[Item]) -> Anomaly {
+        let (table, rows) = self.table(part);
         let small = ReadsFrom::new(&table);
         let model = self.model.weaker().find(|model| self.has_no_order(&small, *model));
         let model = model.unwrap_or(self.model);
@@ -215,7 +181,7 @@ impl Parts<'_, '_, '_> {
     }
 
     /// Returns whether a part has no valid order. Returns false if the budget runs out.
-    fn impossible(&mut self, items: &[Item]) -> bool {
+    pub(super) fn impossible(&mut self, items: &[Item]) -> bool {
         self.checked += items.len();
         if self.is_exhausted() {
             return false;

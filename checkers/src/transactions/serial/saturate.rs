@@ -14,6 +14,7 @@
 use super::clocks::{Clocks, Cycle, find_cycle};
 use super::problem::{Cause, Link, Point, Problem};
 use crate::transactions::registers::{INITIAL, Node};
+use crate::transactions::stop::Stop;
 
 /// The result of saturation.
 pub(super) enum Saturation {
@@ -30,21 +31,22 @@ const ROUNDS_MAX: usize = 100;
 
 /// Adds links to a problem until no more follow.
 pub(super) fn saturate(problem: &mut Problem<'_, '_>, stop: &dyn Fn() -> bool) -> Saturation {
+    let stop = &Stop::when(stop);
     let rounds = if Clocks::fit(problem) { ROUNDS_MAX } else { 0 };
     for _ in 0..rounds {
         let clocks = match Clocks::new(problem) {
             Ok(clocks) => clocks,
             Err(cycle) => return Saturation::Cycle(cycle),
         };
-        if stop() {
+        if stop.now() {
             return Saturation::Acyclic;
         }
         let mut round = Round { problem, clocks: &clocks, new: Vec::new() };
         for key in 0..round.problem.registers.keys() as u32 {
-            round.key(key);
+            round.key(key, stop);
         }
         let mut new = round.new;
-        let settled = match choices(problem, &clocks) {
+        let settled = match choices(problem, &clocks, stop) {
             Ok(settled) => settled,
             Err(read) => return Saturation::NoWriter(read),
         };
@@ -65,13 +67,11 @@ struct Round<'a, 'r, 't> {
 }
 
 impl Round<'_, '_, '_> {
-    fn key(&mut self, key: u32) {
+    fn key(&mut self, key: u32, stop: &Stop<'_>) {
         let writers = self.problem.registers.writers(key);
         let reads = &self.problem.pending_reads_of[key as usize];
-        if writers.is_empty() {
-            return;
-        }
-        for stretch in self.problem.by_chain(writers) {
+        let in_time = |_: &&[Node]| !stop.after(reads.len() + writers.len());
+        for stretch in self.problem.by_chain(writers).take_while(in_time) {
             for read in reads {
                 let read = &self.problem.pending_reads[*read as usize];
                 if let Some(writer) = read.writer() {
@@ -90,9 +90,7 @@ impl Round<'_, '_, '_> {
     /// Among a session's writers that end before `reader` begins, the last one precedes the
     /// writer that `reader` reads from.
     fn overwritten(&mut self, reader: Node, writer: Node, key: u32, stretch: &[Node]) {
-        let begin = self.problem.begin(reader);
-        let behind = stretch.partition_point(|other| self.before(self.problem.end(*other), begin));
-        let Some(other) = behind.checked_sub(1).map(|last| stretch[last]) else { return };
+        let Some(other) = last_before(self.problem, self.clocks, reader, stretch) else { return };
         if other != writer {
             let (from, to) = (self.problem.end(other), self.problem.begin(writer));
             self.add(from, to, Cause::Overwritten { key, reader });
@@ -140,16 +138,27 @@ impl Round<'_, '_, '_> {
     }
 }
 
+/// Returns the last of a session's writers that ends before `reader` begins.
+fn last_before(
+    problem: &Problem<'_, '_>,
+    clocks: &Clocks,
+    reader: Node,
+    stretch: &[Node],
+) -> Option<Node> {
+    let ended = |other: &Node| clocks.before(problem, problem.end(*other), problem.begin(reader));
+    stretch[..stretch.partition_point(ended)].last().copied()
+}
+
 /// Rules out writers that reads cannot have seen. Returns whether any read now has only one left,
 /// and fails with a read that has none.
-fn choices(problem: &mut Problem<'_, '_>, clocks: &Clocks) -> Result<bool, usize> {
+fn choices(problem: &mut Problem<'_, '_>, clocks: &Clocks, stop: &Stop<'_>) -> Result<bool, usize> {
     let mut settled = false;
     for at in 0..problem.pending_reads.len() {
-        if problem.pending_reads[at].writers.len() < 2 {
+        let read = &problem.pending_reads[at];
+        if read.writers.len() < 2 || stop.after(problem.registers.writers(read.key).len()) {
             continue;
         }
-        let possible = possible(problem, clocks, at);
-        problem.pending_reads[at].writers = possible;
+        problem.pending_reads[at].writers = possible(problem, clocks, at).into();
         match problem.pending_reads[at].writers.len() {
             0 => return Err(at),
             1 => {
@@ -168,11 +177,9 @@ fn possible(problem: &Problem<'_, '_>, clocks: &Clocks, at: usize) -> Vec<Node> 
     let read = &problem.pending_reads[at];
     let before = |a: Point, b: Point| clocks.before(problem, a, b);
     let begin = problem.begin(read.reader);
-    let last = problem.by_chain(problem.registers.writers(read.key)).filter_map(|stretch| {
-        let behind = stretch.partition_point(|other| before(problem.end(*other), begin));
-        behind.checked_sub(1).map(|last| stretch[last])
-    });
-    let last: Vec<Node> = last.collect();
+    let stretches = problem.by_chain(problem.registers.writers(read.key));
+    let last: Vec<Node> =
+        stretches.filter_map(|of| last_before(problem, clocks, read.reader, of)).collect();
     let fits = |writer: &Node| {
         let overwrites =
             |other: &Node| other != writer && before(problem.begin(*writer), problem.end(*other));

@@ -68,14 +68,14 @@ impl Clocks {
     }
 }
 
-/// The writers of a key in one session, with the position after the last visible one.
-struct WriterRange {
+/// The writers of a key in one session.
+struct SessionWriters<'a> {
     /// The index of the session in the block.
     slot: usize,
     first_node: Node,
-    begin: usize,
-    end: usize,
-    next: usize,
+    nodes: &'a [Node],
+    /// The number of writers that are visible to the current reader.
+    visible: usize,
 }
 
 /// Infers the edges, block by block, until `stop` returns true.
@@ -86,36 +86,22 @@ pub(crate) fn infer(
     add: &mut impl FnMut(Edge),
 ) {
     let reads = registers.reads_by_key();
-    let mut ranges = Vec::new();
+    let mut sessions = Vec::new();
     for first in (1..registers.sessions()).step_by(BLOCK).take_while(|_| !stop()) {
         let width = BLOCK.min(registers.sessions() - first);
         let clocks = Clocks::new(registers, order, first, width);
-        for key in 0..registers.keys() as u32 {
-            if reads.of(key).is_empty() {
-                continue;
-            }
-            cut(registers, key, &clocks, &mut ranges);
-            of_key(registers, key, reads.of(key), &clocks, &mut ranges, add);
+        for key in (0..registers.keys() as u32).filter(|key| !reads.of(*key).is_empty()) {
+            let (writers, session) = (registers.writers(key), |node| registers.session(node));
+            let start = |of| writers.partition_point(|node| (session(*node) as usize) < of);
+            let block = &writers[start(first)..start(first + width)];
+            sessions.clear();
+            sessions.extend(block.chunk_by(|a, b| session(*a) == session(*b)).map(|nodes| {
+                let first_node = registers.session_nodes(session(nodes[0])).start;
+                let slot = session(nodes[0]) as usize - first;
+                SessionWriters { slot, first_node, nodes, visible: 0 }
+            }));
+            of_key(registers, key, reads.of(key), &clocks, &mut sessions, add);
         }
-    }
-}
-
-/// Splits the writers of a key by session, and keeps the sessions of the block.
-fn cut(registers: &ReadsFrom<'_>, key: u32, clocks: &Clocks, ranges: &mut Vec<WriterRange>) {
-    ranges.clear();
-    let writers = registers.writers(key);
-    let mut at = 0;
-    while at < writers.len() {
-        let session = registers.session(writers[at]);
-        let nodes = registers.session_nodes(session);
-        let length = writers[at..].iter().take_while(|writer| **writer < nodes.end).count();
-        let end = at + length;
-        if let Some(slot) =
-            (session as usize).checked_sub(clocks.first).filter(|slot| *slot < clocks.width)
-        {
-            ranges.push(WriterRange { slot, first_node: nodes.start, begin: at, end, next: at });
-        }
-        at = end;
     }
 }
 
@@ -124,30 +110,24 @@ fn of_key(
     key: u32,
     reads: &[(Node, Node)],
     clocks: &Clocks,
-    ranges: &mut [WriterRange],
+    sessions: &mut [SessionWriters<'_>],
     add: &mut impl FnMut(Edge),
 ) {
-    let writers = registers.writers(key);
     let mut session_end = 0;
     for &(reader, to) in reads {
         if reader >= session_end {
             session_end = registers.session_nodes(registers.session(reader)).end;
-            for range in ranges.iter_mut() {
-                range.next = range.begin;
+            for writers in &mut *sessions {
+                writers.visible = 0;
             }
         }
-        let seen = clocks.of(reader);
-        let known = clocks.of(to);
-        for range in ranges.iter_mut() {
-            let visible = range.first_node + seen[range.slot];
-            while range.next < range.end && writers[range.next] < visible {
-                range.next += 1;
+        let (seen, known) = (clocks.of(reader), clocks.of(to));
+        for SessionWriters { slot, first_node, nodes, visible } in &mut *sessions {
+            while nodes.get(*visible).is_some_and(|node| *node < *first_node + seen[*slot]) {
+                *visible += 1;
             }
-            if range.next == range.begin {
-                continue;
-            }
-            let from = writers[range.next - 1];
-            let implied = from - range.first_node < known[range.slot];
+            let Some(&from) = nodes[..*visible].last() else { continue };
+            let implied = from - *first_node < known[*slot];
             if from != to && !implied {
                 add(Edge { from, to, reader, key });
             }

@@ -3,6 +3,7 @@
 
 use super::{Edge, Level, causal};
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
+use crate::transactions::stop::Stop;
 
 /// The number of new edges after which duplicates are removed.
 const BATCH: usize = 1 << 22;
@@ -35,133 +36,101 @@ impl EdgeSet {
 
 /// Passes edges to `add` that form a cycle with session order and reads-from if and only if the
 /// history violates the level. `order` must be a topological order of all nodes by session order
-/// and reads-from.
-pub(crate) fn infer(
+/// and reads-from. After `stop`, edges are missing.
+pub(super) fn infer(
     registers: &ReadsFrom<'_>,
     level: Level,
     order: &[Node],
+    stop: &Stop<'_>,
     add: &mut impl FnMut(Edge),
 ) {
+    // A reader compares each of its writers with at most all of its reads.
+    let in_time = |reader: &Node| !stop.after(registers.reads(*reader).len().pow(2));
     match level {
-        Level::ReadCommitted => ReadCommitted::new(registers).infer(add),
-        Level::ReadAtomic => read_atomic(registers, add),
-        Level::Causal => causal::infer(registers, order, &|| false, add),
+        Level::ReadCommitted => {
+            read_committed(registers, registers.by_row().iter().copied().take_while(in_time), add);
+        }
+        Level::ReadAtomic => {
+            read_atomic(registers, (1..registers.len() as Node).take_while(in_time), add)
+        }
+        Level::Causal => {
+            let is_long = registers.sessions() > causal::BLOCK;
+            causal::infer(registers, order, &|| is_long && stop.now(), add);
+        }
     }
 }
 
-/// For a key: the writer of the next read after the current one in a transaction, and the next
-/// different writer after that.
-#[derive(Clone, Copy)]
-struct Next {
-    reader: Node,
-    first: Node,
-    second: Node,
-}
-
 const NO_WRITER: Node = Node::MAX;
+
+/// Calls `take` with each of `keys` that `writer` writes, and maybe with its other keys. Goes
+/// through the shorter of the two lists, which is the reason for the bound of O(n^1.5).
+fn common_keys(
+    registers: &ReadsFrom<'_>,
+    writer: Node,
+    keys: impl ExactSizeIterator<Item = u32>,
+    take: impl FnMut(u32),
+) {
+    let writes = registers.writes(writer);
+    if writes.len() <= keys.len() {
+        writes.iter().map(|write| write.key).for_each(take);
+    } else {
+        keys.filter(|key| registers.writes_key(writer, *key)).for_each(take);
+    }
+}
 
 /// Infers the edges of read committed: if a transaction reads from t2, and later reads x from t1,
 /// and t2 writes x as well, t2 precedes t1. For each key, only the first read from another writer
 /// after that of t2 needs an edge, because the following reads are ordered after that writer in
 /// turn.
-struct ReadCommitted<'r, 't> {
-    registers: &'r ReadsFrom<'t>,
-    next: Vec<Next>,
-    /// The keys for which `next` has an entry of the current transaction.
-    keys: Vec<u32>,
-    /// The last transaction that was found to read from each node.
-    read_by: Vec<Node>,
-    /// For each read of the current transaction whether it is the first from its writer.
-    first: Vec<bool>,
-}
-
-impl<'r, 't> ReadCommitted<'r, 't> {
-    fn new(registers: &'r ReadsFrom<'t>) -> Self {
-        let none = Next { reader: NO_WRITER, first: NO_WRITER, second: NO_WRITER };
-        ReadCommitted {
-            registers,
-            next: vec![none; registers.keys()],
-            keys: Vec::new(),
-            read_by: vec![NO_WRITER; registers.len()],
-            first: Vec::new(),
-        }
-    }
-
-    fn infer(&mut self, add: &mut impl FnMut(Edge)) {
-        for reader in self.registers.by_row().iter().copied() {
-            let reads = self.registers.reads(reader);
-            if reads.len() < 2 {
-                continue;
+fn read_committed(
+    registers: &ReadsFrom<'_>,
+    readers: impl Iterator<Item = Node>,
+    add: &mut impl FnMut(Edge),
+) {
+    // For each key a reader, the writer of its next read of the key, and the next different writer
+    // after that. `keys` lists the entries of the current reader.
+    let mut next = vec![(NO_WRITER, NO_WRITER, NO_WRITER); registers.keys()];
+    let mut keys = Vec::new();
+    // For each writer its latest reader's first read from it, as a micro-operation.
+    let mut first_read = vec![0; registers.len()];
+    for reader in readers.filter(|reader| registers.reads(*reader).len() > 1) {
+        // In reverse order, so that `next` describes the reads after the current one.
+        let reads = registers.reads(reader).iter().rev();
+        let reads = reads.filter_map(|read| Some((read, read.writer()?)));
+        reads.clone().for_each(|(read, writer)| first_read[writer as usize] = read.op);
+        keys.clear();
+        for (read, writer) in reads {
+            if first_read[writer as usize] == read.op && writer != INITIAL {
+                common_keys(registers, writer, keys.iter().copied(), |key| {
+                    let (of, first, second) = next[key as usize];
+                    let to = if first == writer { second } else { first };
+                    if of == reader && to != NO_WRITER {
+                        add(Edge { from: writer, to, reader, key });
+                    }
+                });
             }
-            self.keys.clear();
-            self.first.clear();
-            for read in reads {
-                let writer = read.writer();
-                let new = writer.is_some_and(|w| self.read_by[w as usize] != reader);
-                self.first.push(new);
-                if let Some(writer) = writer {
-                    self.read_by[writer as usize] = reader;
-                }
+            let (of, first, _) = next[read.key as usize];
+            if of != reader {
+                next[read.key as usize] = (reader, writer, NO_WRITER);
+                keys.push(read.key);
+            } else if first != writer {
+                next[read.key as usize] = (reader, writer, first);
             }
-            // In reverse order, so that `next` describes the reads after the current one.
-            for (position, read) in reads.iter().enumerate().rev() {
-                let Some(writer) = read.writer() else { continue };
-                if self.first[position] && writer != INITIAL {
-                    self.later_reads(reader, writer, add);
-                }
-                self.note(reader, read.key, writer);
-            }
-        }
-    }
-
-    /// Adds edges from a writer that `reader` has seen to the writers of its later reads, for
-    /// keys that both write.
-    fn later_reads(&self, reader: Node, writer: Node, add: &mut impl FnMut(Edge)) {
-        if self.keys.is_empty() {
-            return;
-        }
-        let writes = self.registers.writes(writer);
-        let mut add_edge = |key: u32| {
-            let next = self.next[key as usize];
-            if next.reader != reader {
-                return;
-            }
-            let to = if next.first == writer { next.second } else { next.first };
-            if to != NO_WRITER {
-                add(Edge { from: writer, to, reader, key });
-            }
-        };
-        if writes.len() <= self.keys.len() {
-            for write in writes {
-                add_edge(write.key);
-            }
-        } else {
-            for key in &self.keys {
-                if self.registers.writes_key(writer, *key) {
-                    add_edge(*key);
-                }
-            }
-        }
-    }
-
-    fn note(&mut self, reader: Node, key: u32, writer: Node) {
-        let next = &mut self.next[key as usize];
-        if next.reader != reader {
-            *next = Next { reader, first: writer, second: NO_WRITER };
-            self.keys.push(key);
-        } else if next.first != writer {
-            (next.first, next.second) = (writer, next.first);
         }
     }
 }
 
 /// Infers the edges of read atomic. `source` has the writer from which the current transaction
 /// reads each key, and `last_write` the last writer of each key in the current session.
-fn read_atomic(registers: &ReadsFrom<'_>, add: &mut impl FnMut(Edge)) {
+fn read_atomic(
+    registers: &ReadsFrom<'_>,
+    readers: impl Iterator<Item = Node>,
+    add: &mut impl FnMut(Edge),
+) {
     let mut source = vec![(NO_WRITER, NO_WRITER); registers.keys()];
     let mut last_write = vec![(u32::MAX, NO_WRITER); registers.keys()];
     let mut read_by = vec![NO_WRITER; registers.len()];
-    for reader in 1..registers.len() as Node {
+    for reader in readers {
         let session = registers.session(reader);
         let reads = registers.reads(reader);
         for read in reads {
@@ -176,21 +145,12 @@ fn read_atomic(registers: &ReadsFrom<'_>, add: &mut impl FnMut(Edge)) {
             if seen == INITIAL || std::mem::replace(&mut read_by[seen as usize], reader) == reader {
                 continue;
             }
-            let mut add_edge = |key: u32| {
+            common_keys(registers, seen, reads.iter().map(|read| read.key), |key| {
                 let (of, to) = source[key as usize];
                 if of == reader && to != seen {
                     add(Edge { from: seen, to, reader, key });
                 }
-            };
-            let writes = registers.writes(seen);
-            if writes.len() <= reads.len() {
-                for write in writes {
-                    add_edge(write.key);
-                }
-            } else {
-                let common = reads.iter().filter(|read| registers.writes_key(seen, read.key));
-                common.for_each(|read| add_edge(read.key));
-            }
+            });
         }
         for write in registers.writes(reader) {
             last_write[write.key as usize] = (session, reader);
