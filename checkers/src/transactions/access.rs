@@ -19,15 +19,10 @@ pub(super) struct Access {
 }
 
 /// All accesses, grouped by key.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Accesses(Grouped<Access>);
 
 impl Accesses {
-    /// Returns an empty index without keys.
-    pub(super) fn empty() -> Accesses {
-        Accesses(Grouped::new(0, std::iter::empty))
-    }
-
     /// Groups the accesses of a table by key, in O(micro-operations + keys).
     pub(super) fn of(table: &Table) -> Accesses {
         let ops = table.all_ops();

@@ -139,10 +139,7 @@ fn shows(report: &CheckerReport, kind: AnomalyKind) -> bool {
 
 /// Returns the position of each transaction in an order that the history records in `field`.
 fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<i64>>, String> {
-    let of = |at: OpIndex| {
-        let extra = history.event(at).extra.as_deref().unwrap_or_default();
-        extra.iter().find(|(name, _)| name.as_str() == field)?.1.as_int()
-    };
+    let of = |at: OpIndex| history.event(at).field(field)?.as_int();
     let ranks: Vec<_> = table.txns().iter().map(|txn| txn.complete.and_then(of)).collect();
     ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
         format!("No transaction has a field `{field}` with an integer, so their order is unknown.")

@@ -114,11 +114,8 @@ pub(super) fn as_registers(table: &Table) -> Table {
                 }
                 Action::Delete => {
                     deleted += 1;
-                    push(
-                        op.key,
-                        &Value::list([Value::str("deleted"), Value::Int(deleted)]),
-                        Action::Write,
-                    );
+                    let tombstone = Value::list([Value::str("deleted"), Value::Int(deleted)]);
+                    push(op.key, &tombstone, Action::Write);
                 }
                 Action::Read(value) if value != ValueId::NIL => {
                     push(op.key, table.value(value), Action::Read);
@@ -137,9 +134,8 @@ pub(super) fn as_registers(table: &Table) -> Table {
 
 /// Infers versions and dependencies from all rows, until `stop`.
 pub(super) fn infer(table: &Table, wfr_keys: bool, stop: &Stop<'_>) -> Universe {
-    let ok = table.txns().iter().map(|txn| txn.outcome == Outcome::Ok);
     let mut universe = Universe {
-        committed: Committed::from_flags(ok.collect()),
+        committed: Committed::certain(table),
         findings: Findings::default(),
         edges: Edges::between(table.len()),
         facts: VersionFacts::new(table.keys()),

@@ -18,10 +18,8 @@ impl Committed {
     /// unknown outcome are recorded: then it takes one more pass for each link of a chain of
     /// them.
     pub(super) fn of(table: &Table, accesses: &Accesses, scratch: &mut Scratch) -> Committed {
-        let rows = table.txns().iter();
-        let mut committed = Committed(rows.map(|txn| txn.outcome == Outcome::Ok).collect());
-        let unsure = table.txns().iter().any(|txn| txn.outcome == Outcome::Info);
-        let mut again = unsure;
+        let mut committed = Committed::certain(table);
+        let mut again = table.txns().iter().any(|txn| txn.outcome == Outcome::Info);
         while again {
             again = false;
             for at in 0..table.keys() as u32 {
@@ -32,9 +30,9 @@ impl Committed {
         committed
     }
 
-    /// Returns a set with the given members.
-    pub(super) fn from_flags(flags: Vec<bool>) -> Committed {
-        Committed(flags)
+    /// Returns the transactions that are known to have committed.
+    pub(super) fn certain(table: &Table) -> Committed {
+        Committed(table.txns().iter().map(|txn| txn.outcome == Outcome::Ok).collect())
     }
 
     pub(super) fn add(&mut self, txn: u32) {

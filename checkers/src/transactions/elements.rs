@@ -29,16 +29,11 @@ pub(super) fn as_registers(lists: &Table) -> Option<Table> {
     for id in lists.ids() {
         registers.begin_like(lists, id);
         for op in lists.ops(id) {
-            let seen = match op.action {
-                Action::Append(element) => {
-                    let (key, value) = register(&mut registers, lists, op.key, element);
-                    registers.push(key, Action::Write(value));
-                    continue;
-                }
-                Action::ReadList(list) => lists.list(list),
-                Action::Read(_) => &[],
-                _ => continue,
-            };
+            if let Action::Append(element) = op.action {
+                let (key, value) = register(&mut registers, lists, op.key, element);
+                registers.push(key, Action::Write(value));
+            }
+            let Some(seen) = lists.list_read(op.action) else { continue };
             let seen: BTreeSet<&ValueId> = seen.iter().collect();
             let all = &elements[op.key.0 as usize];
             reads += all.len();

@@ -12,7 +12,6 @@ const REPORTED_MAX: u64 = 16;
 /// One anomaly.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Finding {
-    pub(super) kind: AnomalyKind,
     /// A sentence that describes what happened.
     pub(super) text: String,
     /// The transactions that take part in the anomaly.
@@ -40,12 +39,24 @@ pub(super) struct WrongRead<'a> {
     pub(super) reader: u32,
 }
 
+impl WrongRead<'_> {
+    fn finding(self, writer: Option<u32>, rest: &str) -> Finding {
+        let WrongRead { table, key, value, reader } = self;
+        let (who, what) = (table.describe(reader), table.value_text(value));
+        Finding {
+            text: format!("{who} read {what} from {}{rest}.", table.key_text(key)),
+            txns: [reader].into_iter().chain(writer).collect(),
+            evidence: evidence(table, key, &[("value", value)]),
+        }
+    }
+}
+
 /// All anomalies found.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// The reported anomalies, each with the kinds that it counts as: it violates all models that
-    /// forbid one of them.
-    pub(super) list: Vec<(Finding, KindSet)>,
+    /// The reported anomalies, each with its kind and the kinds that it counts as: it violates all
+    /// models that forbid one of those.
+    pub(super) list: Vec<(AnomalyKind, KindSet, Finding)>,
     /// The kinds that all anomalies count as, reported or not.
     pub(super) kinds: KindSet,
     /// The number of anomalies of each kind, reported or not.
@@ -72,7 +83,7 @@ impl Findings {
         let count = self.counts.entry(kind).or_default();
         *count += 1;
         if *count <= REPORTED_MAX || self.kinds.or(counts_as) != self.kinds {
-            self.list.push((describe(), counts_as));
+            self.list.push((kind, counts_as, describe()));
         }
         self.kinds = self.kinds.or(counts_as);
     }
@@ -86,18 +97,21 @@ impl Findings {
         writer: Option<u32>,
         rest: impl FnOnce() -> String,
     ) {
-        let WrongRead { table, key, value, reader } = shown;
-        self.add(kind, || Finding {
-            kind,
-            text: format!(
-                "{} read {} from {}{}.",
-                table.describe(reader),
-                table.value_text(value),
-                table.key_text(key),
-                rest()
-            ),
-            txns: [reader].into_iter().chain(writer).collect(),
-            evidence: evidence(table, key, &[("value", value)]),
+        self.add(kind, || shown.finding(writer, &rest()));
+    }
+
+    /// Counts a read that did not return the value `expected` from an earlier read or, if `own`,
+    /// from an earlier write of its transaction. `but` puts that value into words.
+    pub(super) fn add_internal(
+        &mut self,
+        shown: WrongRead<'_>,
+        (expected, own): (ValueId, bool),
+        but: impl FnOnce(String) -> String,
+    ) {
+        let WrongRead { table, key, value, .. } = shown;
+        self.add_as(AnomalyKind::Internal, internal(own), || Finding {
+            evidence: evidence(table, key, &[("expected", expected), ("value", value)]),
+            ..shown.finding(None, &format!(", but {}", but(table.value_text(expected))))
         });
     }
 
@@ -113,8 +127,7 @@ impl Findings {
     ) {
         updates.sort_unstable();
         for same in updates.chunk_by(|a, b| a.0 == b.0).filter(|same| same.len() > 1) {
-            let kind = AnomalyKind::LostUpdate;
-            self.add(kind, || {
+            self.add(AnomalyKind::LostUpdate, || {
                 let (version, value) = name(same[0].0);
                 let (both, lost) = match same.len() {
                     2 => ("both".to_owned(), "one of the updates is".to_owned()),
@@ -125,7 +138,6 @@ impl Findings {
                 let mut evidence = evidence(table, key, &[]);
                 evidence.insert("value".into(), value);
                 Finding {
-                    kind,
                     text: format!(
                         "{} and {} {both} read {version} from {} and updated it, so {lost} lost.",
                         table.describe(same[0].1),

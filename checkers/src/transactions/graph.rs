@@ -121,6 +121,11 @@ impl<'a> RangeTree<'a> {
     pub(super) fn over(targets: &'a [u32]) -> RangeTree<'a> {
         RangeTree { targets, tree: None }
     }
+
+    /// Returns a node of the tree whose joints follow the node `base`.
+    fn node(&self, base: u32, at: usize) -> u32 {
+        at.checked_sub(self.targets.len()).map_or(base + at as u32, |at| self.targets[at])
+    }
 }
 
 impl Edges {
@@ -142,6 +147,12 @@ impl Edges {
         if source != target {
             self.list.push((source, Arc::new(target, why)));
         }
+    }
+
+    /// Adds edges from `source` to all targets except itself. They must be in ascending order.
+    pub(super) fn push_all(&mut self, source: u32, tree: &mut RangeTree<'_>, why: DependencyKind) {
+        let (all, own) = (0..tree.targets.len(), tree.targets.binary_search(&source).ok());
+        self.push_range(source, tree, all, own, why);
     }
 
     /// Adds edges from `source` to the targets in `range`, except to itself. Takes O(log n) edges
@@ -181,8 +192,7 @@ impl Edges {
         }
         let count = tree_over.targets.len();
         let tree = self.tree(tree_over);
-        let node =
-            |at: usize| if at < count { tree + at as u32 } else { tree_over.targets[at - count] };
+        let node = |at: usize| tree_over.node(tree, at);
         let (mut low, mut high) = (range.start + count, range.end + count);
         while low < high {
             if low % 2 == 1 {
@@ -208,15 +218,9 @@ impl Edges {
         let count = tree_over.targets.len();
         let tree = self.nodes - 1;
         self.nodes += count as u32 - 1;
-        for at in 1..count {
-            for child in [2 * at, 2 * at + 1] {
-                let target = if child < count {
-                    tree + child as u32
-                } else {
-                    tree_over.targets[child - count]
-                };
-                self.list.push((tree + at as u32, Arc::new(target, DependencyKind::Link)));
-            }
+        for child in 2..2 * count {
+            let target = tree_over.node(tree, child);
+            self.push(tree_over.node(tree, child / 2), target, DependencyKind::Link);
         }
         tree_over.tree = Some(tree);
         tree

@@ -75,7 +75,7 @@ pub(super) fn infer(table: &Table, stop: &Stop<'_>) -> Lists {
     let mut scratch = Scratch::new(table.values());
     let committed = Committed::of(table, &accesses, &mut scratch);
     let mut lists = Lists {
-        accesses: Accesses::empty(),
+        accesses: Accesses::default(),
         committed,
         findings: Findings::default(),
         edges: Edges::between(table.len()),
@@ -189,8 +189,7 @@ impl Key<'_> {
         // edges, whose number would otherwise be quadratic.
         let mut tree = RangeTree::over(&unread);
         if let Some(last) = last {
-            let own = unread.binary_search(&last).ok();
-            lists.edges.push_range(last, &mut tree, 0..unread.len(), own, DependencyKind::Ww);
+            lists.edges.push_all(last, &mut tree, DependencyKind::Ww);
         }
         for run in Accesses::runs(self.accesses) {
             let reader = run[0].txn;
@@ -200,7 +199,7 @@ impl Key<'_> {
             // The length of the previous read: reading the same version again adds nothing.
             let mut before: Option<usize> = None;
             for access in run {
-                let Some(whole) = self.list(access.action) else { continue };
+                let Some(whole) = self.table.list_read(access.action) else { continue };
                 let elements = self.by_others(reader, whole, scratch);
                 if let Some(element) = elements.last()
                     && let Some(writer) = self.writer(scratch.entry(*element).writer)
@@ -219,11 +218,7 @@ impl Key<'_> {
                 }
                 before = Some(elements.len());
                 match next[elements.len()] {
-                    NONE => {
-                        let own = unread.binary_search(&reader).ok();
-                        let all = 0..unread.len();
-                        lists.edges.push_range(reader, &mut tree, all, own, DependencyKind::Rw);
-                    }
+                    NONE => lists.edges.push_all(reader, &mut tree, DependencyKind::Rw),
                     writer => lists.edges.push(reader, writer, DependencyKind::Rw),
                 }
             }
@@ -278,15 +273,6 @@ impl Key<'_> {
         };
         let own = elements.iter().rev().take_while(is_own).count();
         &elements[..elements.len() - own]
-    }
-
-    /// Returns the elements that a micro-operation read. A missing list is empty.
-    fn list(&self, action: Action) -> Option<&[ValueId]> {
-        match action {
-            Action::ReadList(list) => Some(self.table.list(list)),
-            Action::Read(ValueId::NIL) => Some(&[]),
-            _ => None,
-        }
     }
 
     /// Returns whether a read is a prefix of the version order.

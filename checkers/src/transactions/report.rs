@@ -11,12 +11,12 @@ use super::graph::{DependencyKind, Edges};
 use super::kind::{AnomalyKind, KindSet};
 use super::options::{CHECKER, IfOrderUnknown, Options, Workload};
 use super::order::{self, Intervals};
-use super::step::Step;
+use super::reason::Reason;
 use super::stop::Stop;
 use super::table::Table;
 use super::verdicts::{self, ModelVerdicts};
 use super::version_order::{VersionFacts, VersionOrderSearch, needs_order};
-use crate::evidence::{self, Evidence};
+use crate::evidence::{self, Evidence, Step};
 use crate::figures::Figures;
 use crate::models::{Boundary, Family, Model};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -47,7 +47,7 @@ pub(super) struct Inference<'a> {
     pub(super) committed: &'a Committed,
     pub(super) findings: &'a Findings,
     /// Finds the evidence for a dependency.
-    pub(super) explain: &'a dyn Fn(u32, u32, DependencyKind) -> Option<Step>,
+    pub(super) explain: &'a dyn Fn(u32, u32, DependencyKind) -> Option<Reason>,
     pub(super) unknown_order: UnknownOrder,
     /// Returns what is known about versions. Called only if something is open.
     pub(super) facts: &'a dyn Fn() -> &'a VersionFacts,
@@ -158,11 +158,11 @@ impl Report<'_, '_> {
         let forbidden = self.options.forbidden();
         let named = self.options.named_kinds();
         let list = self.inference.findings.list.iter();
-        let findings = list.filter(|(finding, counts_as)| {
-            named.contains(finding.kind) || !forbidden.and(*counts_as).is_empty()
+        let findings = list.filter(|(kind, counts_as, _)| {
+            named.contains(*kind) || !forbidden.and(*counts_as).is_empty()
         });
         let mut anomalies: Vec<Anomaly> = findings
-            .map(|(f, _)| self.anomaly(f.kind, f.text.clone(), &f.txns, f.evidence()))
+            .map(|(kind, _, f)| self.anomaly(*kind, f.text.clone(), &f.txns, f.evidence()))
             .collect();
         let breaks = |cycle: &&Cycle| {
             let weaker = self.broken_by(cycle);
@@ -228,21 +228,7 @@ impl Report<'_, '_> {
     /// Returns the models that a cycle violates by their definition, beyond those that forbid its
     /// kind.
     fn broken_by(&self, cycle: &Cycle) -> Vec<Model> {
-        let mut broken = verdicts::broken_by(cycle);
-        if let Some(misses) = verdicts::missing_reader(cycle) {
-            let count = cycle.txns.len();
-            let (before, next) = ((misses + count - 1) % count, (misses + 1) % count);
-            let step = |a: usize, b: usize| {
-                self.step(cycle.txns[a], cycle.txns[b], cycle.dependencies[a]).ops
-            };
-            if let (Some((_, saw)), Some((missed, _))) = (step(before, misses), step(misses, next))
-                && saw < missed
-            {
-                broken.push(Model::MonotonicView);
-                broken.extend((count == 2).then_some(Model::MonotonicAtomicView));
-            }
-        }
-        broken
+        verdicts::broken_by(cycle, |at| Some(self.reason(cycle, at)?.ops))
     }
 
     /// Decides what reads leave open. Returns violations of the requested models.
@@ -300,6 +286,9 @@ impl Report<'_, '_> {
         };
         let open = |model: &&Model| matters(model) && holds.of(**model) == Valid::Unknown;
         let model = requested.iter().find(open)?;
+        if self.stop.has_stopped() {
+            return self.undecided();
+        }
         Some(holds.open.get(model).cloned().unwrap_or_else(|| {
             format!(
                 "Undecided whether the history is {model}: no violation was found, but it is not \
@@ -383,24 +372,21 @@ impl Report<'_, '_> {
     }
 
     fn cycle(&self, cycle: &Cycle) -> Anomaly {
-        let count = cycle.txns.len();
+        let places = 0..cycle.txns.len();
+        let name = |at: usize| format!("T{}", at % cycle.txns.len() + 1);
+        let who = |at| format!("{} = {}", name(at), self.table.describe(cycle.txns[at]));
+        let who: Vec<String> = places.clone().map(who).collect();
         let (mut words, mut steps) = (Vec::new(), Vec::new());
-        let mut text = String::from("Let ");
-        for (at, txn) in cycle.txns.iter().enumerate() {
-            let end = if at + 1 == count { ". Then " } else { "; " };
-            text.extend([&format!("T{} = ", at + 1), &self.table.describe(*txn), end]);
+        for at in places {
+            let (a, b) = (name(at), name(at + 1));
+            let mut step = self.step(cycle, at);
+            step.text = step.text.replace("{a}", &a).replace("{b}", &b);
+            words.push(format!("{a} comes before {b}, because {}", step.text));
+            steps.push(step);
         }
-        for (at, why) in cycle.dependencies.iter().enumerate() {
-            let (a, b) = (cycle.txns[at], cycle.txns[(at + 1) % count]);
-            let step = self.step(a, b, *why);
-            let (a, b) = (format!("T{}", at + 1), format!("T{}", (at + 1) % count + 1));
-            words.push(format!("{a} comes before {b}, because {}", step.description(&a, &b)));
-            steps.push(step.shown(self.table, &a, &b));
-        }
-        if let Some(last) = words.pop() {
-            text.push_str(&words.join("; "));
-            text.extend(["; but ", &last, ". This is a contradiction."]);
-        }
+        let last = words.pop().unwrap_or_default();
+        let (who, words) = (who.join("; "), words.join("; "));
+        let text = format!("Let {who}. Then {words}; but {last}. This is a contradiction.");
         let ids: Vec<Option<u32>> =
             cycle.txns.iter().chain(&cycle.txns[..1]).map(|txn| self.table.event(*txn)).collect();
         let shown = evidence::Cycle { cycle: ids, names: Vec::new(), steps };
@@ -408,18 +394,33 @@ impl Report<'_, '_> {
         self.anomaly(cycle.kind, text, &cycle.txns, evidence)
     }
 
-    fn step(&self, a: u32, b: u32, why: DependencyKind) -> Step {
-        let known = match why {
+    /// Finds the evidence for a data dependency of a cycle.
+    fn reason(&self, cycle: &Cycle, at: usize) -> Option<Reason> {
+        let next = cycle.txns[(at + 1) % cycle.txns.len()];
+        (self.inference.explain)(cycle.txns[at], next, cycle.dependencies[at])
+    }
+
+    /// Describes a step of a cycle, with `{a}` and `{b}` in place of its transactions.
+    fn step(&self, cycle: &Cycle, at: usize) -> Step {
+        let why = cycle.dependencies[at];
+        let step = |text: String| Step { kind: why.name().to_owned(), text, ..Step::default() };
+        match why {
             DependencyKind::Process => {
-                let process = self.table.process(self.table.txns()[a as usize].session);
-                let text = format!("client {process} ran {{a}} before {{b}}");
-                Some(Step::without_key(why, text))
+                let session = self.table.txns()[cycle.txns[at] as usize].session;
+                step(format!("client {} ran {{a}} before {{b}}", self.table.process(session)))
             }
-            DependencyKind::Realtime => {
-                Some(Step::without_key(why, "{a} ended before {b} began".to_owned()))
-            }
-            _ => (self.inference.explain)(a, b, why),
-        };
-        known.unwrap_or_else(|| Step::without_key(why, "{b} depends on {a}".to_owned()))
+            DependencyKind::Realtime => step("{a} ended before {b} began".to_owned()),
+            _ => match self.reason(cycle, at) {
+                Some(Reason { key, ops, before, after, text }) => Step {
+                    key: Some(self.table.key_json(key)),
+                    value: Some(before),
+                    next_value: after,
+                    a_mop: Some(ops.0),
+                    b_mop: Some(ops.1),
+                    ..step(text)
+                },
+                None => step("{b} depends on {a}".to_owned()),
+            },
+        }
     }
 }

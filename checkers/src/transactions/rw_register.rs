@@ -31,7 +31,6 @@ use super::scratch::{NONE, Scratch};
 use super::stop::Stop;
 use super::table::{KeyId, Table, ValueId};
 use key::{Key, Version};
-use versions::Sessions;
 
 pub(super) use explain::explain;
 
@@ -63,7 +62,7 @@ pub(super) fn infer(
     let committed = Committed::of(table, &accesses, &mut scratch);
     let intervals = Intervals::of(table, |txn| committed.contains(txn as u32));
     let mut registers = Registers {
-        accesses: Accesses::empty(),
+        accesses: Accesses::default(),
         committed,
         findings: Findings::default(),
         edges: Edges::between(table.len()),
@@ -73,11 +72,10 @@ pub(super) fn infer(
         every_read: options.if_order_unknown == IfOrderUnknown::Search,
     };
     registers.edges.reserve(2 * table.all_ops().len());
-    let mut sessions = Sessions::new(table.sessions());
     for at in (0..table.keys() as u32).take_while(|_| !stop.now()) {
         let accesses = accesses.of_key(KeyId(at));
         scratch.next_key();
-        check_key(table, KeyId(at), accesses, &mut registers, &mut scratch, &mut sessions);
+        check_key(table, KeyId(at), accesses, &mut registers, &mut scratch);
         registers.edges.end_key();
     }
     registers.accesses = accesses;
@@ -91,7 +89,6 @@ fn check_key(
     accesses: &[Access],
     registers: &mut Registers,
     scratch: &mut Scratch,
-    sessions: &mut Sessions,
 ) {
     scratch.entry(ValueId::NIL).place = 0;
     let intermediate = match Accesses::find_writers(table, accesses, scratch) {
@@ -109,10 +106,10 @@ fn check_key(
     for run in Accesses::runs(accesses) {
         if registers.committed.contains(run[0].txn) {
             key.visit(run, registers, scratch);
-            reads::check(&key, run, registers, scratch);
+            reads::check(&key, run, &mut registers.findings, scratch);
         }
     }
-    reads::lost_updates(&key, registers);
-    let order = versions::order(&key, registers, sessions);
+    reads::lost_updates(&key, &mut registers.findings);
+    let order = versions::order(&key, registers);
     link::connect(&key, &order, registers);
 }

@@ -6,6 +6,7 @@
 //! transaction 28.
 
 use super::Interner;
+use crate::grouped::Grouped;
 use crate::history::OpIndex;
 use crate::value::Value;
 use hashbrown::HashMap;
@@ -105,12 +106,9 @@ pub struct Table {
     ops: Vec<MicroOp>,
     keys: Interner,
     values: Interner,
-    /// The index of each list's first element, followed by the number of elements.
-    list_starts: Vec<u32>,
-    elements: Vec<ValueId>,
-    /// The index of the first row of each read by predicate, followed by the number of rows.
-    row_starts: Vec<u32>,
-    rows: Vec<(KeyId, ValueId)>,
+    /// The elements of each list that was read, and the rows of each read by predicate.
+    lists: Grouped<ValueId>,
+    rows: Grouped<(KeyId, ValueId)>,
     /// The process of each session.
     sessions: Vec<u64>,
     by_process: HashMap<u64, Session, FxBuildHasher>,
@@ -132,10 +130,8 @@ impl Table {
             ops: Vec::new(),
             keys: Interner::default(),
             values,
-            list_starts: vec![0],
-            elements: Vec::new(),
-            row_starts: vec![0],
-            rows: Vec::new(),
+            lists: Grouped::default(),
+            rows: Grouped::default(),
             sessions: Vec::new(),
             by_process: HashMap::default(),
         }
@@ -185,19 +181,21 @@ impl Table {
 
     /// Returns the elements of a list that was read.
     pub fn list(&self, id: ListId) -> &[ValueId] {
-        let at = id.0 as usize;
-        &self.elements[self.list_starts[at] as usize..self.list_starts[at + 1] as usize]
+        self.lists.of(id.0)
+    }
+
+    /// Returns the elements that a read of a list returned. A missing list is empty.
+    pub(super) fn list_read(&self, action: Action) -> Option<&[ValueId]> {
+        match action {
+            Action::ReadList(list) => Some(self.list(list)),
+            Action::Read(ValueId::NIL) => Some(&[]),
+            _ => None,
+        }
     }
 
     /// Returns the rows that a read by predicate returned.
     pub fn rows(&self, id: RowsId) -> &[(KeyId, ValueId)] {
-        let at = id.0 as usize;
-        &self.rows[self.row_starts[at] as usize..self.row_starts[at + 1] as usize]
-    }
-
-    /// Returns the number of lists that were read.
-    pub fn lists(&self) -> usize {
-        self.list_starts.len() - 1
+        self.rows.of(id.0)
     }
 
     /// Returns the number of keys.
@@ -282,12 +280,8 @@ impl Table {
 
     /// Adds a list that was read, for [`Action::ReadList`].
     pub fn add_list<'v>(&mut self, elements: impl IntoIterator<Item = &'v Value>) -> ListId {
-        for element in elements {
-            let id = ValueId(self.values.number(element));
-            self.elements.push(id);
-        }
-        self.list_starts.push(self.elements.len() as u32);
-        ListId(self.list_starts.len() as u32 - 2)
+        let ids = elements.into_iter().map(|element| ValueId(self.values.number(element)));
+        ListId(self.lists.push(ids))
     }
 
     /// Appends the content of another table.
@@ -297,8 +291,8 @@ impl Table {
         let values: Vec<ValueId> =
             other.values.values().map(|value| self.value_id(value)).collect();
         let value = |id: ValueId| values[id.0 as usize];
-        let (ops, lists) = (self.ops.len() as u32, self.lists() as u32);
-        let (elements, rows) = (self.elements.len() as u32, self.row_starts.len() as u32 - 1);
+        let ops = self.ops.len() as u32;
+        let (lists, rows) = (self.lists.count() as u32, self.rows.count() as u32);
         self.txns.extend(other.txns.iter().map(|txn| Txn {
             session: sessions[txn.session.0 as usize],
             start: txn.start + ops,
@@ -309,20 +303,20 @@ impl Table {
             action: match op.action {
                 Action::Read(id) => Action::Read(value(id)),
                 Action::ReadList(list) => Action::ReadList(ListId(list.0 + lists)),
-                Action::ReadUnknown => Action::ReadUnknown,
                 Action::Write(id) => Action::Write(value(id)),
                 Action::Append(id) => Action::Append(value(id)),
                 Action::Init(id) => Action::Init(value(id)),
                 Action::Insert(id) => Action::Insert(value(id)),
-                Action::Delete => Action::Delete,
+                Action::ReadUnknown | Action::Delete => op.action,
                 Action::ReadWhere(id) => Action::ReadWhere(RowsId(id.0 + rows)),
             },
         }));
-        self.elements.extend(other.elements.iter().map(|element| value(*element)));
-        self.list_starts.extend(other.list_starts[1..].iter().map(|end| end + elements));
-        let (end, found) = (self.rows.len() as u32, other.rows.iter());
-        self.rows.extend(found.map(|(key, id)| (keys[key.0 as usize], value(*id))));
-        self.row_starts.extend(other.row_starts[1..].iter().map(|at| at + end));
+        for list in other.lists.groups() {
+            self.lists.push(list.iter().copied().map(value));
+        }
+        for rows in other.rows.groups() {
+            self.rows.push(rows.iter().map(|(key, id)| (keys[key.0 as usize], value(*id))));
+        }
     }
 
     /// Splits each transaction into one for each of its micro-operations.
@@ -345,9 +339,7 @@ impl Table {
 
     /// Adds the result of a read by predicate, for [`Action::ReadWhere`].
     pub fn add_rows(&mut self, rows: impl IntoIterator<Item = (KeyId, ValueId)>) -> RowsId {
-        self.rows.extend(rows);
-        self.row_starts.push(self.rows.len() as u32);
-        RowsId(self.row_starts.len() as u32 - 2)
+        RowsId(self.rows.push(rows))
     }
 
     /// Returns whether `more` further entries may exceed the range of 32-bit indexes.
@@ -357,7 +349,7 @@ impl Table {
 
     /// Returns the lengths of the arrays that can grow beyond that range.
     fn sizes(&self) -> [usize; 4] {
-        [self.ops.len(), self.elements.len(), self.values.len(), self.rows.len()]
+        [self.ops.len(), self.lists.items().len(), self.values.len(), self.rows.items().len()]
     }
 }
 

@@ -13,7 +13,7 @@ const ENDING: usize = 3;
 const OPS_MAX: usize = 12;
 
 /// Formats a value, such as `x` or `7`. Strings are quoted only if necessary.
-pub(super) fn value(value: &Value) -> String {
+fn value(value: &Value) -> String {
     match value.as_str() {
         Some(text) if text.len() <= 40 && !text.is_empty() && text.chars().all(plain) => {
             text.to_owned()
@@ -41,6 +41,10 @@ pub(super) fn predicate_of(key: &Value) -> &Value {
 impl Table {
     pub(super) fn key_text(&self, key: KeyId) -> String {
         value(self.key(key))
+    }
+
+    pub(super) fn predicate_text(&self, key: KeyId) -> String {
+        value(predicate_of(self.key(key)))
     }
 
     pub(super) fn value_text(&self, id: ValueId) -> String {
@@ -86,7 +90,7 @@ impl Table {
     /// Formats a micro-operation, such as `r x [1 2]`, `w x 3` or `append x 3`.
     pub(super) fn op_text(&self, key: KeyId, action: Action) -> String {
         let key = match action {
-            Action::ReadWhere(_) => value(predicate_of(self.key(key))),
+            Action::ReadWhere(_) => self.predicate_text(key),
             _ => self.key_text(key),
         };
         match action {

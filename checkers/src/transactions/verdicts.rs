@@ -139,6 +139,7 @@ impl ModelVerdicts {
             if !self.leaves_open(model)
                 || (isolation::needs_real_time(model) && !real_time)
                 || !(whole || is_requested)
+                || stop.now()
             {
                 continue;
             }
@@ -174,46 +175,37 @@ impl ModelVerdicts {
 /// Returns the models that a cycle violates by their definition, beyond those that forbid its
 /// kind. Cerone, Bernardi and Gotsman define them by which transactions are visible to which (*A
 /// Framework for Transactional Consistency Models with Atomic Visibility*, CONCUR 2015); Cerone,
-/// Gotsman and Yang by cycles (*Algebraic Laws for Weak Consistency*, CONCUR 2017).
-pub(super) fn broken_by(cycle: &Cycle) -> Vec<Model> {
-    let is = |wanted: DependencyKind| move |why: &&DependencyKind| **why == wanted;
-    let plain = cycle
-        .dependencies
-        .iter()
-        .all(|why| matches!(why, DependencyKind::Wr | DependencyKind::Ww | DependencyKind::Rw));
-    let anti = cycle.dependencies.iter().filter(is(DependencyKind::Rw)).count();
-    if !plain || anti == 0 {
+/// Gotsman and Yang by cycles (*Algebraic Laws for Weak Consistency*, CONCUR 2017). `ops` returns
+/// the positions of the micro-operations that show a step of the cycle.
+pub(super) fn broken_by(
+    cycle: &Cycle,
+    ops: impl Fn(usize) -> Option<(usize, usize)>,
+) -> Vec<Model> {
+    use DependencyKind::{Rw, Wr, Ww};
+    let (whys, count) = (&cycle.dependencies, cycle.dependencies.len());
+    let before = |at: usize| (at + count - 1) % count;
+    let misses: Vec<usize> = (0..count).filter(|at| whys[*at] == Rw).collect();
+    // All these models are about transactions that saw one transaction and missed another.
+    if misses.is_empty()
+        || misses.iter().any(|at| whys[before(*at)] != Wr)
+        || !whys.iter().all(|why| matches!(why, Wr | Ww | Rw))
+    {
         return Vec::new();
     }
-    let mut broken = Vec::new();
-    let before = |at: usize| {
-        cycle.dependencies[(at + cycle.dependencies.len() - 1) % cycle.dependencies.len()]
-    };
-    let mut places = cycle.dependencies.iter().enumerate();
-    if places.all(|(at, why)| *why != DependencyKind::Rw || before(at) == DependencyKind::Wr) {
-        broken.push(Model::Prefix);
-    }
-    let reads = cycle.dependencies.iter().filter(is(DependencyKind::Wr)).count();
-    if anti == 1 && reads + 1 == cycle.dependencies.len() {
+    let mut broken = vec![Model::Prefix];
+    let [miss] = misses[..] else { return broken };
+    // A transaction that was read from directly is visible; one that is further away need not be.
+    let is_direct = count == 2;
+    if !whys.contains(&Ww) {
         broken.push(Model::CausalCerone);
-        // A transaction that was read from directly is visible; one that is further away need not
-        // be.
-        if reads == 1 {
-            broken.push(Model::ReadAtomic);
-        }
+        broken.extend(is_direct.then_some(Model::ReadAtomic));
+    }
+    // In Adya's `G-monotonic`, the transaction first saw and then missed.
+    if let (Some((_, saw)), Some((missed, _))) = (ops(before(miss)), ops(miss))
+        && saw < missed
+    {
+        broken.push(Model::MonotonicView);
+        broken.extend(is_direct.then_some(Model::MonotonicAtomicView));
     }
     broken
-}
-
-/// Returns the position of the transaction that saw one transaction and missed another, if the
-/// cycle has exactly one anti-dependency and consists of data dependencies. Adya's `G-monotonic`
-/// is such a cycle in which the transaction first saw and then missed.
-pub(super) fn missing_reader(cycle: &Cycle) -> Option<usize> {
-    let is_rw = |why: &DependencyKind| *why == DependencyKind::Rw;
-    let misses = cycle.dependencies.iter().position(is_rw)?;
-    let count = cycle.dependencies.len();
-    let saw = cycle.dependencies[(misses + count - 1) % count] == DependencyKind::Wr;
-    let others = cycle.dependencies.iter().enumerate().filter(|(at, _)| *at != misses);
-    let data = |why| matches!(why, DependencyKind::Wr | DependencyKind::Ww);
-    (saw && others.map(|(_, why)| *why).all(data)).then_some(misses)
 }

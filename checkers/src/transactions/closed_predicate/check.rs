@@ -2,10 +2,9 @@
 
 use super::observations::{Expected, Observation};
 use super::{State, Universe, written};
-use crate::transactions::finding::{Finding, Findings, WrongRead, evidence, internal};
+use crate::transactions::finding::{Finding, Findings, WrongRead, evidence};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
-use crate::transactions::text;
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -21,7 +20,7 @@ impl Universe {
             if let Some(state) = written(op.action) {
                 let before = known.insert(op.key, (state, true));
                 if let (Action::Insert(_), Some((Some(_), true))) = (op.action, before) {
-                    self.facts.inserts_over_a_row();
+                    self.facts.inserted_over = true;
                 }
             }
             match op.action {
@@ -124,11 +123,10 @@ impl Universe {
     ) {
         let kind = by.map_or(AnomalyKind::PredicateReadMiss, |(kind, _)| kind);
         self.findings.add(kind, || {
-            let predicate = text::value(text::predicate_of(table.key(predicate)));
+            let predicate = table.predicate_text(predicate);
             let mut evidence = evidence(table, key, &[]);
             evidence.insert("predicate".into(), json!(predicate));
             Finding {
-                kind,
                 text: format!(
                     "{} read by predicate {predicate} and {}.",
                     table.describe(txn),
@@ -151,17 +149,7 @@ fn report_internal(
     (expected, state): (State, State),
     own: bool,
 ) {
-    let (expected, value) = (expected.unwrap_or(ValueId::NIL), state.unwrap_or(ValueId::NIL));
-    findings.add_as(AnomalyKind::Internal, internal(own), || Finding {
-        kind: AnomalyKind::Internal,
-        text: format!(
-            "{} read {} from {}, but its own earlier reads and writes imply {}.",
-            table.describe(txn),
-            table.value_text(value),
-            table.key_text(key),
-            table.value_text(expected),
-        ),
-        txns: vec![txn],
-        evidence: evidence(table, key, &[("expected", expected), ("value", value)]),
-    });
+    let shown = WrongRead { table, key, value: state.unwrap_or(ValueId::NIL), reader: txn };
+    let but = |expected| format!("its own earlier reads and writes imply {expected}");
+    findings.add_internal(shown, (expected.unwrap_or(ValueId::NIL), own), but);
 }

@@ -3,9 +3,8 @@
 use super::observations::{Expected, Observation};
 use super::{RowWrite, Universe};
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::step::Step;
+use crate::transactions::reason::Reason;
 use crate::transactions::table::{Action, KeyId, Table, TxnId};
-use crate::transactions::text;
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
 use serde_json::{Value as Json, json};
 
@@ -16,9 +15,8 @@ pub(in crate::transactions) fn explain(
     a: u32,
     b: u32,
     why: DependencyKind,
-) -> Option<Step> {
-    let (reader, other) =
-        if matches!(why, DependencyKind::Rw | DependencyKind::Rwp) { (a, b) } else { (b, a) };
+) -> Option<Reason> {
+    let (reader, other) = if why.is_anti() { (a, b) } else { (b, a) };
     let explainer = Explainer { table, universe, reader };
     let by_predicate = why.is_predicate();
     let observations = universe.observations(table, reader).into_iter();
@@ -37,47 +35,33 @@ struct Explainer<'a> {
 }
 
 impl Explainer<'_> {
-    /// Returns the step that explains `why`, if this observation is the reason for it.
-    fn step(&self, observation: &Observation, other: u32, why: DependencyKind) -> Option<Step> {
+    /// Explains the dependency `why`, if this observation is the reason for it.
+    fn step(&self, observation: &Observation, other: u32, why: DependencyKind) -> Option<Reason> {
         let sources = self.universe.sources(self.table, self.reader, observation);
         let [writer] = sources[..] else { return None };
-        let found = (writer != NO_WRITER)
-            .then(|| self.universe.last_write(observation.key, writer))
-            .flatten();
-        let reason = |text: String| Step::of(why, observation.key, text);
-        let before = Some(self.json(observation.key, found));
-        match why {
-            DependencyKind::Wr | DependencyKind::Wrp => {
-                let found = found.filter(|found| found.txn == other)?;
-                let step = reason(self.read_text(observation, found));
-                Some(step.values(before, None).at(found.op, observation.op))
+        let key = observation.key;
+        let write_of = |txn: u32| self.universe.last_write(key, txn);
+        let found = write_of(writer);
+        let (ops, later, text) = if why.is_anti() {
+            let later = write_of(other)?;
+            let updates = self.universe.updates.get(&(key, writer));
+            if writer != NO_WRITER && !updates.is_some_and(|txns| txns.contains(&other)) {
+                return None;
             }
-            DependencyKind::Ww => {
-                let found = found.filter(|found| found.txn == other)?;
-                let left = self.universe.last_write(observation.key, self.reader)?;
-                let (later, earlier) = (
-                    self.write_text("{b}", observation.key, left),
-                    self.write_text("{a}", observation.key, found),
-                );
-                let step = reason(format!("{later} came after {earlier}"));
-                Some(
-                    step.values(before, Some(self.json(observation.key, Some(left))))
-                        .at(found.op, left.op),
-                )
+            ((observation.op, later.op), Some(later), self.missed_text(observation, later))
+        } else {
+            let found = found.filter(|found| found.txn == other)?;
+            if why == DependencyKind::Ww {
+                let left = write_of(self.reader)?;
+                let (later, earlier) =
+                    (self.write_text("{b}", key, left), self.write_text("{a}", key, found));
+                ((found.op, left.op), Some(left), format!("{later} came after {earlier}"))
+            } else {
+                ((found.op, observation.op), None, self.read_text(observation, found))
             }
-            _ => {
-                let later = self.universe.last_write(observation.key, other)?;
-                let updates = self.universe.updates.get(&(observation.key, writer));
-                if writer != NO_WRITER && !updates.is_some_and(|txns| txns.contains(&other)) {
-                    return None;
-                }
-                let step = reason(self.missed_text(observation, later));
-                Some(
-                    step.values(before, Some(self.json(observation.key, Some(later))))
-                        .at(observation.op, later.op),
-                )
-            }
-        }
+        };
+        let after = later.map(|later| self.json(key, Some(later)));
+        Some(Reason { key, ops, before: self.json(key, found), after, text })
     }
 
     fn json(&self, key: KeyId, version: Option<RowWrite>) -> Json {
@@ -110,7 +94,7 @@ impl Explainer<'_> {
         match observation.expected {
             Expected::Not(predicate) => format!(
                 "{{b}} read by predicate {} and did not find {name}, which {write_text} explains",
-                text::value(text::predicate_of(self.table.key(predicate)))
+                self.table.predicate_text(predicate)
             ),
             Expected::State(None) => format!("{{b}} found no {name} after {write_text}"),
             Expected::State(Some(_)) => format!("{{b}} read {write_text}"),
@@ -123,7 +107,7 @@ impl Explainer<'_> {
         match observation.expected {
             Expected::Not(predicate) => format!(
                 "{{a}} read by predicate {} and did not see {write_text}",
-                text::value(text::predicate_of(self.table.key(predicate)))
+                self.table.predicate_text(predicate)
             ),
             Expected::State(None) => format!("{{a}} found no {name} and did not see {write_text}"),
             Expected::State(Some(value)) => format!(

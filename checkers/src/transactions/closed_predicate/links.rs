@@ -19,9 +19,8 @@ impl Universe {
             }
         }
         for ((key, writer), txns) in updates.iter().filter(|(_, txns)| txns.len() > 1) {
-            let row = self.row(*key);
-            let left = row.written.iter().find(|written| written.last && written.txn == *writer);
-            let value = left.map_or(row.initial, |written| written.state).unwrap_or(ValueId::NIL);
+            let left = self.last_write(*key, *writer).map(|written| written.state);
+            let value = left.unwrap_or(self.row(*key).initial).unwrap_or(ValueId::NIL);
             let same = txns.iter().map(|txn| (0, *txn)).collect();
             self.findings.lost_updates(table, *key, same, |_| {
                 (table.value_text(value), table.value_json(value))
@@ -50,9 +49,7 @@ impl Universe {
             }
             let (read, miss) = kind.dependencies();
             let Some(writer) = writer else {
-                let at = key.0 as usize;
-                let own = writers[at].binary_search(&reader).ok();
-                self.edges.push_range(reader, &mut fans[at], 0..writers[at].len(), own, miss);
+                self.edges.push_all(reader, &mut fans[key.0 as usize], miss);
                 continue;
             };
             self.edges.push(writer, reader, read);

@@ -51,14 +51,9 @@ impl Universe {
                         found.binary_search_by_key(row, |found| &found.0).is_err()
                             && !own.contains(row)
                     };
-                    let (wanted, kind) = (Expected::Not(key), ObservationKind::Predicate);
+                    let (expected, kind) = (Expected::Not(key), ObservationKind::Predicate);
                     let out = rows.iter().filter(is_out);
-                    list.extend(out.map(|key| Observation {
-                        op,
-                        key: *key,
-                        expected: wanted,
-                        kind,
-                    }));
+                    list.extend(out.map(|&key| Observation { op, key, expected, kind }));
                 }
                 action => {
                     let new = written(action).is_some() && !own.contains(&key);
@@ -129,7 +124,7 @@ impl Universe {
                     let sources = self.sources(table, txn, &observation);
                     match sources[..] {
                         [] if observation.kind == ObservationKind::Insert => {
-                            self.facts.inserts_over_a_row();
+                            self.facts.inserted_over = true;
                             continue;
                         }
                         [] => {

@@ -4,7 +4,7 @@
 use super::Lists;
 use crate::transactions::access::Accesses;
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, KeyId, ListId, Table, TxnId, ValueId};
+use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind, VersionFacts};
 
 /// Returns everything that the reads of lists show about versions. Takes linear time, like the
@@ -44,11 +44,7 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
             let reader = run[0].txn;
             let mut before = None;
             for access in run {
-                let seen = match access.action {
-                    Action::ReadList(list) => by_others(table, reader, key, list),
-                    Action::Read(ValueId::NIL) => &[],
-                    _ => continue,
-                };
+                let Some(seen) = by_others(table, reader, key, access.action) else { continue };
                 if before.replace(seen.len()) != Some(seen.len()) && order.starts_with(seen) {
                     let writer = left_by[seen.len()];
                     let version = versions[seen.len()]
@@ -67,12 +63,17 @@ pub(super) fn order_of<'t>(table: &'t Table, lists: &Lists, key: KeyId) -> &'t [
 }
 
 /// Returns the elements of a read without the reader's own appends at the end.
-pub(super) fn by_others(table: &Table, reader: u32, key: KeyId, list: ListId) -> &[ValueId] {
+pub(super) fn by_others(
+    table: &Table,
+    reader: u32,
+    key: KeyId,
+    read: Action,
+) -> Option<&[ValueId]> {
     let is_own = |element: &&ValueId| {
         let append = Action::Append(**element);
         table.ops(TxnId(reader)).iter().any(|op| op.key == key && op.action == append)
     };
-    let elements = table.list(list);
+    let elements = table.list_read(read)?;
     let own = elements.iter().rev().take_while(is_own).count();
-    &elements[..elements.len() - own]
+    Some(&elements[..elements.len() - own])
 }

@@ -26,15 +26,6 @@ impl Key<'_> {
         beyond.map(|access| access.txn)
     }
 
-    /// Returns the transaction with the longest read.
-    pub(super) fn reader(&self) -> Option<u32> {
-        self.longest.map(|(reader, _)| reader)
-    }
-
-    pub(super) fn reader_text(&self) -> String {
-        self.reader().map_or_else(|| "nobody".to_owned(), |reader| self.table.describe(reader))
-    }
-
     fn outcome(&self, access: u32) -> Outcome {
         self.table.txns()[self.accesses[access as usize].txn as usize].outcome
     }
@@ -55,7 +46,6 @@ impl Key<'_> {
         let (low, high) = (self.writers[aborted], self.writers[later]);
         let (low, high) = (self.accesses[low as usize].txn, self.accesses[high as usize].txn);
         lists.findings.add(AnomalyKind::DirtyUpdate, || Finding {
-            kind: AnomalyKind::DirtyUpdate,
             text: format!(
                 "{} appended {} to {key} and aborted, but the append of {} by {} builds on it.",
                 table.describe(low),
@@ -87,7 +77,7 @@ impl Key<'_> {
         lists: &mut Lists,
         scratch: &mut Scratch,
     ) {
-        let Some(whole) = self.list(access.action) else { return };
+        let Some(whole) = self.table.list_read(access.action) else { return };
         let elements = self.by_others(access.txn, whole, scratch);
         let prefix = self.is_prefix(elements);
         if !prefix {
@@ -119,7 +109,16 @@ impl Key<'_> {
                 break;
             }
         }
-        self.report_garbage(access, elements, prefix, lists, scratch);
+        let garbage = if prefix {
+            self.writers[..elements.len()].iter().position(|writer| *writer == NONE)
+        } else {
+            elements.iter().position(|element| scratch.entry(*element).writer == NONE)
+        };
+        if let Some(garbage) = garbage {
+            let shown = self.shown(access.txn, elements[garbage]);
+            let rest = || ", but no transaction appended it".to_owned();
+            lists.findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
+        }
         let Some(last) = elements.last() else { return };
         let writer = scratch.entry(*last).writer;
         if writer != NONE
@@ -149,26 +148,6 @@ impl Key<'_> {
         lists.findings.add_read(kind, self.shown(read.txn, element), Some(writer), rest);
     }
 
-    /// Reports an element that nobody appended.
-    fn report_garbage(
-        &self,
-        access: Access,
-        elements: &[ValueId],
-        prefix: bool,
-        lists: &mut Lists,
-        scratch: &mut Scratch,
-    ) {
-        let garbage = if prefix {
-            self.writers[..elements.len()].iter().position(|writer| *writer == NONE)
-        } else {
-            elements.iter().position(|element| scratch.entry(*element).writer == NONE)
-        };
-        let Some(garbage) = garbage else { return };
-        let shown = self.shown(access.txn, elements[garbage]);
-        let rest = || ", but no transaction appended it".to_owned();
-        lists.findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
-    }
-
     /// Reports the elements that a read returned twice, each only once for all reads.
     fn report_duplicates(
         &self,
@@ -190,7 +169,6 @@ impl Key<'_> {
                     format!(", although {} appended it once", table.describe(writer))
                 });
                 Finding {
-                    kind: AnomalyKind::DuplicateElements,
                     text: format!(
                         "{} read {} from {}: {} appears more than once{once}.",
                         table.describe(access.txn),
@@ -215,37 +193,40 @@ impl Key<'_> {
         lists: &mut Lists,
     ) {
         let other = match other {
-            Some(other) => self.list(other.action).map(|elements| (other.txn, elements)),
+            Some(other) => self.table.list_read(other.action).map(|elements| (other.txn, elements)),
             None => self.longest.map(|(reader, _)| (reader, &self.order[..])),
         };
-        let (Some(elements), Some((reader, others))) = (self.list(access.action), other) else {
+        let (Some(elements), Some((reader, others))) = (self.table.list_read(access.action), other)
+        else {
             return;
         };
         let table = self.table;
         let at = elements.iter().zip(others).take_while(|(a, b)| a == b).count();
-        let kind = AnomalyKind::IncompatibleOrder;
-        lists.findings.add_as(kind, KindSet::EMPTY.with(counts_as), || {
-            let mut evidence = self.evidence(&[]);
-            evidence.insert(
-                "values".into(),
-                json!([table.elements_json(elements), table.elements_json(others)]),
-            );
-            Finding {
-                kind,
-                text: format!(
-                    "{} read {} from {}, and {} read {}: no order of appends explains the \
+        lists.findings.add_as(
+            AnomalyKind::IncompatibleOrder,
+            KindSet::EMPTY.with(counts_as),
+            || {
+                let mut evidence = self.evidence(&[]);
+                evidence.insert(
+                    "values".into(),
+                    json!([table.elements_json(elements), table.elements_json(others)]),
+                );
+                Finding {
+                    text: format!(
+                        "{} read {} from {}, and {} read {}: no order of appends explains the \
                      difference from position {} on.",
-                    table.describe(access.txn),
-                    table.elements_text(elements),
-                    table.key_text(self.id),
-                    table.describe(reader),
-                    table.elements_text(others),
-                    at + 1,
-                ),
-                txns: vec![access.txn, reader],
-                evidence,
-            }
-        });
+                        table.describe(access.txn),
+                        table.elements_text(elements),
+                        table.key_text(self.id),
+                        table.describe(reader),
+                        table.elements_text(others),
+                        at + 1,
+                    ),
+                    txns: vec![access.txn, reader],
+                    evidence,
+                }
+            },
+        );
     }
 
     /// Reports transactions that read the same version and all appended to it.
@@ -255,7 +236,7 @@ impl Key<'_> {
             if !lists.committed.contains(run[0].txn) || run.len() < 2 {
                 continue;
             }
-            let Some(elements) = self.list(run[0].action) else { continue };
+            let Some(elements) = self.table.list_read(run[0].action) else { continue };
             let appends = run.iter().any(|access| matches!(access.action, Action::Append(_)));
             if appends && self.is_prefix(elements) {
                 updates.push((elements.len() as u32, run[0].txn));

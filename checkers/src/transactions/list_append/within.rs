@@ -23,7 +23,7 @@ pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scra
             own.push(element);
             continue;
         }
-        let Some(elements) = key.list(access.action) else { continue };
+        let Some(elements) = key.table.list_read(access.action) else { continue };
         let agrees = match shown {
             Some(shown) => elements.strip_prefix(shown) == Some(added.as_slice()),
             None => elements.ends_with(&added),
@@ -46,22 +46,19 @@ fn own_order(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &m
         let Some(before) = last.replace(element) else { continue };
         let (first, second) = (scratch.entry(before).place, scratch.entry(element).place);
         // Elements that no read shows have the place `NONE`, which is the greatest number.
-        if first <= second {
-            continue;
-        }
+        let Some((reader, _)) = key.longest.filter(|_| first > second) else { continue };
         let table = key.table;
         findings.add(AnomalyKind::IncompatibleOrder, || Finding {
-            kind: AnomalyKind::IncompatibleOrder,
             text: format!(
                 "{} appended {} to {} before it appended {}, but {} reads {}.",
                 table.describe(access.txn),
                 table.value_text(before),
                 table.key_text(key.id),
                 table.value_text(element),
-                key.reader_text(),
+                table.describe(reader),
                 table.elements_text(&key.order),
             ),
-            txns: key.reader().into_iter().chain([access.txn]).collect(),
+            txns: vec![reader, access.txn],
             evidence: key.evidence(&[("value", before), ("value'", element)]),
         });
     }
@@ -91,7 +88,6 @@ fn report_internal(
         let mut evidence = key.evidence(&[]);
         evidence.insert("value".into(), table.elements_json(elements));
         Finding {
-            kind: AnomalyKind::Internal,
             text: format!(
                 "{} read {} from {name}, but {expected}.",
                 table.describe(access.txn),

@@ -3,7 +3,7 @@
 use super::Registers;
 use crate::transactions::access::Accesses;
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::step::Step;
+use crate::transactions::reason::{Reason, pairs};
 use crate::transactions::table::{Action, KeyId, MicroOp, Table, TxnId, ValueId};
 
 /// Returns the evidence for a data dependency from `a` to `b`.
@@ -13,32 +13,34 @@ pub(in crate::transactions) fn explain(
     a: u32,
     b: u32,
     why: DependencyKind,
-) -> Option<Step> {
+) -> Option<Reason> {
     let (first, second) = (table.ops(TxnId(a)), table.ops(TxnId(b)));
-    for (i, from) in first.iter().enumerate() {
-        for (j, to) in second.iter().enumerate().filter(|(_, to)| to.key == from.key) {
-            let (Action::Read(u) | Action::Write(u)) = from.action else { continue };
-            let (Action::Read(v) | Action::Write(v)) = to.action else { continue };
-            if why == DependencyKind::Wr {
-                let reads = matches!((from.action, to.action), (Action::Write(_), Action::Read(_)));
-                if reads && u == v {
-                    return Some(wr(table, from.key, u).at(i, j));
-                }
-                continue;
+    pairs(table, a, b).find_map(|(key, ops, actions)| {
+        let (name, text) = (|| table.key_text(key), |value| table.value_text(value));
+        let (did, u, v) = match (why, actions) {
+            (DependencyKind::Wr, (Action::Write(u), Action::Read(v))) if u == v => {
+                let text = format!("{{b}} read {} from {}, which {{a}} wrote", text(u), name());
+                return Some(Reason { key, ops, before: table.value_json(u), after: None, text });
             }
-            let starts = match why {
-                DependencyKind::Ww => matches!(from.action, Action::Write(_)) && is_last(first, i),
-                _ => matches!(from.action, Action::Read(_)) && is_first(first, i),
-            };
-            if !starts || !matches!(to.action, Action::Write(_)) || !is_last(second, j) {
-                continue;
+            (DependencyKind::Ww, (Action::Write(u), Action::Write(v))) if is_last(first, ops.0) => {
+                ("wrote", u, v)
             }
-            if let Some(rule) = rule(table, registers, from.key, u, v) {
-                return Some(before(table, why, from.key, (u, v), &rule).at(i, j));
+            (DependencyKind::Rw, (Action::Read(u), Action::Write(v))) if is_first(first, ops.0) => {
+                ("read", u, v)
             }
-        }
-    }
-    None
+            _ => return None,
+        };
+        let rule = is_last(second, ops.1).then(|| rule(table, registers, key, u, v))??;
+        let (name, old, new) = (name(), text(u), text(v));
+        let text = format!("{{a}} {did} {name} = {old}, which {{b}} replaced by {new}: {rule}");
+        Some(Reason {
+            key,
+            ops,
+            before: table.value_json(u),
+            after: Some(table.value_json(v)),
+            text,
+        })
+    })
 }
 
 /// Returns whether this is the first micro-operation on its key.
@@ -50,32 +52,6 @@ fn is_first(ops: &[MicroOp], at: usize) -> bool {
 fn is_last(ops: &[MicroOp], at: usize) -> bool {
     let writes = |op: &&MicroOp| op.key == ops[at].key && matches!(op.action, Action::Write(_));
     ops[at + 1..].iter().find(writes).is_none()
-}
-
-fn wr(table: &Table, key: KeyId, value: ValueId) -> Step {
-    let text = format!(
-        "{{b}} read {} from {}, which {{a}} wrote",
-        table.value_text(value),
-        table.key_text(key)
-    );
-    Step::of(DependencyKind::Wr, key, text).values(Some(table.value_json(value)), None)
-}
-
-fn before(
-    table: &Table,
-    why: DependencyKind,
-    key: KeyId,
-    (u, v): (ValueId, ValueId),
-    rule: &str,
-) -> Step {
-    let did = if why == DependencyKind::Ww { "wrote" } else { "read" };
-    let text = format!(
-        "{{a}} {did} {} = {}, which {{b}} replaced by {}: {rule}",
-        table.key_text(key),
-        table.value_text(u),
-        table.value_text(v),
-    );
-    Step::of(why, key, text).values(Some(table.value_json(u)), Some(table.value_json(v)))
 }
 
 /// Returns the rule by which `u` precedes `v`, in words.

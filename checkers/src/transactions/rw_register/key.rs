@@ -16,6 +16,12 @@ pub(super) struct Visit {
     pub(super) left: Option<u32>,
 }
 
+impl Visit {
+    pub(super) fn versions(&self) -> impl Iterator<Item = u32> {
+        self.found.into_iter().chain(self.left)
+    }
+}
+
 /// A version of a key.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
@@ -75,9 +81,5 @@ impl Key<'_> {
             self.versions.push(Version { value, writer: NONE });
         }
         entry.place
-    }
-
-    pub(super) fn value_text(&self, version: u32) -> String {
-        self.table.value_text(self.versions[version as usize].value)
     }
 }

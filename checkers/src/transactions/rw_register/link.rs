@@ -20,48 +20,45 @@ pub(super) fn connect(key: &Key<'_>, order: &Order, registers: &mut Registers) {
     let visits = || key.visits.iter().filter_map(|visit| Some((visit.found?, visit.txn)));
     let readers = Readers::new(key.versions.len(), visits);
     let edges = &mut registers.edges;
-    let writers: Vec<u32> =
-        key.versions.iter().map(|version| version.writer).filter(|txn| *txn != NONE).collect();
-    pairs(key, order, &readers, edges);
+    let mut pairs = order.pairs.clone();
+    pairs.sort_unstable();
+    pairs.dedup();
+    for same in pairs.chunk_by(|a, b| a.0 == b.0) {
+        replaced(key, &readers, same[0].0, same.iter().map(|pair| pair.1), edges);
+    }
     if !order.seen.iter().any(SeenTimes::orders_initial) {
-        initial(&readers, writers, edges);
+        replaced(key, &readers, 0, 0..key.versions.len() as u32, edges);
     }
     for seen in &order.seen {
         in_time(key, seen, &readers, edges);
     }
 }
 
-/// Adds edges from all readers of the initial version to all writers.
-fn initial(readers: &Readers, mut writers: Vec<u32>, edges: &mut Edges) {
-    writers.sort_unstable();
-    let mut tree = RangeTree::over(&writers);
-    for reader in readers.of(0) {
-        let own = writers.binary_search(reader).ok();
-        edges.push_range(*reader, &mut tree, 0..writers.len(), own, DependencyKind::Rw);
-    }
+/// Returns the writer and the readers of a version, each with its dependency on later writers.
+fn sources(
+    key: &Key<'_>,
+    readers: &Readers,
+    version: u32,
+) -> impl Iterator<Item = (u32, DependencyKind)> {
+    let writer = key.versions[version as usize].writer;
+    let readers = readers.of(version).iter().map(|reader| (*reader, DependencyKind::Rw));
+    (writer != NONE).then_some((writer, DependencyKind::Ww)).into_iter().chain(readers)
 }
 
-/// Adds edges for single pairs of versions, grouped by the first version.
-fn pairs(key: &Key<'_>, order: &Order, readers: &Readers, edges: &mut Edges) {
-    let mut pairs = order.pairs.clone();
-    pairs.sort_unstable();
-    pairs.dedup();
-    for same in pairs.chunk_by(|a, b| a.0 == b.0) {
-        let first = same[0].0;
-        let mut next: Vec<u32> = same
-            .iter()
-            .map(|(_, second)| key.versions[*second as usize].writer)
-            .filter(|txn| *txn != NONE)
-            .collect();
-        next.sort_unstable();
-        let mut tree = RangeTree::over(&next);
-        let sources = readers.of(first).iter().map(|reader| (*reader, DependencyKind::Rw));
-        let writer = key.versions[first as usize].writer;
-        let writer = (writer != NONE).then_some((writer, DependencyKind::Ww));
-        for (source, why) in writer.into_iter().chain(sources) {
-            let own = next.binary_search(&source).ok();
-            edges.push_range(source, &mut tree, 0..next.len(), own, why);
-        }
+/// Adds the edges for a version that precedes `later` ones.
+fn replaced(
+    key: &Key<'_>,
+    readers: &Readers,
+    version: u32,
+    later: impl Iterator<Item = u32>,
+    edges: &mut Edges,
+) {
+    let writers = later.map(|later| key.versions[later as usize].writer);
+    let mut writers: Vec<u32> = writers.filter(|txn| *txn != NONE).collect();
+    writers.sort_unstable();
+    let mut tree = RangeTree::over(&writers);
+    for (source, why) in sources(key, readers, version) {
+        edges.push_all(source, &mut tree, why);
     }
 }
 
@@ -78,8 +75,7 @@ fn in_time(key: &Key<'_>, seen: &SeenTimes, readers: &Readers, edges: &mut Edges
     for (at, version) in by_begin.iter().enumerate() {
         place[*version as usize] = Some(at);
     }
-    for (number, version) in key.versions.iter().enumerate() {
-        let end = seen.first_end[number];
+    for (number, &end) in seen.first_end.iter().enumerate() {
         let from = by_begin.partition_point(|v| seen.last_begin[*v as usize] <= end);
         if from == by_begin.len() {
             continue;
@@ -101,19 +97,10 @@ fn in_time(key: &Key<'_>, seen: &SeenTimes, readers: &Readers, edges: &mut Edges
         };
         let beyond = beyond.map(|at| at..at + 1);
         for stretch in stretches.into_iter().chain(beyond).filter(|stretch| !stretch.is_empty()) {
-            if version.writer != NONE {
-                edges.push_range(
-                    version.writer,
-                    &mut tree,
-                    stretch.clone(),
-                    None,
-                    DependencyKind::Ww,
-                );
-            }
-            for reader in readers.of(number as u32) {
+            for (source, why) in sources(key, readers, number as u32) {
                 // A reader may itself have left one of the versions that follow.
-                let own = left_by(key, *reader).and_then(|left| place[left as usize]);
-                edges.push_range(*reader, &mut tree, stretch.clone(), own, DependencyKind::Rw);
+                let own = left_by(key, source).and_then(|left| place[left as usize]);
+                edges.push_range(source, &mut tree, stretch.clone(), own, why);
             }
         }
     }

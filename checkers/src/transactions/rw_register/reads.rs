@@ -1,29 +1,28 @@
 //! Reports wrong reads of registers, and lost updates.
 
-use super::Registers;
 use super::key::Key;
 use crate::transactions::access::Access;
-use crate::transactions::finding::{Finding, WrongRead, evidence, internal};
+use crate::transactions::finding::{Findings, WrongRead};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::scratch::{NONE, Scratch};
 use crate::transactions::table::{Action, Outcome, ValueId};
 
 /// Checks the accesses of one transaction to one key, in their order.
-pub(super) fn check(
-    key: &Key<'_>,
-    run: &[Access],
-    registers: &mut Registers,
-    scratch: &mut Scratch,
-) {
+pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &mut Scratch) {
     // The value that the next read must return: the last one that was read or written.
     let mut expected: Option<(ValueId, bool)> = None;
     for access in run {
         match access.action {
             Action::Read(value) => {
+                let shown = WrongRead { table: key.table, key: key.id, value, reader: access.txn };
                 if let Some((before, own)) = expected.filter(|(before, _)| *before != value) {
-                    report_internal(key, *access, value, before, own, registers);
+                    let did = if own { "written" } else { "read" };
+                    let but = |before| format!("it had {did} {before} before");
+                    findings.add_internal(shown, (before, own), but);
                 }
-                check_read(key, *access, value, registers, scratch);
+                if value != ValueId::NIL {
+                    check_read(key, *access, shown, findings, scratch);
+                }
                 expected = Some((value, expected == Some((value, true))));
             }
             Action::Write(value) => expected = Some((value, true)),
@@ -32,44 +31,14 @@ pub(super) fn check(
     }
 }
 
-fn report_internal(
-    key: &Key<'_>,
-    access: Access,
-    value: ValueId,
-    before: ValueId,
-    own: bool,
-    registers: &mut Registers,
-) {
-    let table = key.table;
-    registers.findings.add_as(AnomalyKind::Internal, internal(own), || Finding {
-        kind: AnomalyKind::Internal,
-        text: format!(
-            "{} read {} from {}, but it had {} {} before.",
-            table.describe(access.txn),
-            table.value_text(value),
-            table.key_text(key.id),
-            if own { "written" } else { "read" },
-            table.value_text(before),
-        ),
-        txns: vec![access.txn],
-        evidence: evidence(table, key.id, &[("expected", before), ("value", value)]),
-    });
-}
-
 fn check_read(
     key: &Key<'_>,
     access: Access,
-    value: ValueId,
-    registers: &mut Registers,
+    shown: WrongRead<'_>,
+    findings: &mut Findings,
     scratch: &mut Scratch,
 ) {
-    if value == ValueId::NIL {
-        return;
-    }
-    let table = key.table;
-    let shown = WrongRead { table, key: key.id, value, reader: access.txn };
-    let findings = &mut registers.findings;
-    let writer = scratch.entry(value).writer;
+    let (table, writer) = (key.table, scratch.entry(shown.value).writer);
     if writer == NONE {
         let rest = || ", but no transaction wrote it".to_owned();
         return findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
@@ -96,11 +65,11 @@ fn check_read(
 }
 
 /// Reports transactions that found the same version and all replaced it.
-pub(super) fn lost_updates(key: &Key<'_>, registers: &mut Registers) {
+pub(super) fn lost_updates(key: &Key<'_>, findings: &mut Findings) {
     let updates = key.visits.iter().filter(|visit| visit.left.is_some());
     let updates = updates.filter_map(|visit| Some((visit.found?, visit.txn))).collect();
     let table = key.table;
-    registers.findings.lost_updates(table, key.id, updates, |version| {
+    findings.lost_updates(table, key.id, updates, |version| {
         let value = key.versions[version as usize].value;
         (table.value_text(value), table.value_json(value))
     });

@@ -13,12 +13,13 @@
 
 use super::Registers;
 use super::key::{Key, Version};
-use crate::transactions::finding::Finding;
+use crate::transactions::finding::{Finding, evidence};
 use crate::transactions::graph::{DependencyKind, Edges, RangeTree, Reasons, components};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::order::Intervals;
 use crate::transactions::scratch::NONE;
-use serde_json::{Map, json};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The known order of a key's versions.
 #[derive(Debug, Default)]
@@ -38,80 +39,35 @@ pub(super) struct SeenTimes {
     pub(super) last_begin: Vec<i64>,
 }
 
-/// The last visit of each session to the current key.
-#[derive(Debug)]
-pub(super) struct Sessions {
-    key: u32,
-    last: Vec<(u32, u32)>,
-}
-
-impl Sessions {
-    pub(super) fn new(sessions: usize) -> Sessions {
-        Sessions { key: 0, last: vec![(0, 0); sessions] }
-    }
-
-    /// Records the latest visit of a session, and returns the one before it.
-    fn replace(&mut self, session: u32, visit: u32) -> Option<u32> {
-        let before = std::mem::replace(&mut self.last[session as usize], (self.key, visit));
-        (before.0 == self.key).then_some(before.1)
-    }
-}
-
-const INITIAL: &str = "initial-state";
-const TRANSACTIONS: &str = "transaction-order";
-const READS_BEFORE_WRITES: &str = "wfr-keys";
-const SEQUENTIAL: &str = "sequential-keys";
-const LINEARIZABLE: &str = "linearizable-keys";
-
-/// Applies the rules one after the other.
-pub(super) fn order(key: &Key<'_>, registers: &mut Registers, sessions: &mut Sessions) -> Order {
-    let rules = registers.rules;
-    let mut order = Order::default();
-    let mut sources = vec![INITIAL];
-    if !registers.ranks.is_empty() {
-        let seen = SeenTimes::of_ranks(key, &registers.ranks);
-        add(key, &mut order, &mut sources, TRANSACTIONS, Rule::SeenTimes(seen), registers);
+/// Applies the rules one after the other. A rule that forms a cycle of versions is reported and
+/// left out.
+pub(super) fn order(key: &Key<'_>, registers: &mut Registers) -> Order {
+    let Registers { rules, ranks, intervals, findings, .. } = registers;
+    let (mut order, mut sources) = (Order::default(), vec!["initial-state"]);
+    let mut add = |name, pairs: Vec<(u32, u32)>, seen: Option<SeenTimes>| {
+        let before = (order.pairs.len(), order.seen.len());
+        order.pairs.extend(pairs);
+        order.seen.extend(seen);
+        sources.push(name);
+        let Some(cycle) = order.cycle(key.versions.len()) else { return };
+        findings.add(AnomalyKind::CyclicVersions, || describe_cycle(key, &cycle, &sources));
+        sources.pop();
+        order.pairs.truncate(before.0);
+        order.seen.truncate(before.1);
+    };
+    if !ranks.is_empty() {
+        add("transaction-order", Vec::new(), Some(SeenTimes::of_ranks(key, ranks)));
     }
     if rules.reads_before_writes {
-        let pairs = reads_before_writes(key);
-        add(key, &mut order, &mut sources, READS_BEFORE_WRITES, Rule::Pairs(pairs), registers);
+        add("wfr-keys", reads_before_writes(key), None);
     }
     if rules.sequential {
-        let pairs = sequential(key, sessions);
-        add(key, &mut order, &mut sources, SEQUENTIAL, Rule::Pairs(pairs), registers);
+        add("sequential-keys", sequential(key), None);
     }
     if rules.linearizable {
-        let seen = SeenTimes::of(key, &registers.intervals);
-        add(key, &mut order, &mut sources, LINEARIZABLE, Rule::SeenTimes(seen), registers);
+        add("linearizable-keys", Vec::new(), Some(SeenTimes::of(key, intervals)));
     }
     order
-}
-
-enum Rule {
-    Pairs(Vec<(u32, u32)>),
-    SeenTimes(SeenTimes),
-}
-
-/// Adds a rule, unless it forms a cycle of versions. The cycle is reported.
-fn add(
-    key: &Key<'_>,
-    order: &mut Order,
-    sources: &mut Vec<&'static str>,
-    name: &'static str,
-    rule: Rule,
-    registers: &mut Registers,
-) {
-    let before = (order.pairs.len(), order.seen.len());
-    match rule {
-        Rule::Pairs(pairs) => order.pairs.extend(pairs),
-        Rule::SeenTimes(seen) => order.seen.push(seen),
-    }
-    sources.push(name);
-    let Some(cycle) = order.cycle(key.versions.len()) else { return };
-    report_cycle(key, &cycle, sources, registers);
-    sources.pop();
-    order.pairs.truncate(before.0);
-    order.seen.truncate(before.1);
 }
 
 /// If a transaction found one version and left another, the one that it left is the later one.
@@ -121,19 +77,14 @@ fn reads_before_writes(key: &Key<'_>) -> Vec<(u32, u32)> {
 }
 
 /// The versions that a session found or left in one transaction precede those of its next one.
-fn sequential(key: &Key<'_>, sessions: &mut Sessions) -> Vec<(u32, u32)> {
-    sessions.key += 1;
-    let mut pairs = Vec::new();
-    for (at, visit) in key.visits.iter().enumerate() {
+fn sequential(key: &Key<'_>) -> Vec<(u32, u32)> {
+    let (mut last, mut pairs) = (BTreeMap::new(), Vec::new());
+    for visit in &key.visits {
         let session = key.table.txns()[visit.txn as usize].session;
-        let Some(before) = sessions.replace(session.0, at as u32) else { continue };
-        let before = key.visits[before as usize];
-        for first in [before.found, before.left].into_iter().flatten() {
-            for second in [visit.found, visit.left].into_iter().flatten() {
-                if first != second {
-                    pairs.push((first, second));
-                }
-            }
+        let Some(before) = last.insert(session, visit) else { continue };
+        for first in before.versions() {
+            let later = visit.versions().filter(|second| *second != first);
+            pairs.extend(later.map(|second| (first, second)));
         }
     }
     pairs
@@ -148,8 +99,7 @@ impl SeenTimes {
         for visit in &key.visits {
             let (begin, end) =
                 (intervals.begin[visit.txn as usize], intervals.end[visit.txn as usize]);
-            for version in [visit.found, visit.left].into_iter().flatten() {
-                let version = version as usize;
+            for version in visit.versions().map(|version| version as usize) {
                 if end != Intervals::NEVER {
                     let first = &mut seen.first_end[version];
                     *first = (*first).min(i64::from(end));
@@ -250,44 +200,29 @@ impl SeenTimes {
     }
 }
 
-fn report_cycle(key: &Key<'_>, cycle: &[u32], sources: &[&'static str], registers: &mut Registers) {
+fn describe_cycle(key: &Key<'_>, cycle: &[u32], sources: &[&str]) -> Finding {
     let table = key.table;
-    registers.findings.add(AnomalyKind::CyclicVersions, || {
-        let names: Vec<String> =
-            cycle.iter().take(12).map(|version| key.value_text(*version)).collect();
-        let values: Vec<serde_json::Value> = cycle
-            .iter()
-            .map(|version| table.value_json(key.versions[*version as usize].value))
-            .collect();
-        let mut txns: Vec<u32> = Vec::new();
-        for version in cycle.iter().take(6) {
-            let holds = |version: u32| {
-                move |visit: &&super::key::Visit| {
-                    visit.found == Some(version) || visit.left == Some(version)
-                }
-            };
-            let writer = key.versions[*version as usize].writer;
-            txns.extend((writer != NONE).then_some(writer));
-            txns.extend(key.visits.iter().rfind(holds(*version)).map(|visit| visit.txn));
-        }
-        txns.sort_unstable();
-        txns.dedup();
-        let mut evidence = Map::new();
-        evidence.insert("key".into(), table.key_json(key.id));
-        evidence.insert("scc".into(), json!(values));
-        evidence.insert("sources".into(), json!(sources));
-        let shown: Vec<String> = txns.iter().take(4).map(|txn| table.describe(*txn)).collect();
-        Finding {
-            kind: AnomalyKind::CyclicVersions,
-            text: format!(
-                "The versions {} of {} each come before the others by the rules {}; see {}.",
-                names.join(", "),
-                table.key_text(key.id),
-                sources.join(", "),
-                shown.join("; "),
-            ),
-            txns,
-            evidence,
-        }
-    });
+    let values: Vec<_> =
+        cycle.iter().map(|version| key.versions[*version as usize].value).collect();
+    let names: Vec<String> = values.iter().take(12).map(|value| table.value_text(*value)).collect();
+    let mut txns = BTreeSet::new();
+    for version in cycle.iter().take(6) {
+        let last = key.visits.iter().rfind(|visit| visit.versions().any(|seen| seen == *version));
+        let writer = key.versions[*version as usize].writer;
+        txns.extend(
+            last.map(|visit| visit.txn).into_iter().chain((writer != NONE).then_some(writer)),
+        );
+    }
+    let mut evidence = evidence(table, key.id, &[]);
+    evidence.insert("scc".into(), table.elements_json(&values));
+    evidence.insert("sources".into(), json!(sources));
+    let shown: Vec<String> = txns.iter().take(4).map(|txn| table.describe(*txn)).collect();
+    let text = format!(
+        "The versions {} of {} each come before the others by the rules {}; see {}.",
+        names.join(", "),
+        table.key_text(key.id),
+        sources.join(", "),
+        shown.join("; "),
+    );
+    Finding { text, txns: txns.into_iter().collect(), evidence }
 }

@@ -56,7 +56,7 @@ struct VersionSet {
 }
 
 /// The known facts about versions, and the open choices.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::transactions) struct VersionFacts {
     /// For each key the transactions that left a version of it, without repetitions.
     writers: Vec<Vec<u32>>,
@@ -75,7 +75,7 @@ pub(in crate::transactions) struct VersionFacts {
     /// The position in that order at which each transaction read.
     read_positions: Vec<u32>,
     /// Whether a row was inserted that existed in every possible order.
-    pub(super) inserted_over: bool,
+    pub(in crate::transactions) inserted_over: bool,
 }
 
 /// A dependency with its key and the observation that shows it.
@@ -92,17 +92,8 @@ pub(super) struct Arc {
 impl VersionFacts {
     /// Creates an empty collection of facts about `keys` keys.
     pub(in crate::transactions) fn new(keys: usize) -> VersionFacts {
-        VersionFacts {
-            writers: vec![Vec::new(); keys],
-            ordered_writers: vec![0; keys],
-            versions: Vec::new(),
-            places: Vec::new(),
-            observations: Vec::new(),
-            starts: Vec::new(),
-            ranks: Vec::new(),
-            read_positions: Vec::new(),
-            inserted_over: false,
-        }
+        let (writers, ordered_writers) = (vec![Vec::new(); keys], vec![0; keys]);
+        VersionFacts { writers, ordered_writers, ..VersionFacts::default() }
     }
 
     /// Adds the writers of a key: first those whose order is known, then the others.
@@ -138,11 +129,6 @@ impl VersionFacts {
         kind: ObservationKind,
     ) {
         self.observations.push(Observation { reader, versions, kind });
-    }
-
-    /// Records that a row was inserted although it existed in every possible order.
-    pub(in crate::transactions) fn inserts_over_a_row(&mut self) {
-        self.inserted_over = true;
     }
 
     /// Returns whether there is an observation of this kind.

@@ -1,0 +1,29 @@
+//! The evidence for a data dependency between two transactions.
+
+use super::table::{Action, KeyId, Table, TxnId};
+use serde_json::Value as Json;
+
+/// The reason why a transaction `{a}` precedes a transaction `{b}`.
+pub(super) struct Reason {
+    pub(super) key: KeyId,
+    /// The positions of the micro-operations that show it, one in each transaction.
+    pub(super) ops: (usize, usize),
+    /// The version that the first one wrote or read, and the version that the second one wrote.
+    pub(super) before: Json,
+    pub(super) after: Option<Json>,
+    /// The reason in words, with `{a}` and `{b}` in place of the transactions.
+    pub(super) text: String,
+}
+
+/// Returns the pairs of micro-operations by which two transactions access the same key: that key,
+/// their positions, and their actions.
+pub(super) fn pairs(
+    table: &Table,
+    a: u32,
+    b: u32,
+) -> impl Iterator<Item = (KeyId, (usize, usize), (Action, Action))> {
+    table.ops(TxnId(a)).iter().enumerate().flat_map(move |(i, from)| {
+        let same = table.ops(TxnId(b)).iter().enumerate().filter(|(_, to)| to.key == from.key);
+        same.map(move |(j, to)| (from.key, (i, j), (from.action, to.action)))
+    })
+}
