@@ -8,7 +8,7 @@
 //! workloads refer to their checkers, so a misspelt name does not compile.
 
 use crate::history::History;
-use crate::linearizable::{ModelKind, Variant, after_filling};
+use crate::linearizable::{ModelKind, Variant};
 use crate::models::{DecidedBy, Model};
 use crate::transactions::{isolation, serial, timestamps};
 use crate::verdict::CheckerReport;
@@ -188,7 +188,7 @@ table! {
     LOG "log", "whether consumers receive all acknowledged messages, in order",
         |case| invariants::log(case.history);
     TOTAL_QUEUE "total-queue", "whether every message that a queue accepted is delivered",
-        |case| after_filling(case.history, ModelKind::UnorderedQueue, invariants::total_queue);
+        |case| invariants::total_queue(case.history);
     FEED "feed", "whether readers get every event once, and views add them up",
         |case| invariants::feed::check(case.history);
     EXACTLY_ONCE "exactly-once", "whether a request that is sent again takes effect only once",
@@ -199,7 +199,7 @@ table! {
     UNIQUE_IDS "unique-ids", "whether all generated identifiers are unique",
         |case| invariants::unique_ids(case.history);
     SET "set", "whether every node ends up with exactly the right elements",
-        |case| after_filling(case.history, ModelKind::Set, replicated_set::check);
+        |case| replicated_set::check(case.history);
     COUNTER "counter", "whether reads return a possible sum, and the exact sum after healing",
         |case| counter::check(case.history);
     CONVERGENCE "convergence", "whether replicas converge after healing, and how long that takes",

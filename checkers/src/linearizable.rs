@@ -44,7 +44,7 @@ pub use call::Call;
 pub use describe::CHECKER;
 pub use from_calls::{Request, check_calls, history_of};
 pub use guess::{check_each, guess, has_rows};
-pub(crate) use initial::{after_filling, filling};
+pub(crate) use initial::filling;
 pub use key::Algorithm;
 pub use kind::{ModelKind, NoSuchModel};
 pub use longest_prefix::longest_prefix;
@@ -53,7 +53,7 @@ pub(crate) use minimize::original;
 pub(crate) use objects::{falling_tokens, outcome};
 pub use options::{Options, Span, Unknown};
 pub use precedence::{Chain, NoOrder, NoPrecedence, Precedence, PrecedenceEdge, precedence};
-pub(crate) use register::{linearizable_by_zones, no_other_value, refusal};
+pub(crate) use register::{linearizable_by_zones, no_other_value, old_and_new, refusal};
 pub use report::check;
 pub use search::{Alternative, Failure, LinearizedCall};
 pub use staleness::{Staleness, staleness};
@@ -94,51 +94,38 @@ impl<S> From<Outcome> for Explanation<S> {
 /// Returns whether `calls` are linearizable, without limits. Also returns false if that cannot be
 /// decided (more than 1024 calls open at once, or a model that breaks its contract); use
 /// [`verdict`] to distinguish these cases.
-pub fn is_linearizable<M: Model>(model: &M, calls: &[Call<M::Input, M::Output>]) -> bool
-where
-    M::Input: Clone + Send,
-    M::Output: Clone + Send,
-{
+pub fn is_linearizable<M: Model<Input: Clone + Send, Output: Clone + Send>>(
+    model: &M,
+    calls: &[Call<M::Input, M::Output>],
+) -> bool {
     let unlimited = Options { steps: u64::MAX, bytes: usize::MAX, ..Options::default() };
     verdict(model, calls, &unlimited) == Outcome::Linearizable
 }
 
 /// Decides within a budget whether `calls` are linearizable.
-pub fn verdict<M: Model>(
+pub fn verdict<M: Model<Input: Clone + Send, Output: Clone + Send>>(
     model: &M,
     calls: &[Call<M::Input, M::Output>],
     options: &Options<'_>,
-) -> Outcome
-where
-    M::Input: Clone + Send,
-    M::Output: Clone + Send,
-{
+) -> Outcome {
     run(model, calls, options, false).outcome
 }
 
 /// Decides within a budget whether `calls` are linearizable, and explains why not.
-pub fn explain<M: Model>(
+pub fn explain<M: Model<Input: Clone + Send, Output: Clone + Send>>(
     model: &M,
     calls: &[Call<M::Input, M::Output>],
     options: &Options<'_>,
-) -> Explanation<M::State>
-where
-    M::Input: Clone + Send,
-    M::Output: Clone + Send,
-{
+) -> Explanation<M::State> {
     run(model, calls, options, true)
 }
 
-fn run<M: Model>(
+fn run<M: Model<Input: Clone + Send, Output: Clone + Send>>(
     model: &M,
     calls: &[Call<M::Input, M::Output>],
     options: &Options<'_>,
     evidence: bool,
-) -> Explanation<M::State>
-where
-    M::Input: Clone + Send,
-    M::Output: Clone + Send,
-{
+) -> Explanation<M::State> {
     if let Some(at) =
         calls.iter().position(|call| call.complete.is_some_and(|end| end < call.invoke))
     {
@@ -174,16 +161,12 @@ pub(crate) fn in_parallel<T: Send, R: Send>(
     items: Vec<T>,
     work: impl Fn(T, usize) -> R + Sync,
 ) -> Vec<R> {
-    if options.threads == 1 || items.len() <= 1 {
+    let is_parallel = options.threads != 1 && items.len() > 1;
+    let start = || rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
+    // If no thread can be started, the work is done on this one.
+    let Some(Ok(pool)) = is_parallel.then(start) else {
         return items.into_iter().map(|item| work(item, options.bytes)).collect();
-    }
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
-    match pool {
-        Ok(pool) => {
-            let share = options.bytes / pool.current_num_threads().max(1);
-            pool.install(|| items.into_par_iter().map(|item| work(item, share)).collect())
-        }
-        // No thread could be started, so the work is done on this one.
-        Err(_) => items.into_iter().map(|item| work(item, options.bytes)).collect(),
-    }
+    };
+    let share = options.bytes / pool.current_num_threads().max(1);
+    pool.install(|| items.into_par_iter().map(|item| work(item, share)).collect())
 }

@@ -35,6 +35,9 @@ pub fn is_lists(history: &History) -> bool {
 
 /// Returns the first violation of causal consistency. An error explains why it is undecided.
 pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<Anomaly>, String> {
+    if history.initial().as_map().is_some() {
+        return Err("the initial value must be one list for all keys".to_owned());
+    }
     let table = match elements(history, &appends(history)?) {
         Ok(table) => table,
         Err(anomaly) => return Ok(Some(*anomaly)),

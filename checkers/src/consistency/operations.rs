@@ -8,8 +8,8 @@
 //! the value that it found is a read of that value.
 
 use crate::history::{EventType, History, OpView, Process};
-use crate::linearizable::{no_other_value, refusal};
-use crate::transactions::{Action, KeyId, Outcome, Session, Table, ValueId};
+use crate::linearizable::{no_other_value, old_and_new, refusal};
+use crate::transactions::{Action, KeyId, Outcome, Table, ValueId};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -85,13 +85,7 @@ impl Operations {
                 rows.push(Row { write: Some(self.written(op, op.input())?), ..row });
             }
             "cas" => {
-                let Some([old, new]) = op.input().as_list() else {
-                    return Err(format!(
-                        "the cas at index {} has the value {}, not [old, new]",
-                        op.invoke.index,
-                        op.input()
-                    ));
-                };
+                let (old, new) = old_and_new(op).map_err(|why| why.to_string())?;
                 no_other_value(op)?;
                 let (old, new) = (self.table.value_id(old), self.written(op, new)?);
                 if outcome == Outcome::Fail {
@@ -136,7 +130,6 @@ impl Operations {
     }
 
     fn fill(&mut self, history: &History, rows: &[Row]) {
-        let mut sessions: FxMap<u64, Session> = FxMap::default();
         for row in rows {
             let op = history.op(row.position as usize);
             let Process::Client(process) = op.process() else { continue };
@@ -144,7 +137,7 @@ impl Operations {
                 continue;
             }
             let table = &mut self.table;
-            let session = *sessions.entry(process).or_insert_with(|| table.add_session(process));
+            let session = table.session(process);
             let complete = op.complete.map(|event| event.index);
             table.begin(session, row.outcome, Some(op.invoke.index), complete);
             let (read, write) = (row.read.map(Action::Read), row.write.map(Action::Write));

@@ -3,7 +3,7 @@
 //! So no algorithm has to know about initial contents. Only registers have an initial value of
 //! their own.
 
-use super::ModelKind;
+use super::{ModelKind, Options, check};
 use crate::evidence::Evidence;
 use crate::history::{Event, EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
@@ -13,7 +13,6 @@ use crate::verdict::{CheckerReport, Valid};
 pub(crate) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Value]) {
     use ModelKind::{
         AppendList, AppendString, Counter, MultiRegister, Mutex, OwnedLock, Register, Semaphore,
-        UnorderedQueue,
     };
     let initial = history.initial();
     let is_empty = initial.is_null() || initial.as_int() == Some(0) || initial.as_str() == Some("");
@@ -24,21 +23,23 @@ pub(crate) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Va
         AppendString => ("append", whole),
         Semaphore => ("release", whole),
         Counter => ("add", whole),
-        UnorderedQueue => ("enqueue", initial.as_items().unwrap_or(whole)),
         _ => ("add", initial.as_items().unwrap_or(whole)),
     }
 }
 
-/// Checks a history after the operations that fill its objects, unless they start empty.
-pub(crate) fn after_filling(
+/// Checks a history after the operations that fill its objects; `None` if they start empty.
+pub(super) fn check_filled(
     history: &History,
     kind: ModelKind,
-    check: impl Fn(&History) -> CheckerReport,
-) -> CheckerReport {
+    options: &Options<'_>,
+) -> Option<CheckerReport> {
     let (f, values) = filling(history, kind);
-    // Without real time, nothing makes these operations precede the others.
-    let first = history.ops().next().filter(|_| !values.is_empty() && history.has_real_time());
-    let Some(OpView { invoke: first, .. }) = first else { return check(history) };
+    // Other checkers take a map for the items of each key, so it must not count as one item here.
+    if !values.is_empty() && history.initial().as_map().is_some() {
+        let why = "linearizability needs the same initial items for all keys, as a list";
+        return Some(CheckerReport::unknown(why.into()));
+    }
+    let first = history.ops().next().filter(|_| !values.is_empty())?.invoke;
     let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.clone() };
     let mut events = Vec::new();
     for group in history.by_key().groups() {
@@ -55,12 +56,10 @@ pub(crate) fn after_filling(
         event.index = OpIndex(at as u32);
     }
     let mut report = match History::from_events(events) {
-        Ok(filled) => check(&filled),
-        Err(error) => return CheckerReport::unknown(error.to_string()),
+        Ok(filled) => check(&filled, kind, options),
+        Err(error) => return Some(CheckerReport::unknown(error.to_string())),
     };
-    if let Some(count) = report.details.get_mut("operations") {
-        *count = history.operations().len().into();
-    }
+    report.details.insert("operations".into(), history.operations().len().into());
     let note = format!(" The initial value {} counts as an earlier {f}.", history.initial());
     for anomaly in &mut report.anomalies {
         anomaly.ops =
@@ -74,5 +73,5 @@ pub(crate) fn after_filling(
         Valid::Unknown => format!("{why}{note} It raises each index by {added}."),
         _ => why + &note,
     });
-    report
+    Some(report)
 }

@@ -18,7 +18,7 @@ use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::options::Unknown;
 use crate::history::KeyGroup;
 pub(super) use calls::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId, positions};
-pub(crate) use calls::{no_other_value, refusal};
+pub(crate) use calls::{no_other_value, old_and_new, refusal};
 use explain::Explainer;
 pub(super) use relaxed::{KeyStaleness, staleness};
 pub(super) use zones::Zone;

@@ -37,11 +37,9 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
         let why = "the history has no real-time order, so linearizability does not apply";
         return CheckerReport::unknown(why.into());
     }
-    initial::after_filling(history, kind, |filled| check_from_empty(filled, kind, options))
-}
-
-/// Checks a history whose objects start empty, or are registers.
-fn check_from_empty(history: &History, kind: ModelKind, options: &Options<'_>) -> CheckerReport {
+    if let Some(report) = initial::check_filled(history, kind, options) {
+        return report;
+    }
     if kind == ModelKind::AppendString
         && let Some(lists) = strings::as_lists(history)
     {

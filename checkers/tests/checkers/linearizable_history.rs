@@ -304,6 +304,7 @@ fn initial_values_and_unusual_results_count() {
         append-list [1] True 0 append 2 2; 0 read null [1,2]
         append-text "a" True 0 append "b" "b"; 0 get null "ab"
         stack [1,2] True 0 pop null 2
+        queue {"k":[1]} Unknown 0 dequeue null 1
         queue [1,2] lost 0 dequeue null 2
         - 2 True 0 acquire null null; 1 acquire null null
         multi-register 5 True 0 txn [["r",1,5],["w",1,0],["r",1,0]] [["r",1,5],["w",1,0],["r",1,0]]
@@ -400,23 +401,6 @@ fn each_read_of_a_causal_list_shows_its_causal_past_in_order() {
         history.set_initial(json(words[0]));
         let report = consistency::check(&history, &[Model::Causal], Options::default());
         assert_eq!(outcome(&report), words[1], "{case}: {:?}", report.why);
-    }
-}
-
-#[test]
-fn replicated_sets_and_queues_may_have_items_at_first() {
-    use quorate_checkers::checker::{Case, Claims, SET, TOTAL_QUEUE};
-    for (checker, text, expected) in [
-        (&SET, "0 remove 1 1; 0 read null [2]", "True"),
-        (&SET, "0 remove 1 1; 0 read null []", "lost"),
-        (&TOTAL_QUEUE, "0 dequeue null 2; 0 drain null [1]", "True"),
-        (&TOTAL_QUEUE, "0 dequeue null 2; 0 drain null []", "lost"),
-    ] {
-        let mut history = successive(text);
-        history.set_initial(json("[1,2]"));
-        let claims = Claims::default();
-        let case = Case { history: &history, claims: &claims, threads: 1, stop: &|| false };
-        assert_eq!(outcome(&(checker.check)(&case)), expected, "{text}");
     }
 }
 

@@ -141,7 +141,8 @@ pub(crate) fn refusal(completion: &Event) -> Option<Option<&Value>> {
     (reason == Some(REASON)).then(|| items.get(1))
 }
 
-fn old_and_new<'a>(op: &OpView<'a>) -> Result<(&'a Value, &'a Value), Unknown> {
+/// Returns the arguments of a compare-and-set.
+pub(crate) fn old_and_new<'a>(op: &OpView<'a>) -> Result<(&'a Value, &'a Value), Unknown> {
     match op.input().as_list() {
         Some([old, new]) => Ok((old, new)),
         _ => Err(malformed_input(op, "[old, new]")),
