@@ -204,16 +204,11 @@ impl Boundary {
     pub fn of(family: Family, broken: impl Fn(Model) -> bool) -> Boundary {
         let (impossible, possible): (Vec<Model>, Vec<Model>) =
             family.models().partition(|model| broken(*model));
-        let among = |models: &[Model], related: &dyn Fn(Model) -> bool| {
-            models.iter().any(|other| related(*other))
-        };
-        let weakest =
-            |model: &Model| !among(&impossible, &|other| other != *model && model.implies(other));
-        let (weakest_violated, other_violated) =
-            impossible.iter().partition(|model| weakest(model));
-        let strongest = possible
-            .iter()
-            .filter(|model| !among(&possible, &|other| other != **model && other.implies(**model)));
+        let implies = |one: &Model, other: &Model| one != other && one.implies(*other);
+        let is_weakest = |model: &&Model| !impossible.iter().any(|other| implies(model, other));
+        let (weakest_violated, other_violated) = impossible.iter().partition(is_weakest);
+        let strongest =
+            possible.iter().filter(|model| !possible.iter().any(|other| implies(other, model)));
         Boundary { weakest_violated, other_violated, strongest: strongest.copied().collect() }
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub(super) struct Demand {
     pub(super) from: Node,
     pub(super) to: Node,
-    reader: Node,
+    pub(super) reader: Node,
 }
 
 /// All demands, in the order in which they were found.
@@ -33,10 +33,6 @@ pub(super) enum Contradiction {
 }
 
 impl DerivedOrder {
-    pub(super) fn add(&mut self, from: Node, to: Node, reader: Node) {
-        self.demands.push(Demand { from, to, reader });
-    }
-
     /// Returns the operations that a contradiction depends on.
     pub(super) fn causes(
         &self,

@@ -3,7 +3,7 @@
 
 mod cycles;
 
-use super::derived::{Contradiction, DerivedOrder};
+use super::derived::{Contradiction, Demand, DerivedOrder};
 use super::views::Views;
 use crate::transactions::registers::{INITIAL, Node};
 use std::collections::{BTreeMap, BTreeSet};
@@ -147,7 +147,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
         if known || self.sources.get(&to).is_some_and(|sources| sources.contains(&from)) {
             return Ok(());
         }
-        self.derived.add(from, to, reader);
+        self.derived.demands.push(Demand { from, to, reader });
         if views.before(to, from) {
             return Err(Contradiction::Before { from: to, to: from });
         }

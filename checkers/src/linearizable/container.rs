@@ -9,9 +9,9 @@
 //! if items repeat, or if clients peek at the items of a stack.
 
 mod calls;
-mod cover;
 mod explain;
 mod lifetimes;
+mod min_tree;
 mod priority;
 mod queue;
 mod stack;

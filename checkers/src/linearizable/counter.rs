@@ -16,12 +16,12 @@
 //! If steps differ in size, the search decides, because choosing the steps that make up a
 //! difference is a subset-sum problem. It also decides if crashed steps have deadlines.
 
-use super::Outcome;
 use super::by_model::ModelCalls;
 use super::describe::{counted, describe};
 use super::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
 use super::objects::{counter_by_search, counter_calls};
 use super::options::Unknown;
+use super::{Call, Outcome};
 use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
 use crate::verdict::Anomaly;
@@ -68,14 +68,11 @@ fn with_sums(
     results.retain(|(at, ..)| names.contains(op(*at).f().as_str()));
     // A number that never changes is a status, such as the number of changed rows.
     if results.windows(2).all(|pair| pair[0].2 == pair[1].2) {
-        let total: u128 = calls
-            .calls
-            .iter()
-            .map(|call| match call.input {
-                CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
-                CounterInput::Read => 0,
-            })
-            .sum();
+        let size = |call: &Call<CounterInput, _>| match call.input {
+            CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
+            CounterInput::Read => 0,
+        };
+        let total: u128 = calls.calls.iter().map(size).sum();
         let may_be_sum = (2..=total).contains(&u128::from(results.get(1)?.2.unsigned_abs()));
         let why = "several additions return the same number, which may be a status or a wrong sum";
         return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));

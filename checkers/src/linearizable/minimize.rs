@@ -268,9 +268,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
 }
 
 fn original_index(event: &Event) -> i64 {
-    let mut extra = event.extra.iter().flat_map(|extra| extra.iter());
-    let field = extra.find(|(name, _)| name.as_str() == ORIGINAL);
-    field.and_then(|(_, value)| value.as_int()).unwrap_or(-1)
+    event.field(ORIGINAL).and_then(Value::as_int).unwrap_or(-1)
 }
 
 /// Groups operations by value.

@@ -74,11 +74,9 @@ fn permits_were_available(op: &OpView<'_>) -> Result<Option<bool>, Unknown> {
         None => Ok(None),
         Some(Value::Bool(taken)) => Ok(Some(*taken)),
         Some(answer) if answer.is_null() || answer == op.input() => Ok(Some(true)),
-        Some(_) => Err(malformed_output(
-            op,
-            "true, false, null or the requested number of \
-                                             permits",
-        )),
+        Some(_) => {
+            Err(malformed_output(op, "true, false, null or the requested number of permits"))
+        }
     }
 }
 

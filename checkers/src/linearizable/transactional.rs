@@ -12,9 +12,8 @@ use super::values::ValueGroups;
 use crate::history::{EventType, OpView};
 use crate::model::{Access, Registers};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use serde_json::{Map, Value as Json};
+use std::collections::BTreeMap;
 
 type Model = Registers<Value, Value>;
 
@@ -22,7 +21,7 @@ type Model = Registers<Value, Value>;
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let (groups, initial) = groups(context)?;
     let model = Model::of(initial);
-    let state = |registers: &std::collections::BTreeMap<Value, Value>| {
+    let state = |registers: &BTreeMap<Value, Value>| {
         let fields = registers.iter().map(|(key, value)| {
             let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
             (key, Json::from(value))
@@ -58,13 +57,11 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<(Vec<ModelCalls<Model>>, Value
         let Some(group) = tie(&mut ties, &accesses) else { continue };
         calls.push((group, at as u32, (accesses, output)));
     }
-    let mut numbers: HashMap<u32, usize, FxBuildHasher> = HashMap::default();
+    let mut numbers: BTreeMap<u32, usize> = BTreeMap::new();
     let mut groups: Vec<ModelCalls<Model>> = Vec::new();
     for (group, op, call) in calls {
-        let number = *numbers.entry(ties.group(group)).or_insert_with(|| {
-            groups.push(ModelCalls::new());
-            groups.len() - 1
-        });
+        let number = *numbers.entry(ties.group(group)).or_insert(groups.len());
+        groups.resize_with(numbers.len(), ModelCalls::new);
         groups[number].push(&context.group, op, call);
     }
     let initial = context.history.initial();

@@ -141,37 +141,11 @@ fn found_empty(op: &OpView<'_>) -> bool {
 
 /// Replaces event indices by their ranks, and returns the number of ranks.
 fn rank(calls: &mut [ContainerCall]) -> u32 {
-    let ends = |call: &ContainerCall| {
-        [Some(call.invoke), (call.complete != OPEN).then_some(call.complete)].into_iter().flatten()
-    };
-    let (Some(first), Some(last)) =
-        (calls.first().map(|call| call.invoke), calls.iter().flat_map(ends).max())
-    else {
-        return 0;
-    };
-    let span = (last - first) as usize + 1;
-    if span <= calls.len() * 8 {
-        // The indices are dense, so count instead of sorting.
-        let mut ranks = vec![0u32; span + 1];
-        for end in calls.iter().flat_map(ends) {
-            ranks[(end - first) as usize + 1] = 1;
-        }
-        for at in 1..ranks.len() {
-            ranks[at] += ranks[at - 1];
-        }
-        return rename(calls, |end| ranks[(end - first) as usize], ranks[span]);
+    let ends = calls.iter_mut().flat_map(|call| [&mut call.invoke, &mut call.complete]);
+    let mut ends: Vec<&mut u32> = ends.filter(|end| **end != OPEN).collect();
+    ends.sort();
+    for (rank, end) in (0..).zip(&mut ends) {
+        **end = rank;
     }
-    let mut sorted: Vec<u32> = calls.iter().flat_map(ends).collect();
-    sorted.sort_unstable();
-    rename(calls, |end| sorted.partition_point(|other| *other < end) as u32, sorted.len() as u32)
-}
-
-fn rename(calls: &mut [ContainerCall], rank: impl Fn(u32) -> u32, ranks: u32) -> u32 {
-    for call in calls {
-        call.invoke = rank(call.invoke);
-        if call.complete != OPEN {
-            call.complete = rank(call.complete);
-        }
-    }
-    ranks
+    ends.len() as u32
 }

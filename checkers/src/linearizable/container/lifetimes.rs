@@ -5,6 +5,7 @@
 //! after it was added and seen.
 
 use super::calls::{Action, ContainerCalls, Item, OPEN};
+use super::min_tree::MinTree;
 
 /// The index of a missing call.
 pub(super) const NONE: u32 = u32::MAX;
@@ -128,6 +129,25 @@ impl Lifetimes {
         }
         Some(Ok(Lifetimes { all, empties, peeks, unknown }))
     }
+
+    /// Returns the number of items that are certainly present at each moment. Moment r lies between
+    /// ranks r and r + 1.
+    pub(super) fn present(&self, ranks: u32) -> MinTree {
+        let mut counts = vec![0; ranks as usize + 1];
+        for (from, to) in self.all.iter().map(Lifetime::certain).filter(|(from, to)| from < to) {
+            counts[from as usize] += 1;
+            counts[to as usize] -= 1;
+        }
+        for moment in 1..counts.len() {
+            counts[moment] += counts[moment - 1];
+        }
+        MinTree::new(&counts)
+    }
+}
+
+/// Returns one of these items that is certainly present at a moment.
+pub(super) fn present_at(items: &[Lifetime], moment: u32) -> Option<Lifetime> {
+    items.iter().find(|item| (item.add_before..item.take_after).contains(&moment)).copied()
 }
 
 /// Returns the lifetime of one item; `None` if it may never have been added.
@@ -200,36 +220,12 @@ pub(super) fn false_empty(
     if lifetimes.empties.is_empty() {
         return None;
     }
-    let ranks = container.ranks as usize;
-    // Moment r lies between ranks r and r + 1.
-    let mut change = vec![0i32; ranks + 2];
-    for (from, to) in lifetimes.all.iter().map(Lifetime::certain).filter(|(from, to)| from < to) {
-        change[from as usize] += 1;
-        change[to as usize] -= 1;
-    }
-    // For each moment, the first moment from then on at which the container can be empty.
-    let mut free = vec![0u32; ranks + 1];
-    let mut items = 0;
-    for (moment, free) in free.iter_mut().enumerate() {
-        items += change[moment];
-        *free = u32::from(items == 0);
-    }
-    let mut next = OPEN;
-    for moment in (0..=ranks).rev() {
-        if free[moment] == 1 {
-            next = moment as u32;
-        }
-        free[moment] = next;
-    }
+    let present = lifetimes.present(container.ranks);
     let is_false = |index: &&u32| {
         let call = &container.calls[**index as usize];
-        free[call.invoke as usize] >= call.complete
+        present.first_below(call.invoke, 1).is_none_or(|free| free >= call.complete)
     };
     let empty = *lifetimes.empties.iter().find(is_false)?;
-    let at = container.calls[empty as usize].invoke;
-    let there = lifetimes.all.iter().find(|lifetime| {
-        let (from, to) = lifetime.certain();
-        from <= at && at < to
-    });
+    let there = present_at(&lifetimes.all, container.calls[empty as usize].invoke);
     Some(Contradiction::FalseEmpty(empty, there.map_or(empty, |lifetime| lifetime.add)))
 }

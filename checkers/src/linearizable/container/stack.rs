@@ -14,16 +14,15 @@
 //! linearizability monitoring", 2025.)
 
 use super::calls::ContainerCalls;
-use super::cover::Cover;
 use super::lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
+use super::min_tree::MinTree;
 
 /// Checks the order of items.
 pub(super) fn order(
     container: &ContainerCalls<'_>,
     lifetimes: &Lifetimes,
 ) -> Option<Contradiction> {
-    let ranks = container.ranks as usize + 1;
-    let mut here = Stretches::new(ranks, lifetimes);
+    let mut here = Stretches::new(container.ranks, lifetimes);
     let mut todo: Vec<(u32, u32)> = vec![(0, container.ranks)];
     while let Some((from, to)) = todo.pop() {
         let mut at = from;
@@ -46,57 +45,38 @@ struct Stretches<'a> {
     /// For each rank, the item whose add certainly ended there, until the item is removed.
     starts: Vec<u32>,
     /// The number of items that are certainly present at each moment.
-    cover: Cover,
+    present: MinTree,
     /// For each rank at which an add ended, the rank at which it began. Finds the adds that were
-    /// in progress at a moment.
-    began: Earliest,
+    /// in progress at a moment. Other ranks have `i32::MAX`.
+    began: MinTree,
 }
 
 impl<'a> Stretches<'a> {
-    fn new(ranks: usize, lives: &'a Lifetimes) -> Stretches<'a> {
-        let mut starts = vec![NONE; ranks];
-        let mut began = vec![u32::MAX; ranks];
-        let mut counts = vec![0i32; ranks + 1];
+    fn new(ranks: u32, lives: &'a Lifetimes) -> Stretches<'a> {
+        let mut starts = vec![NONE; ranks as usize + 1];
+        let mut began = vec![i32::MAX; ranks as usize + 1];
         for (at, lifetime) in lives.all.iter().enumerate() {
             let (from, to) = lifetime.certain();
             if from < to {
                 starts[from as usize] = at as u32;
-                began[from as usize] = lifetime.add_after;
-                counts[from as usize] += 1;
-                counts[to as usize] -= 1;
+                began[from as usize] = lifetime.add_after.cast_signed();
             }
         }
-        let mut now = 0;
-        for count in &mut counts {
-            now += *count;
-            *count = now;
-        }
-        counts.pop();
-        Stretches {
-            lifetimes: &lives.all,
-            starts,
-            cover: Cover::new(&counts),
-            began: Earliest::new(began),
-        }
+        let (present, began) = (lives.present(ranks), MinTree::new(&began));
+        Stretches { lifetimes: &lives.all, starts, present, began }
     }
 
     /// Returns the next stretch throughout which some item is certainly present.
     fn next(&self, from: u32, to: u32) -> Option<(u32, u32)> {
-        let start = self.began.first_in(from)?;
-        if start >= to {
-            return None;
-        }
-        Some((start, self.cover.first_free(start).unwrap_or(to)))
+        let start = self.began.first_below(from, i32::MAX).filter(|start| *start < to)?;
+        Some((start, self.present.first_below(start, 1).unwrap_or(to)))
     }
 
     /// Returns an item that can be at the bottom from the start to the end of a stretch.
     fn bottom(&self, start: u32, end: u32) -> Option<u32> {
         let mut at = start;
         loop {
-            at = self.began.first_below(at, start)?;
-            if at >= end {
-                return None;
-            }
+            at = self.began.first_below(at, start.cast_signed()).filter(|at| *at < end)?;
             let index = self.starts[at as usize];
             if self.lifetimes[index as usize].take_before > end {
                 return Some(index);
@@ -106,95 +86,16 @@ impl<'a> Stretches<'a> {
     }
 
     fn remove(&mut self, index: u32) {
-        let (from, to) = self.lifetimes[index as usize].certain();
+        let lifetime = self.lifetimes[index as usize];
+        let (from, to) = lifetime.certain();
         self.starts[from as usize] = NONE;
-        self.began.remove(from);
-        self.cover.remove(from, to);
+        self.began.add(from..from + 1, i32::MAX - lifetime.add_after.cast_signed());
+        self.present.add(from..to, -1);
     }
 
     /// Returns the item whose certain presence ends with a stretch.
     fn ending(&self, start: u32, end: u32) -> Option<Lifetime> {
         let alive = self.starts[start as usize..end as usize].iter().filter(|at| **at != NONE);
         alive.map(|at| self.lifetimes[*at as usize]).find(|lifetime| lifetime.take_after == end)
-    }
-}
-
-/// A segment tree over ranks that finds the first number below a limit.
-struct Earliest {
-    tree: Vec<u32>,
-    leaves: usize,
-}
-
-impl Earliest {
-    fn new(numbers: Vec<u32>) -> Earliest {
-        let leaves = numbers.len().next_power_of_two();
-        let mut tree = vec![u32::MAX; leaves];
-        tree.extend(numbers);
-        tree.resize(2 * leaves, u32::MAX);
-        for at in (1..leaves).rev() {
-            tree[at] = tree[2 * at].min(tree[2 * at + 1]);
-        }
-        Earliest { tree, leaves }
-    }
-
-    fn remove(&mut self, at: u32) {
-        let mut node = self.leaves + at as usize;
-        self.tree[node] = u32::MAX;
-        while node > 1 {
-            node /= 2;
-            self.tree[node] = self.tree[2 * node].min(self.tree[2 * node + 1]);
-        }
-    }
-
-    /// Returns the first rank from `from` on that has a number.
-    fn first_in(&self, from: u32) -> Option<u32> {
-        self.first_below(from, u32::MAX)
-    }
-
-    /// Returns the first rank from `from` on whose number is below `limit`.
-    fn first_below(&self, from: u32, limit: u32) -> Option<u32> {
-        let mut node = self.leaves + from as usize;
-        if node >= self.tree.len() {
-            return None;
-        }
-        // Go up until a subtree to the right contains such a number, then down to the first one.
-        while self.tree[node] >= limit {
-            while node & 1 == 1 {
-                if node.is_power_of_two() || (node + 1).is_power_of_two() {
-                    return None;
-                }
-                node /= 2;
-            }
-            node += 1;
-        }
-        while node < self.leaves {
-            node *= 2;
-            if self.tree[node] >= limit {
-                node += 1;
-            }
-        }
-        Some((node - self.leaves) as u32)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn earliest_agrees_with_a_linear_scan() {
-        let numbers = [9, 3, u32::MAX, 7, 1, u32::MAX, 5];
-        let mut tree = Earliest::new(numbers.to_vec());
-        let mut list = numbers.to_vec();
-        for removed in [6u32, 4, 1] {
-            for from in 0..8u32 {
-                for limit in [0, 2, 4, 6, 8, u32::MAX] {
-                    let scan = (from..7).find(|at| list[*at as usize] < limit);
-                    assert_eq!(tree.first_below(from, limit), scan, "{from} {limit} {list:?}");
-                }
-            }
-            tree.remove(removed);
-            list[removed as usize] = u32::MAX;
-        }
     }
 }

@@ -39,9 +39,8 @@ pub(super) fn decide(
     }
     refused.sort_unstable();
     let conflict = zones.iter().find_map(|(head, _)| impossible(clusters, calls, *head, &refused));
-    let fits = |order| {
-        Schedule::new(clusters, calls, heads(zones, order).into_iter()).satisfy(calls, &refused)
-    };
+    let fits =
+        |order| Schedule::new(clusters, calls, &heads(zones, order)).satisfy(calls, &refused);
     conflict.map(Err).or_else(|| ORDERS.into_iter().any(fits).then_some(Ok(())))
 }
 
@@ -71,7 +70,7 @@ pub(super) fn fits(
     refused: &[(RegisterCall, ValueId)],
 ) -> bool {
     ORDERS.iter().any(|order| {
-        let mut times = Schedule::new(clusters, calls, heads(zones, *order).into_iter());
+        let mut times = Schedule::new(clusters, calls, &heads(zones, *order));
         times.earliest()
             && refused.iter().all(|(call, old)| times.shows_other(call, *old, value_of))
     })
@@ -93,40 +92,28 @@ fn impossible(
     refused: &[(ValueId, u32)],
 ) -> Option<Conflict> {
     let values: Vec<ValueId> = clusters.chain(head).collect();
-    // For each value, the first call to end among the calls of this value and of all later ones.
-    let mut ends = vec![NONE; values.len()];
-    let mut first = NONE;
+    let extend = |zone: &mut Zone, more: &[u32]| {
+        for index in more.iter().filter(|index| **index != NONE) {
+            zone.add(*index, &calls[*index as usize]);
+        }
+    };
+    // For each value, the zone of its calls and those of all later values.
+    let mut later = vec![Zone::EMPTY; values.len() + 1];
     for (at, value) in values.iter().enumerate().rev() {
         let cluster = &clusters.clusters[*value as usize];
-        for call in [cluster.installer, cluster.first_end] {
-            if call != NONE
-                && (first == NONE || calls[call as usize].complete < calls[first as usize].complete)
-            {
-                first = call;
-            }
-        }
-        ends[at] = first;
+        later[at] = later[at + 1];
+        extend(&mut later[at], &[cluster.installer, cluster.first_end]);
     }
-    // The last call to begin among those of this value, of all earlier ones, and the call that
-    // replaces this value.
-    let mut last = NONE;
-    for (at, value) in values.iter().enumerate() {
+    // The zone of the calls of this value, of all earlier ones, and of the call that replaces it.
+    let mut earlier = Zone::EMPTY;
+    for (value, later) in values.iter().zip(later) {
         let cluster = &clusters.clusters[*value as usize];
-        for call in [cluster.installer, cluster.last_begin, cluster.next] {
-            if call != NONE
-                && (last == NONE || calls[call as usize].invoke > calls[last as usize].invoke)
-            {
-                last = call;
-            }
-        }
+        extend(&mut earlier, &[cluster.installer, cluster.last_begin, cluster.next]);
+        let since = if *value == INITIAL { Zone::START } else { later };
         for (_, index) in of_value(refused, *value) {
             let call = &calls[*index as usize];
-            let begun = *value == INITIAL
-                || ends[at] != NONE && calls[ends[at] as usize].complete < call.invoke;
-            let stays = last != NONE && calls[last as usize].invoke > call.complete;
-            if begun && stays {
-                let before = if *value == INITIAL { NONE } else { ends[at] };
-                return Some(Conflict::Refusal(*index, before, last));
+            if since.first_end < call.invoke && earlier.last_begin > call.complete {
+                return Some(Conflict::Refusal(*index, since.ends, earlier.begins));
             }
         }
     }
@@ -153,14 +140,11 @@ struct Schedule {
 }
 
 impl Schedule {
-    fn new(
-        clusters: &Clusters<'_>,
-        calls: &[RegisterCall],
-        heads: impl Iterator<Item = ValueId>,
-    ) -> Schedule {
+    fn new(clusters: &Clusters<'_>, calls: &[RegisterCall], heads: &[ValueId]) -> Schedule {
         let call = |index: u32| calls.get(index as usize);
         let lifetimes = heads
-            .flat_map(|head| clusters.chain(head))
+            .iter()
+            .flat_map(|head| clusters.chain(*head))
             .map(|value| {
                 let cluster = &clusters.clusters[value as usize];
                 let installer = call(cluster.installer);

@@ -127,28 +127,17 @@ fn useful(calls: &[RegisterCall], values: usize) -> Vec<u32> {
 /// Returns all stretches. `crashed_from` is the time at which the first useful crashed call
 /// began.
 fn stretches(calls: &[RegisterCall], crashed_from: Option<u32>) -> Vec<Stretch> {
-    let mut stretches: Vec<Stretch> = Vec::new();
-    let mut members: Vec<u32> = Vec::new();
-    let close = |stretch: &mut Stretch, members: &mut Vec<u32>| {
-        let crashed = crashed_from.is_some_and(|from| from < stretch.end);
-        stretch.pivot = pivot(calls, members, crashed);
-        members.clear();
-    };
-    for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.complete != OPEN) {
-        let index = index as u32;
-        match stretches.last_mut() {
-            Some(last) if call.invoke < last.end => last.end = last.end.max(call.complete),
-            last => {
-                if let Some(last) = last {
-                    close(last, &mut members);
-                }
-                stretches.push(Stretch { first: index, end: call.complete, pivot: None });
-            }
+    let call = |index: &u32| &calls[*index as usize];
+    let mut rest = (0..calls.len() as u32).filter(|index| call(index).complete != OPEN).peekable();
+    let mut stretches = Vec::new();
+    while let Some(first) = rest.next() {
+        let (mut members, mut end) = (vec![first], call(&first).complete);
+        while let Some(index) = rest.next_if(|index| call(index).invoke < end) {
+            end = end.max(call(&index).complete);
+            members.push(index);
         }
-        members.push(index);
-    }
-    if let Some(last) = stretches.last_mut() {
-        close(last, &mut members);
+        let crashed = crashed_from.is_some_and(|from| from < end);
+        stretches.push(Stretch { first, end, pivot: pivot(calls, &members, crashed) });
     }
     stretches
 }
@@ -202,10 +191,8 @@ fn crashed_homes(
         reached[*first] += 1;
         reached[*last] -= 1;
     }
-    let mut across = 0;
-    for count in &mut reached {
-        across += *count;
-        *count = across;
+    for at in 1..reached.len() {
+        reached[at] += reached[at - 1];
     }
     cuts.retain(|cut| reached[*cut] == 0);
     Some(spans.into_iter().map(|(index, first, _)| (index, first)).collect())
