@@ -2,6 +2,7 @@
 
 use crate::evidence::Evidence;
 use crate::figures::Figures;
+use crate::final_phase::key_text;
 use crate::history::{Event, History, OpIndex, OpView};
 use crate::linearizable::describe::{events, is_timed};
 use crate::value::Value;
@@ -52,6 +53,30 @@ impl Findings {
         if initial.as_items().map_or(*initial != Value::Null, |items| !items.is_empty()) {
             self.give_up(format!("{} does not support the initial value {initial}", self.checker));
         }
+    }
+
+    /// Returns the items that the collection of a key had at first. The initial value lists them
+    /// for all keys, or is a map with a list for each.
+    pub(crate) fn initial_items<'a>(
+        &mut self,
+        history: &'a History,
+        key: Option<&Value>,
+    ) -> &'a [Value] {
+        let initial = history.initial();
+        let items = match (initial.as_map(), key.map(key_text)) {
+            (Some(lists), Some(name)) => {
+                let list = lists.iter().find(|(key, _)| key_text(key) == name);
+                list.map_or(&Value::Null, |(_, items)| items)
+            }
+            _ => initial,
+        };
+        if !items.is_null() && items.as_items().is_none() {
+            self.give_up(format!(
+                "{} needs a list as the initial value, not {items}",
+                self.checker
+            ));
+        }
+        items.as_items().unwrap_or_default()
     }
 
     /// Notes that an assumption does not hold. This may explain any anomaly, so none is reported.

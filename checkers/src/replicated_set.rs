@@ -15,6 +15,8 @@
 //!    if some remove can be the last change, or if nothing shows that it was ever present,
 //!    because no add was acknowledged and no read returned it.
 //!
+//! The elements of the initial value count as added before the history began.
+//!
 //! The final state of a node is its last read in the final phase that began after the last change
 //! of the key had ended. If such reads overlap, some choice among the last ones must be valid
 //! (see `final_phase`). Each element is then one of these:
@@ -119,7 +121,6 @@ pub fn check(history: &History) -> CheckerReport {
     let unfinished = final_phase::unfinished(history);
     let mut findings = Findings::new("set").only(history, &["add", "broadcast", "remove", "read"]);
     findings.need_real_time(history);
-    findings.need_empty_start(history);
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
         let mut set = Set::new(history, &group, begin, &mut findings);
@@ -149,6 +150,10 @@ impl<'a> Set<'a> {
             doubt: "the history has no final phase, and no final reads that agree",
             finals: 0,
         };
+        for value in findings.initial_items(history, group.key) {
+            let number = set.number(value);
+            set.elements[number].is_initial = true;
+        }
         for op in group.ops() {
             match op.f().as_str() {
                 "add" | "broadcast" => {

@@ -33,7 +33,8 @@
 //! database stores records of its own, so only known offsets count as skipped. A log counts as
 //! read to its end after three polls in a row that return nothing. Messages that a subscriber
 //! skips or gets again between two operations are not reported, because the database may reassign
-//! its keys.
+//! its keys. The initial value lists the messages that each log had at first, in any order. They
+//! need no send, and a consumer that reads the log from its beginning must get them.
 //!
 //! The names are those of Jepsen's `jepsen.tests.kafka`. Jepsen reports every message that no
 //! poll returned as lost or unseen. Here this is unknown if a poll crashed or nobody read the log
@@ -63,7 +64,6 @@ const OPERATIONS: [&str; 7] =
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("log").only(history, &OPERATIONS);
     findings.need_real_time(history);
-    findings.need_empty_start(history);
     let mut steps = Steps::of(history, &mut findings);
     let offsets = offsets::check(&mut steps, &mut findings);
     let readings = consumers::check(&steps, &offsets, &mut findings);

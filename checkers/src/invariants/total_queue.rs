@@ -19,7 +19,7 @@
 //! A delivery counts for one message of its value that was sent before it ended. Messages that
 //! were delivered more often than sent (`duplicated`), and messages that were delivered although
 //! their `enqueue` was not acknowledged (`recovered`), are only counted, because redelivery is
-//! allowed.
+//! allowed. The messages of the initial value count as acknowledged before the history began.
 //!
 //! An operation that found the queue empty shows the loss of all messages that were acknowledged
 //! before it began and never delivered, except as many as other clients may have held: a
@@ -69,6 +69,8 @@ struct Queue<'a> {
     /// The numbers of the values.
     numbers: HashMap<&'a Value, u32, FxBuildHasher>,
     values: Vec<&'a Value>,
+    /// For the first values, how often the queue contained each at first.
+    initial: Vec<usize>,
     /// The operations that sent each value, and those that delivered it.
     sent: Vec<(u32, OpView<'a>)>,
     delivered: Vec<(u32, OpView<'a>)>,
@@ -82,15 +84,14 @@ struct Queue<'a> {
     redriven: Option<OpIndex>,
 }
 
-/// A message that was acknowledged but never delivered: the event that acknowledged it, and the
-/// position of its operation in the history.
-type Missing = (OpIndex, usize);
+/// A message that was acknowledged but never delivered: the event that acknowledged it, unless it
+/// was there at first, and the number of its value.
+type Missing = (Option<OpIndex>, usize);
 
 /// Checks whether every message that a queue accepted is delivered, in any order.
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("total-queue").only(history, &OPERATIONS);
     findings.need_real_time(history);
-    findings.need_empty_start(history);
     let mut counts = Counts::default();
     let unfinished = final_phase::unfinished(history);
     for group in history.by_key().groups() {
@@ -121,6 +122,11 @@ pub fn check(history: &History) -> CheckerReport {
 impl<'a> Queue<'a> {
     fn of(group: &KeyGroup<'a>, findings: &mut Findings) -> Queue<'a> {
         let mut queue = Queue::default();
+        for value in findings.initial_items(group.history(), group.key) {
+            let number = queue.number(value) as usize;
+            queue.initial.resize(queue.values.len(), 0);
+            queue.initial[number] += 1;
+        }
         for op in group.ops() {
             let value = op.complete.map(|event| &event.value).filter(|value| !value.is_null());
             match op.f().as_str() {
@@ -199,23 +205,26 @@ impl<'a> Queue<'a> {
             |ops: &[(u32, OpView<'a>)]| Grouped::new(self.values.len(), || ops.iter().copied());
         let (sent, delivered) = (by_value(&self.sent), by_value(&self.delivered));
         let mut missing = Vec::new();
-        for (value, (sent, taken)) in self.values.iter().zip(sent.groups().zip(delivered.groups()))
-        {
+        for (number, (sent, taken)) in sent.groups().zip(delivered.groups()).enumerate() {
+            let (value, initial) = (self.values[number], *self.initial.get(number).unwrap_or(&0));
             let acknowledged = sent.iter().filter(|op| op.outcome == EventType::Ok).count();
             counts.attempts += sent.len();
             counts.acknowledged += acknowledged;
             counts.taken += taken.len();
-            counts.duplicated += taken.len().saturating_sub(sent.len());
-            counts.recovered += taken.len().min(sent.len()).saturating_sub(acknowledged);
-            if let Some(first) = taken.iter().min_by_key(|op| end(op))
+            let new = taken.len().saturating_sub(initial);
+            counts.duplicated += new.saturating_sub(sent.len());
+            counts.recovered += new.min(sent.len()).saturating_sub(acknowledged);
+            if initial == 0
+                && let Some(first) = taken.iter().min_by_key(|op| end(op))
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
                 let when = if sent.is_empty() { "but never" } else { "before it was" };
                 let explain =
                     || format!("Message {value}{} was delivered {when} sent.", of_key(key));
                 findings.add("unexpected", sent.iter().take(1).chain([first]).copied(), explain);
-            } else if acknowledged > 0 {
-                never_delivered(sent, taken, &mut missing);
+            } else if initial + acknowledged > 0 {
+                let ends = never_delivered(initial, sent, taken);
+                missing.extend(ends.into_iter().map(|end| (end, number)));
             }
         }
         missing.sort_unstable();
@@ -236,16 +245,17 @@ impl<'a> Queue<'a> {
         // For each operation that found the queue empty: the messages that had to be there, and
         // how many of them other clients cannot have held.
         let shown = self.empty.iter().filter(is_final).map(|op| {
-            let there = missing.partition_point(|(end, _)| *end < op.invoke.index);
+            let there = missing.partition_point(|(end, _)| *end < Some(op.invoke.index));
             let held = self.taken_away.saturating_add(self.failed_dequeues.during(op));
             (there.saturating_sub(held), there, op)
         });
         let most = shown.max_by_key(|(lost, there, _)| (*lost, *there));
         let (lost, there) = most.map_or((0, 0), |(lost, there, _)| (lost, there));
         let of = of_key(key);
-        for (_, position) in &missing[..lost] {
-            let op = history.op(*position);
-            findings.add("lost", [op].into_iter().chain(most.map(|(.., empty)| *empty)), || {
+        for (end, number) in &missing[..lost] {
+            let op = end.and_then(|end| history.op_at(end));
+            let origin = if op.is_some() { "acknowledged" } else { "there at first" };
+            findings.add("lost", op.into_iter().chain(most.map(|(.., empty)| *empty)), || {
                 let doubt = match there - lost {
                     0 => String::new(),
                     held => format!(
@@ -254,9 +264,9 @@ impl<'a> Queue<'a> {
                     ),
                 };
                 format!(
-                    "Message {}{of} was acknowledged but never delivered, although the queue was \
+                    "Message {}{of} was {origin} but never delivered, although the queue was \
                      empty later.{doubt}",
-                    op.input()
+                    self.values[*number]
                 )
             });
         }
@@ -274,22 +284,30 @@ impl<'a> Queue<'a> {
     }
 }
 
-/// Adds the acknowledged messages of one value that were never delivered. If there are several
-/// possibilities, these are as few messages as possible, and the last acknowledged ones.
-fn never_delivered(sent: &[OpView<'_>], taken: &[OpView<'_>], missing: &mut Vec<Missing>) {
+/// Returns the acknowledgements of the messages of one value that were never delivered; `None` for
+/// one of the `initial` messages. If there are several possibilities, these are as few messages as
+/// possible, and the last acknowledged ones.
+fn never_delivered(
+    initial: usize,
+    sent: &[OpView<'_>],
+    taken: &[OpView<'_>],
+) -> Vec<Option<OpIndex>> {
     let mut ends: Vec<OpIndex> = taken.iter().map(end).collect();
     ends.sort_unstable();
-    let (mut delivered, mut count) = (BinaryHeap::new(), 0);
+    let sent = sent.iter().filter(|op| op.outcome == EventType::Ok);
+    let spans = sent.map(|op| (Some(op.invoke.index), Some(end(op))));
+    let (mut delivered, mut count, mut missing) = (BinaryHeap::new(), 0, Vec::new());
     // The later a message was sent, the fewer deliveries can be its own.
-    for op in sent.iter().rev().filter(|op| op.outcome == EventType::Ok) {
-        while ends.pop_if(|end| *end > op.invoke.index).is_some() {
+    for (begin, acknowledged) in spans.rev().chain(std::iter::repeat_n((None, None), initial)) {
+        while ends.pop_if(|end| Some(*end) > begin).is_some() {
             count += 1;
         }
-        delivered.push((end(op), op.position));
+        delivered.push(acknowledged);
         if delivered.len() > count {
             missing.extend(delivered.pop());
         }
     }
+    missing
 }
 
 impl Holders {

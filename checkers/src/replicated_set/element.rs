@@ -6,6 +6,8 @@ use crate::value::Value;
 /// An element with its changes and the reads that returned it.
 pub(super) struct Element<'a> {
     pub(super) value: &'a Value,
+    /// Whether the set contained it at first.
+    pub(super) is_initial: bool,
     pub(super) adds: Changes,
     pub(super) removes: Changes,
     /// The first event that shows that the element was present.
@@ -62,8 +64,8 @@ impl Changes {
 
 impl<'a> Element<'a> {
     pub(super) fn new(value: &'a Value) -> Element<'a> {
-        let (adds, removes) = (Changes::default(), Changes::default());
-        Element { value, adds, removes, known: None, first_read: None, read_by: Vec::new() }
+        let (is_initial, adds, removes, known, first_read, read_by) = Default::default();
+        Element { value, is_initial, adds, removes, known, first_read, read_by }
     }
 
     pub(super) fn added(&mut self, op: OpView<'a>) {
@@ -98,7 +100,17 @@ impl<'a> Element<'a> {
     /// Returns whether a read that returned it ended before any add that may have taken effect
     /// began.
     pub(super) fn is_unexpected(&self) -> bool {
-        self.first_read.is_some_and(|(end, _)| self.adds.first.is_none_or(|added| end < added))
+        self.first_evidence().is_some_and(|end| self.adds.first.is_none_or(|added| end < added))
+    }
+
+    /// Returns the end of the first read that shows that an add took effect.
+    fn first_evidence(&self) -> Option<OpIndex> {
+        self.first_read.filter(|_| !self.is_initial).map(|(end, _)| end)
+    }
+
+    /// Returns whether the element can ever have been present.
+    pub(super) fn may_exist(&self) -> bool {
+        self.is_initial || self.adds.first.is_some()
     }
 
     /// Returns whether a read that began at this event came after all changes of the element.
@@ -111,8 +123,8 @@ impl<'a> Element<'a> {
     /// change. If a read returned the element before the last remove began, one add had already
     /// taken effect, so another one must follow the remove.
     pub(super) fn may_stay(&self) -> bool {
-        let Some(begin) = self.removes.last else { return self.adds.first.is_some() };
-        let first_read = self.first_read.map(|(end, _)| end).filter(|end| *end < begin);
+        let Some(begin) = self.removes.last else { return self.may_exist() };
+        let first_read = self.first_evidence().filter(|end| *end < begin);
         let two = first_read.is_none_or(|end| self.adds.second.is_some_and(|second| second < end));
         self.adds.others_last_effect > begin || self.adds.last_effect > begin && two
     }
@@ -120,8 +132,10 @@ impl<'a> Element<'a> {
     /// Returns whether the element may be gone in the end, because some remove can be the last
     /// change, or because nothing shows that any add took effect.
     pub(super) fn may_go(&self) -> bool {
-        let seen = self.adds.first.filter(|_| self.first_read.is_some());
-        let added = self.adds.last.or(seen);
-        added.is_none_or(|added| self.removes.last_effect > added)
+        let seen = self.adds.first.filter(|_| self.first_evidence().is_some());
+        match self.adds.last.or(seen) {
+            Some(added) => self.removes.last_effect > added,
+            None => !self.is_initial || self.removes.first.is_some(),
+        }
     }
 }

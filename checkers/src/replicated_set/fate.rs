@@ -82,9 +82,9 @@ pub(super) fn of_element<'a>(
 }
 
 fn fate(element: &Element<'_>, present: bool, absent: bool) -> Fate {
-    let acknowledged = element.adds.last.is_some();
+    let acknowledged = element.is_initial || element.adds.last.is_some();
     match (present, absent) {
-        _ if element.adds.first.is_none() => Fate::Refused,
+        _ if !element.may_exist() => Fate::Refused,
         (true, _) if !element.may_stay() => Fate::Resurrected,
         (true, true) => Fate::Missing,
         (true, false) if acknowledged => Fate::Stable,
@@ -175,6 +175,7 @@ pub(super) fn explain(
     let removed = op(element.removes.last).and_then(|remove| remove.complete);
     let removed = removed.map(moment).unwrap_or_default();
     let added = match op(element.adds.last.or(element.adds.first)) {
+        _ if element.is_initial && element.adds.last.is_none() => "It was there at first".into(),
         Some(add) => format!(
             "It was added{} at {} ({})",
             at(crate::final_phase::node(&add)),

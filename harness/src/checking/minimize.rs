@@ -2,8 +2,10 @@
 
 use super::{Request, run_checkers, stop_after};
 use quorate_checkers::history::History;
-use quorate_checkers::verdict::{Valid, Verdict};
+use quorate_checkers::value::Value;
+use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_checkers::{linearizable, reduce};
+use std::collections::BTreeSet;
 
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
 /// `verdict` does not say that the history fails.
@@ -25,10 +27,16 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let mut smallest = linearizable.unwrap_or_else(|| {
         // Removing a write while keeping a read of its value also makes a history invalid, but by
         // new types of anomaly. So only those of the whole history count.
+        // Initial items cannot be removed, so they would seem lost without their deliveries.
+        let has_items = !claims.guarantees.is_empty()
+            && matches!(history.initial(), Value::List(_) | Value::Set(_) | Value::Map(_));
+        let findings: BTreeSet<&str> = verdict.anomalies.iter().map(finding).collect();
         let fails = |part: &History| {
             let smaller = Verdict::merge(run_checkers(part, request, &stop));
             let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
-            smaller.valid == Valid::False && smaller.anomaly_types.iter().all(is_known)
+            smaller.valid == Valid::False
+                && smaller.anomaly_types.iter().all(is_known)
+                && (!has_items || smaller.anomalies.iter().all(|it| findings.contains(finding(it))))
         };
         let evidence = verdict.anomalies.first().map(|anomaly| anomaly.ops.clone());
         reduce::reduce(history, &evidence.unwrap_or_default(), &stop, fails)
@@ -36,4 +44,9 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // In a part, any read can be the first. It still proves what it proves in the whole history.
     smallest.set_initial(history.initial().clone());
     Some(smallest)
+}
+
+/// Returns the first sentence of an explanation, which says what happened to which item.
+fn finding(anomaly: &Anomaly) -> &str {
+    anomaly.explanation.split('.').next().unwrap_or_default()
 }

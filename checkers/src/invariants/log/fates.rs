@@ -19,7 +19,7 @@ struct Log {
     reading: Option<u32>,
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
-    sent_until: OpIndex,
+    sent_until: Option<OpIndex>,
 }
 
 /// Checks every message.
@@ -51,7 +51,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
                 usize::from(!find(steps, number, log, missed_by, past, findings))
             }
             // Nothing shows which of several messages with one value are missing.
-            _ => copies[&number].missing(),
+            _ => copies.get(&number).map_or(0, Copies::missing),
         };
     }
     findings.detail("never-polled", unread);
@@ -79,7 +79,7 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
     for step in &steps.sent {
         let log = &mut logs[steps.messages[step.message as usize].key as usize];
         let end = steps.op(step.txn).complete.map_or(OpIndex(u32::MAX), |event| event.index);
-        log.sent_until = log.sent_until.max(end);
+        log.sent_until = log.sent_until.max(Some(end));
     }
     logs
 }
@@ -131,7 +131,7 @@ fn check_reader(steps: &Steps<'_>, number: u32, findings: &mut Findings) {
     let sender = message.sender.map(|sender| steps.op(sender));
     let in_time =
         |sender: &OpView<'_>| reader.complete.is_none_or(|end| sender.invoke.index < end.index);
-    if sender.as_ref().is_some_and(in_time) {
+    if message.is_initial || sender.as_ref().is_some_and(in_time) {
         return;
     }
     let what = || format!("A poll returned {}", describe(steps, number));
@@ -160,24 +160,27 @@ fn find(
     findings: &mut Findings,
 ) -> bool {
     let message = &steps.messages[number as usize];
-    let Some(sender) = message.sender.filter(|sender| steps.is_committed(*sender)) else {
+    let sender = message.sender.filter(|sender| steps.is_committed(*sender));
+    if sender.is_none() && !message.is_initial {
         return true;
-    };
-    let acknowledged = acknowledged(steps, sender);
+    }
+    let acknowledged = sender.and_then(|sender| acknowledged(steps, sender));
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
         findings.add_with(kind, || {
             let log: &Value = &steps.keys[message.key as usize];
             let subject = Some((log.into(), message.value.into()));
-            let ops = events([steps.op(sender), steps.history.op(by as usize)]);
+            let ops = sender.map(|sender| steps.op(sender)).into_iter();
+            let ops = events(ops.chain([steps.history.op(by as usize)]));
             (explain(), ops, Evidence { subject, ..Evidence::default() })
         });
     };
     let key = || name(&steps.keys[message.key as usize]);
     if let Some(reading) = missed_by
-        && acknowledged.is_some_and(|event| event.0 < reading.begin)
+        && (message.is_initial || acknowledged.is_some_and(|event| event.0 < reading.begin))
     {
         let process = steps.history.op(reading.last as usize).process();
-        let acknowledged = || format!("Message {} was acknowledged", describe(steps, number));
+        let origin = if message.is_initial { "there at first" } else { "acknowledged" };
+        let acknowledged = || format!("Message {} was {origin}", describe(steps, number));
         if message.offset.is_some() && message.offset < reading.reached {
             report("lost-write", reading.last, &|| {
                 format!(
@@ -190,7 +193,7 @@ fn find(
             return true;
         }
         let is_covered = message.offset.is_some() || reading.from <= 0;
-        if is_covered && reading.ended && log.sent_until.0 < reading.begin {
+        if is_covered && reading.ended && log.sent_until < Some(OpIndex(reading.begin)) {
             report("unseen", reading.last, &|| {
                 format!(
                     "{}, but lost. Client {process} later read {} from beginning to end, and did \

@@ -23,9 +23,12 @@ pub(super) struct Txn {
 pub(super) struct Message<'a> {
     pub(super) key: u32,
     pub(super) value: &'a Value,
-    /// The first operation that sent it and did not fail, and the number of such operations.
+    /// The first operation that sent it and did not fail, and the number of such operations,
+    /// including those before the history.
     pub(super) sender: Option<u32>,
     pub(super) sends: u32,
+    /// Whether the log had it at first.
+    pub(super) is_initial: bool,
     /// An operation that failed to send it.
     pub(super) refused: Option<u32>,
     /// The first offset that any operation reported for it.
@@ -95,7 +98,28 @@ impl<'a> Steps<'a> {
                 polled: polled..steps.polled.len() as u32,
             });
         }
+        if !history.initial().is_null() {
+            steps.add_initial(findings);
+        }
         steps
+    }
+
+    /// Adds the messages that the logs had at first, also to logs of which polls show nothing.
+    fn add_initial(&mut self, findings: &mut Findings) {
+        let history = self.history;
+        for op in history.ops().filter(|op| op.f().as_str() == "assign") {
+            let named = op.input().as_map().unwrap_or_default().iter().map(|(key, _)| key);
+            for key in op.input().as_items().unwrap_or_default().iter().chain(named) {
+                self.key(key);
+            }
+        }
+        for key in 0..self.keys.len() {
+            for value in findings.initial_items(history, Some(&self.keys[key])) {
+                let number = self.message(key as u32, value);
+                let message = &mut self.messages[number as usize];
+                (message.sends, message.is_initial) = (message.sends + 1, true);
+            }
+        }
     }
 
     pub(super) fn op(&self, txn: u32) -> OpView<'a> {
@@ -149,6 +173,7 @@ impl<'a> Steps<'a> {
                 value,
                 sender: None,
                 sends: 0,
+                is_initial: false,
                 refused: None,
                 offset: None,
                 placed_by: 0,
