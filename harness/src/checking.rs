@@ -12,6 +12,7 @@
 mod choice;
 mod claims;
 pub mod compare;
+mod excerpt;
 mod finding;
 mod guess;
 pub mod headline;
@@ -33,8 +34,6 @@ pub use model_options::{ModelOptions, models};
 
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
-use quorate_checkers::invariants::feed;
-use quorate_checkers::transactions::Workload;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
@@ -87,23 +86,14 @@ impl From<Claims> for Request {
 pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
     let mut verdict = Verdict::merge(run_checkers(history, request, &stop));
-    // A read of a value that nobody wrote is no violation if the value was there before. So check
-    // again with such writes at the beginning, unless the checker allows any initial value anyway.
-    if verdict.valid == Valid::False
-        && !request.starts_empty
-        && !request.claims.guarantees.contains(&&checker::BANK)
-        && !request.claims.guarantees.contains(&&checker::MONOTONIC)
-        && let Some((assumed, value)) = history.with_earlier_writes()
-        && Verdict::merge(run_checkers(&assumed, request, &stop)).valid != Valid::False
-    {
-        let why = earlier_writes(history, &value);
-        return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
-    }
-    if verdict.valid == Valid::False
-        && !request.starts_empty
-        && let Some(why) = ambiguity(history, request, &stop)
-    {
-        return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
+    if verdict.valid == Valid::False && !request.starts_empty {
+        let takes_any = [&checker::BANK, &checker::MONOTONIC];
+        let takes_any = request.claims.guarantees.iter().any(|it| takes_any.contains(it));
+        let recheck = |other: &History| Verdict::merge(run_checkers(other, request, &stop));
+        let doubt = excerpt::doubt(history, &verdict, (!takes_any).then_some(recheck));
+        if let Some(why) = doubt.or_else(|| ambiguity(history, request, &stop)) {
+            return Verdict::merge(vec![(HISTORY.into(), CheckerReport::unknown(why))]);
+        }
     }
     simplest::sort_for_display(history, &mut verdict.anomalies);
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
@@ -138,29 +128,6 @@ fn ambiguity(
                verdict may depend on the order of these events. Record times with a finer clock";
     (Verdict::merge(run_checkers(&overlapping, request, stop)).valid != Valid::False)
         .then(|| why.to_owned())
-}
-
-/// Explains that the database may have had this value before the history began.
-fn earlier_writes(history: &History, value: &Value) -> String {
-    if feed::is_feed(history) {
-        return format!(
-            "If the feed had events up to position {value} before the history began, the history \
-             may be right. Then check the whole history"
-        );
-    }
-    let remedy = match value {
-        _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
-            "Then list its rows in an operation `init`, or check the whole history".to_owned()
-        }
-        Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
-            "Then list all of them in --initial, or check the whole history".to_owned()
-        }
-        _ => format!("Then say what it held, as in --initial {value}, or check the whole history"),
-    };
-    format!(
-        "The first reads return values that nobody had written, such as {value}. If the \
-             database had them before, the history may be right. {remedy}"
-    )
 }
 
 /// Returns the reports of all checkers that apply, by name.

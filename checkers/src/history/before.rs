@@ -7,38 +7,57 @@
 mod contents;
 
 use super::{Event, EventType, History, Nanos, OpIndex, OpView, Process};
-use crate::final_phase::MAIN_PHASE;
+use crate::final_phase::{MAIN_PHASE, has_flag};
+use crate::invariants::feed::is_feed;
+use crate::linearizable::refusal;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl History {
+    /// Returns whether the history is certainly an excerpt, and does not say what its objects held:
+    /// its indices began above 1, or only some of its operations lacked their invocations.
+    pub fn lacks_beginning(&self) -> bool {
+        let is_made_up = |event: &Event| has_flag(event, "synthetic");
+        let first = self.events.iter().find(|event| !is_made_up(event));
+        let index = first.and_then(|event| event.field("original-index")?.as_int());
+        let made_up = self.ops().filter(|op| is_made_up(op.invoke)).count();
+        (index > Some(1) || (1..self.operations.len()).contains(&made_up))
+            && self.declared(super::INITIAL).is_none()
+            && !self.is_run()
+    }
+
+    /// Returns whether the history shows the beginning of a run, when all objects are empty.
+    fn is_run(&self) -> bool {
+        self.nemesis().any(|event| event.f.as_str() == MAIN_PHASE)
+    }
+
     /// Returns this history after writes of the values that the first reads returned although
     /// nobody had written them yet, with one of these values. Returns `None` if there are none, if
     /// the history says what its objects held at first, or if their type is unknown. A first read
     /// of a register began before any write to it had ended. The elements that a list had at first
-    /// are those at its beginning that nobody appended. Counters with such reads are left out.
+    /// are those at its beginning that nobody appended. Counters and feeds with such reads are
+    /// left out.
     pub fn with_earlier_writes(&self) -> Option<(History, Value)> {
         if self.declared(super::INITIAL).is_some() {
             return None;
         }
         let Some(earlier) = self.earlier_elements().or_else(|| self.earlier_values()) else {
-            // A run begins with empty objects.
-            if self.nemesis().any(|event| event.f.as_str() == MAIN_PHASE) {
+            if self.is_run() {
                 return None;
             }
-            let texts = contents::old_texts(self);
-            if let Some(text) = texts.values().next() {
-                return Some((self.after(&texts), text.clone()));
+            if is_feed(self) {
+                return contents::without_old_feeds(self);
             }
-            return contents::without_old_counters(self).or_else(|| contents::with_old_items(self));
+            return self
+                .after(&contents::old_texts(self))
+                .or_else(|| contents::without_old_counters(self))
+                .or_else(|| contents::with_old_items(self));
         };
-        let (_, value) = earlier.first_key_value()?;
-        let value = value.clone();
-        Some((self.after(&earlier), value))
+        self.after(&earlier)
     }
 
     /// Returns the elements that each list had at first, or `None` if there are other objects.
-    fn earlier_elements(&self) -> Option<BTreeMap<Object<'_>, Value>> {
+    fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
         for op in self.ops().filter(|op| !is_setup(op)) {
             for step in op.output().unwrap_or(op.input()).as_list()? {
@@ -62,11 +81,12 @@ impl History {
                 earlier.insert((group, list), Value::list(&elements[..count]));
             }
         }
-        Some(earlier)
+        Some(earlier.into_iter().collect())
     }
 
-    /// Returns the values that each register had at first, or `None` if there are other objects.
-    fn earlier_values(&self) -> Option<BTreeMap<Object<'_>, Value>> {
+    /// Returns the values that the registers had at first, or `None` if there are other objects.
+    /// A register may have had several, on replicas that lagged.
+    fn earlier_values(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let mut accesses: Vec<Access<'_>> = Vec::new();
         let has_lists =
             self.ops().any(|op| op.verb() == "write" && op.input().as_items().is_some());
@@ -80,41 +100,22 @@ impl History {
             let number = key.as_str().and_then(|text| numbers.get(&text.parse::<i64>().ok()?));
             *key = number.copied().unwrap_or(key);
         }
-        // The first end of a write to each object, and the first begin of a write of each value.
-        let mut ended: BTreeMap<Object<'_>, OpIndex> = BTreeMap::new();
-        let mut begun: BTreeMap<(Object<'_>, &Value), OpIndex> = BTreeMap::new();
-        for write in accesses.iter().filter(|access| access.writes) {
-            begun.entry((write.object, write.value)).or_insert(write.begin);
-            if let Some(end) = write.end {
-                let known = ended.entry(write.object).or_insert(end);
-                *known = end.min(*known);
-            }
-        }
-        let mut earlier: BTreeMap<Object<'_>, Value> = BTreeMap::new();
-        for read in accesses.iter().filter(|access| !access.writes && !access.value.is_null()) {
-            // A stale read may return the empty list at any time.
-            let is_first = ended.get(&read.object).is_none_or(|end| read.begin < *end)
-                || matches!(read.value.as_items(), Some([]));
-            let write = begun.get(&(read.object, read.value));
-            if is_first && write.is_none_or(|begin| read.end.is_some_and(|end| end < *begin)) {
-                earlier.entry(read.object).or_insert_with(|| read.value.clone());
-            }
-        }
-        Some(earlier)
+        accesses.sort_by_key(|access| access.object);
+        let registers = accesses.chunk_by(|a, b| a.object == b.object);
+        let values = registers.flat_map(|accesses| {
+            old_values(accesses).into_iter().map(|value| (accesses[0].object, value.clone()))
+        });
+        Some(values.collect())
     }
 
-    /// Returns this history after one write of each of these values.
-    fn after(&self, earlier: &BTreeMap<Object<'_>, Value>) -> History {
-        let clients = self.ops().filter_map(|op| match op.process() {
-            Process::Client(number) => Some(number),
-            Process::Nemesis => None,
-        });
-        let process = Process::Client(clients.max().map_or(0, |last| last.saturating_add(1)));
-        let event = |kind, (key, register): &Object<'_>, value: &Value| Event {
+    /// Returns this history after concurrent writes of these values, with the first of them.
+    fn after(&self, earlier: &[(Object<'_>, Value)]) -> Option<(History, Value)> {
+        let (_, example) = earlier.first()?;
+        let event = |(((key, register), value), process): (&(Object<'_>, Value), _)| Event {
             index: OpIndex(0),
             time: Nanos(0),
             process,
-            kind,
+            kind: EventType::Invoke,
             f: if register.is_some() { "txn" } else { "write" }.into(),
             key: key.cloned(),
             value: match register {
@@ -136,11 +137,52 @@ impl History {
             node: None,
             extra: None,
         };
-        let writes = earlier.iter().flat_map(|(object, value)| {
-            [EventType::Invoke, EventType::Ok].map(|kind| event(kind, object, value))
-        });
-        self.with_events(writes.chain(self.events.iter().cloned()))
+        let writes = earlier.iter().zip(self.unused_processes()).map(event).collect();
+        Some((self.after_invocations(writes, false), example.clone()))
     }
+
+    /// Returns this history after these operations have succeeded, either `in_order` or all at
+    /// once, which allows any order.
+    fn after_invocations(&self, invocations: Vec<Event>, in_order: bool) -> History {
+        let ok = |invoke: Event| [invoke.clone(), Event { kind: EventType::Ok, ..invoke }];
+        let mut events: Vec<Event> = invocations.into_iter().flat_map(ok).collect();
+        if !in_order {
+            events.sort_by_key(|event| event.kind);
+        }
+        self.with_events(events.into_iter().chain(self.events.iter().cloned()))
+    }
+
+    fn unused_processes(&self) -> impl Iterator<Item = Process> {
+        let used: BTreeSet<Process> = self.ops().map(|op| op.process()).collect();
+        (0..u64::MAX).map(Process::Client).filter(move |process| !used.contains(process))
+    }
+}
+
+/// Returns the values that the first reads of a register may have got from before the history.
+fn old_values<'a>(accesses: &[Access<'a>]) -> Vec<&'a Value> {
+    let (writes, reads): (Vec<_>, Vec<_>) = accesses.iter().partition(|access| access.writes);
+    let first_end = writes.iter().filter_map(|write| write.end).min();
+    let mut begun: BTreeMap<&Value, OpIndex> = BTreeMap::new();
+    for write in &writes {
+        begun.entry(write.value).or_insert(write.begin);
+    }
+    // A stale read may return the empty list at any time.
+    let is_first = |read: &&&Access<'_>| {
+        first_end.is_none_or(|end| read.begin < end) || matches!(read.value.as_items(), Some([]))
+    };
+    let first = || reads.iter().filter(is_first).filter(|read| !read.value.is_null());
+    let is_unwritten =
+        |read: &&&Access<'_>| begun.get(read.value).is_none_or(|begin| read.end < Some(*begin));
+    let mut values: Vec<&Value> = first().filter(is_unwritten).map(|read| read.value).collect();
+    // If values repeat, the old one may be among those that are being written.
+    let mut written = BTreeSet::new();
+    let repeats = writes.iter().any(|write| write.end.is_some() && !written.insert(write.value));
+    if values.is_empty() && repeats && reads.iter().all(|read| !read.value.is_null()) {
+        values.extend(first().map(|read| read.value));
+    }
+    let mut seen = BTreeSet::new();
+    values.retain(|value| seen.insert(*value));
+    values
 }
 
 /// Returns whether an operation is an `init` of Jepsen that does not record what it wrote.
@@ -164,7 +206,11 @@ struct Access<'a> {
 /// Adds what an operation read and wrote. Returns `None` if it is not an operation of registers.
 /// A read of a list is one only if lists are written too.
 fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>) -> Option<()> {
-    let end = op.complete.filter(|_| op.outcome == EventType::Ok).map(|event| event.index);
+    // A `cas` that was refused has only read, and may report the value.
+    let refused = op.complete.filter(|_| op.outcome == EventType::Fail).and_then(refusal);
+    let refused = refused.filter(|_| op.verb() == "cas");
+    let has_answer = op.outcome == EventType::Ok || refused.is_some();
+    let end = op.complete.filter(|_| has_answer).map(|event| event.index);
     let mut add = |register, value, writes| {
         if writes || end.is_some() {
             let object = (op.key(), register);
@@ -172,11 +218,19 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
         }
     };
     let output = op.output().unwrap_or(op.input());
-    match op.verb() {
+    // Transactions can be called `read` and `write` too, as in `long-fork`.
+    let step = output.as_list().and_then(|steps| steps.first()?.as_list());
+    let is_txn = matches!(step, Some([name, _, _]) if matches!(name.as_str(), Some("r" | "w")));
+    match if is_txn { "txn" } else { op.verb() } {
         "read" if output.as_items().is_none() || (has_lists && op.input().is_null()) => {
             add(None, output, false);
         }
         "write" => add(None, op.input(), true),
+        "cas" if refused.is_some() => {
+            if let Some(seen) = refused.flatten() {
+                add(None, seen, false);
+            }
+        }
         "cas" => {
             let [old, new] = op.input().as_list()? else { return None };
             add(None, old, false);

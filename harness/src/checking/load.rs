@@ -373,7 +373,11 @@ fn leniently(
     let is_known = |op: OpView<'_>| {
         let extra = op.invoke.extra.as_deref().unwrap_or_default();
         let is_synthetic = extra.iter().any(|(name, _)| name.as_str() == "synthetic");
-        !is_synthetic || !op.input().is_null() || op.verb() == "read"
+        let needs_none = match op.verb() {
+            "add" => op.output().is_some_and(|sum| !sum.is_null()),
+            verb => matches!(verb, "read" | "dequeue" | "pop" | "peek" | "drain" | "generate"),
+        };
+        !is_synthetic || !op.input().is_null() || needs_none
     };
     let all_known = loaded.history.ops().all(is_known);
     if all_known { Ok(loaded) } else { Err(error) }

@@ -340,16 +340,94 @@ fn the_initial_value_is_kept_when_events_are_sorted() {
     expect(&path, &[], 0, "valid");
 }
 
+/// Returns the events of an operation that is given as `f argument result`.
+fn events(op: &str) -> [String; 2] {
+    let words: Vec<&str> = op.split(' ').collect();
+    [("invoke", words[1]), ("ok", words[2])].map(|(kind, value)| {
+        format!("{{:process 0 :type :{kind} :f :{} :value {value}}}\n", words[0])
+    })
+}
+
+#[test]
+fn sets_queues_and_logs_may_have_initial_items() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("filled.edn");
+    let empty = "; poll [[:poll]] [[:poll,{}]]".repeat(3);
+    let log = |polled| format!("assign {{1,0}} {{1,0}}; poll [[:poll]] [[:poll,{polled}]]{empty}");
+    for (workload, initial, code, said, ops) in [
+        ("set", "[7]", 0, "valid", "add 1 1; read nil [1,7]"),
+        ("set", "[7]", 1, "there at first", "add 1 1; read nil [1]"),
+        ("set", "[7]", 0, "valid", "read nil [7]; remove 7 7; read nil []"),
+        ("set", "[7]", 1, "it is back", "remove 7 7; read nil [7]"),
+        ("set", "7", 2, "needs a list", "read nil [7]"),
+        ("queue", "[7]", 0, "valid", "dequeue nil 7; enqueue 7 7; drain nil [7]"),
+        ("queue", "[7,7]", 1, "there at first", "dequeue nil 7; drain nil []"),
+        ("queue", "[7]", 1, "never sent", "drain nil [7,8]"),
+        ("log", "[7]", 0, "valid", &log("{1,[[0,7]]}")),
+        ("log", r#"{"1":[7],"2":[8]}"#, 0, "valid", &log("{1,[[0,7]]}")),
+        ("log", "[7]", 1, "there at first", &log("{}")),
+        ("log", "[7]", 1, "never sent", &log("{1,[[0,7],[1,8]]}")),
+    ] {
+        fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
+        expect(&path, &["-w", workload, "--initial", initial], code, said);
+    }
+}
+
+#[test]
+fn an_excerpt_may_begin_within_an_operation() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    for (options, ops) in [
+        (["-m", "counter"], "inc nil 1; inc nil 2"),
+        (["-w", "monotonic"], "inc nil 101; inc nil 102"),
+        (["-m", "set"], "add 1 [1,true]; contains 1 [1,true]"),
+        (["-m", "queue"], "dequeue nil nil; enqueue 1 1"),
+        (
+            ["-w", "log"],
+            "txn [[:send,1,7]] [[:send,1,[0,7]]]; poll [[:poll]] [[:poll,{1,[[0,7]]}]]",
+        ),
+    ] {
+        fs::write(&path, ops.split("; ").flat_map(events).skip(1).collect::<String>()).unwrap();
+        expect(&path, &options, 0, "valid");
+    }
+}
+
+#[test]
+fn an_excerpt_may_show_late_effects_of_earlier_operations() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    for (first, code, said, ops) in [
+        (0, 1, "INVALID", "write 1 1; read nil 7"),
+        (40, 2, "--initial", "write 1 1; read nil 7"),
+        (40, 1, "INVALID", "write 1 1; write 2 2; read nil 1"),
+    ] {
+        let numbered =
+            |(event, index): (String, u32)| event.replace('}', &format!(" :index {index}}}"));
+        let lines = ops.split("; ").flat_map(events).zip(first..).map(numbered);
+        fs::write(&path, lines.collect::<String>()).unwrap();
+        expect(&path, &[], code, said);
+    }
+}
+
+#[test]
+fn only_older_events_excuse_a_feed() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("feed.edn");
+    for (code, said, reads) in [
+        (1, "INVALID", "poll 0 [[5,1],[5,1]]"),
+        (2, "position 3", "poll 0 [[3,9],[5,1]]; view 0 [5,10]"),
+        (2, "position 4", "poll 4 [[5,1]]; view 0 [5,10]"),
+    ] {
+        let ops = format!("append {{:event,1}} {{:position,5}}; {reads}");
+        fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
+        expect(&path, &[], code, said);
+    }
+}
+
 #[test]
 fn contents_from_before_an_excerpt_are_no_violation() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("excerpt.edn");
-    let events = |op: &str| {
-        let words: Vec<&str> = op.split(' ').collect();
-        [("invoke", words[1]), ("ok", words[2])].map(|(kind, value)| {
-            format!("{{:process 0 :type :{kind} :f :{} :value {value}}}\n", words[0])
-        })
-    };
     for (options, code, ops) in [
         ("-m counter", 2, "add 1 1; read nil 11"),
         ("-m counter", 1, "read nil 0; add 1 1; read nil 11"),
@@ -369,6 +447,15 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-m append-text", 2, r#"append "a" "a"; get nil "xa""#),
         ("-m append-text", 1, r#"append "a" "a"; get nil "ax""#),
         ("-w log", 2, "poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]"),
+        ("-w queue", 1, "enqueue 1 1; dequeue nil 1; dequeue nil nil; dequeue nil 7"),
+        ("-m register", 1, "read nil 3; read nil 5"),
+        ("-m causal", 2, "read nil 3; read nil 5"),
+        (
+            "-w log",
+            2,
+            "txn [[:send,1,8]] [[:send,1,[1,8]]]; poll [[:poll]] [[:poll,{1,[[1,8]]}]]; \
+             assign {1,0} {1,0}; poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]",
+        ),
     ] {
         fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
         let options: Vec<&str> = options.split(' ').collect();

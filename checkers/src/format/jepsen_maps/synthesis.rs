@@ -16,12 +16,18 @@ pub(super) fn complete(drafts: Vec<Draft>, notes: &mut Notes) -> Vec<Draft> {
     // For each process the earliest possible position of its next event, and whether it is busy.
     let mut processes: BTreeMap<Process, (usize, bool)> = BTreeMap::new();
     let mut missing: Vec<(usize, Draft)> = Vec::new();
+    // Whether each name of an operation is ever invoked with an argument.
+    let mut has_argument: BTreeMap<&str, bool> = BTreeMap::new();
+    for draft in drafts.iter().filter(|draft| draft.kind == EventType::Invoke) {
+        *has_argument.entry(draft.f.as_str()).or_default() |= !draft.value.is_null();
+    }
     for (position, draft) in drafts.iter().enumerate() {
         let Some(process @ Process::Client(_)) = draft.process else { continue };
         let (earliest, busy) = processes.entry(process).or_insert((0, false));
         if draft.kind != EventType::Invoke && !*busy {
             notes.count("had no invocation and got one, marked `synthetic`");
-            missing.push((*earliest, invocation(draft)));
+            let value = invocation_value(draft, has_argument.get(draft.f.as_str()).copied());
+            missing.push((*earliest, invocation(draft, value)));
         }
         (*earliest, *busy) = (position + 1, draft.kind == EventType::Invoke);
     }
@@ -38,32 +44,54 @@ pub(super) fn complete(drafts: Vec<Draft>, notes: &mut Notes) -> Vec<Draft> {
 }
 
 /// Derives the invocation that `completion` belongs to.
-fn invocation(completion: &Draft) -> Draft {
+fn invocation(completion: &Draft, value: Value) -> Draft {
     Draft {
         index: None,
         time: None,
         kind: EventType::Invoke,
-        value: invocation_value(&completion.f, &completion.value),
+        value,
         error: None,
         extra: vec![("synthetic".into(), Value::Bool(true))],
         ..completion.clone()
     }
 }
 
-/// Removes everything from a value that only the completion can contain.
-fn invocation_value(f: &str, value: &Value) -> Value {
-    if let Some(micro_ops) = micro_ops(value) {
-        let request = micro_ops.map(|parts| match parts {
-            [name, key, _] if name.as_str() == Some("r") => {
-                Value::list([name.clone(), key.clone(), Value::Null])
-            }
-            other => Value::list(other),
-        });
-        return Value::List(request.collect());
+/// Removes everything from the value of a completion that its invocation cannot contain. Other
+/// invocations may show whether the operation `has_argument`.
+fn invocation_value(completion: &Draft, has_argument: Option<bool>) -> Value {
+    let (f, value) = (completion.f.as_str(), &completion.value);
+    let steps = value.as_list().unwrap_or_default();
+    let is_of_log = |step: &Value| {
+        matches!(step.as_list().and_then(|parts| parts.first()?.as_str()), Some("send" | "poll"))
+    };
+    if micro_ops(value).is_some() || steps.first().is_some_and(is_of_log) {
+        return Value::List(steps.iter().map(request).collect());
     }
-    match f {
-        "read" | "get" | "dequeue" | "pop" | "poll" | "generate" => Value::Null,
+    match (f, steps) {
+        ("read" | "get" | "dequeue" | "pop" | "poll" | "peek" | "drain" | "generate", _) => {
+            Value::Null
+        }
+        ("inc" | "increment" | "dec" | "decrement", _) if has_argument == Some(false) => {
+            Value::Null
+        }
+        ("add" | "remove" | "contains", [item, Value::Bool(_)]) => item.clone(),
         _ => value.clone(),
+    }
+}
+
+/// Removes the result from a step of a transaction.
+fn request(step: &Value) -> Value {
+    let parts = step.as_list().unwrap_or_default();
+    match (parts.first().and_then(Value::as_str), parts) {
+        (Some("r"), [name, key, _]) => Value::list([name.clone(), key.clone(), Value::Null]),
+        (Some("poll"), [name, _]) => Value::list([name.clone()]),
+        (Some("send"), [name, key, sent]) => match sent.as_list() {
+            Some([Value::Int(_) | Value::Null, message]) => {
+                Value::list([name.clone(), key.clone(), message.clone()])
+            }
+            _ => step.clone(),
+        },
+        _ => step.clone(),
     }
 }
 

@@ -1,8 +1,9 @@
-//! What counters, texts, sets, queues, lists and logs held before a history began.
+//! What counters, texts, sets, queues, lists, logs and feeds held before a history began.
 
 use super::Object;
-use crate::final_phase::key_text;
-use crate::history::{Event, EventType, History, KeyGroup, Nanos, OpView, Process};
+use crate::final_phase::{key_text, node};
+use crate::history::{Event, EventType, History, KeyGroup, Nanos, OpIndex, OpView};
+use crate::invariants::feed::feeds;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,6 +31,25 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
     Some((history.part(|op| !old.contains_key(&op.key()), |_| true), value))
 }
 
+/// Returns the history without the feeds that had events before it, and the last position of such
+/// an event: one that nobody appended, or that a reader had passed, before all appended events.
+pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
+    let appends = history.ops().filter(|op| op.verb() == "append");
+    let appended: BTreeSet<_> =
+        appends.filter_map(|op| Some((op.key(), op.input().get("event")?.as_int()?))).collect();
+    let feeds = feeds(history).ok()?;
+    let old = feeds.iter().filter_map(|feed| {
+        let new = feed.sightings.iter().find(|seen| appended.contains(&(feed.key, seen.event)));
+        let passed = feed.polls.iter().map(|poll| poll.after);
+        let positions = feed.sightings.iter().map(|seen| seen.position).chain(passed);
+        let before = 1..new.map_or(i64::MAX, |seen| seen.position);
+        Some((feed.key, positions.filter(|position| before.contains(position)).max()?))
+    });
+    let old: BTreeMap<_, _> = old.collect();
+    let position = Value::Int(*old.values().next()?);
+    Some((history.part(|op| !old.contains_key(&op.key()), |_| true), position))
+}
+
 /// Returns the names of the adds that also read: they return neither their argument nor a status.
 fn return_sums<'a>(group: &KeyGroup<'a>) -> BTreeSet<&'a str> {
     let (mut names, mut results) = (BTreeSet::new(), BTreeSet::new());
@@ -44,9 +64,9 @@ fn return_sums<'a>(group: &KeyGroup<'a>) -> BTreeSet<&'a str> {
 }
 
 /// Returns what the first read of each text shows before the appended pieces, if nobody wrote it.
-pub(super) fn old_texts(history: &History) -> BTreeMap<Object<'_>, Value> {
+pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
     if !history.ops().all(|op| matches!(op.verb(), "append" | "read" | "write")) {
-        return BTreeMap::new();
+        return Vec::new();
     }
     let texts = history.by_key();
     let old = texts.groups().filter_map(|group| {
@@ -74,6 +94,8 @@ struct Collection<'a> {
     /// The items that anybody tried to add.
     added: BTreeSet<&'a Value>,
     reads: Vec<(OpView<'a>, Vec<&'a Value>)>,
+    /// The message of a log with the lowest known offset.
+    oldest: Option<(i64, &'a Value)>,
 }
 
 /// Collections by key, and by the name of the log, which JSON may have turned into a string.
@@ -90,19 +112,36 @@ impl<'a> Collection<'a> {
 
     /// Returns the items that nobody added, unless the first reads should have shown some of them.
     fn old_items(&self) -> Vec<&'a Value> {
-        let first_end = self.reads.iter().filter_map(|(op, _)| Some(op.complete?.index)).min();
+        // At each node, the first end of a read.
+        let mut ends: BTreeMap<&str, OpIndex> = BTreeMap::new();
+        for (op, _) in &self.reads {
+            if let Some(end) = op.complete {
+                let first = ends.entry(node(op)).or_insert(end.index);
+                *first = end.index.min(*first);
+            }
+        }
         let is_old = |item: &&Value| !self.added.contains(*item);
-        let began_filled = self.reads.iter().any(|(op, items)| {
-            let is_first = Some(op.invoke.index) < first_end;
+        let shows_old = |(op, items): &(OpView<'_>, Vec<&Value>)| {
+            let is_first = ends.get(node(op)).is_none_or(|end| op.invoke.index < *end);
             match op.verb() {
                 _ if self.object.1.is_some() => is_first && items.first().is_some_and(is_old),
                 "read" | "dequeue" | "drain" => is_first && items.iter().any(is_old),
                 _ => items.iter().any(is_old),
             }
-        });
+        };
+        let began_filled =
+            self.oldest.is_some_and(|(_, item)| is_old(&item)) || self.reads.iter().any(shows_old);
         let mut seen = BTreeSet::new();
         let items = self.reads.iter().flat_map(|(_, items)| items).copied();
         items.filter(|item| began_filled && is_old(item) && seen.insert(*item)).collect()
+    }
+
+    /// Notes a message of a log as `[offset,value]`, and returns its value.
+    fn place(&mut self, message: &'a Value) -> Option<&'a Value> {
+        let [offset, value] = message.as_list()? else { return None };
+        let placed = offset.as_int().map(|offset| (offset, value));
+        self.oldest = self.oldest.into_iter().chain(placed).min();
+        Some(value)
     }
 }
 
@@ -115,8 +154,7 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let names = || history.ops().map(|op| op.verb());
     let usual = if names().any(|f| matches!(f, "dequeue" | "drain")) { "enqueue" } else { "add" };
     let f = if is_log { "send" } else { names().find(|f| ADDS.contains(f)).unwrap_or(usual) };
-    let used: BTreeSet<Process> = history.ops().map(|op| op.process()).collect();
-    let mut unused = (0..u64::MAX).map(Process::Client).filter(|process| !used.contains(process));
+    let mut unused = history.unused_processes();
     let first = history.ops().next()?.invoke;
     let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.clone() };
     let (mut events, mut example) = (Vec::new(), None);
@@ -128,16 +166,11 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
                 Some(log) => Value::list([Value::list([Value::str(f), log.clone(), item.clone()])]),
                 None => item.clone(),
             };
-            let invoke = Event { process, key: key.cloned(), value, ..first.clone() };
-            events.extend([invoke.clone(), Event { kind: EventType::Ok, ..invoke }]);
+            events.push(Event { process, key: key.cloned(), value, ..first.clone() });
         }
     }
-    // Only a list shows the order of its items. Other adds are concurrent, to allow any order.
-    if f != "append" {
-        events.sort_by_key(|event| event.kind);
-    }
-    let events = events.into_iter().chain(history.events().iter().cloned());
-    example.map(|example| (history.with_events(events), example))
+    // Only a list shows the order of its items.
+    example.map(|example| (history.after_invocations(events, f == "append"), example))
 }
 
 /// Notes what an operation added or saw. Returns `None` if it is not one of a collection.
@@ -175,12 +208,18 @@ fn collect_steps<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
             Collection::of(all, (None, Some(log))).added.insert(message);
         }
     }
-    let polls = op.complete.into_iter().flat_map(steps).filter_map(|step| step.get(1)?.as_map());
-    for (log, messages) in polls.flatten() {
-        let messages = messages.as_list()?.iter().map(|message| message.as_list()?.get(1));
-        let messages: Vec<&Value> = messages.collect::<Option<_>>()?;
-        if !messages.is_empty() {
-            Collection::of(all, (None, Some(log))).reads.push((op, messages));
+    for step in op.complete.into_iter().flat_map(steps) {
+        if let [_, log, message] = step {
+            Collection::of(all, (None, Some(log))).place(message);
+        }
+        let polled = step.get(1).and_then(Value::as_map).unwrap_or_default();
+        for (log, messages) in polled {
+            let log = Collection::of(all, (None, Some(log)));
+            let messages = messages.as_list()?.iter().map(|message| log.place(message));
+            let messages: Vec<&Value> = messages.collect::<Option<_>>()?;
+            if !messages.is_empty() {
+                log.reads.push((op, messages));
+            }
         }
     }
     Some(())

@@ -167,7 +167,8 @@ fn add_doubts(
     {
         let certain = models(&check(&assumed)?.0, Valid::False);
         violated.retain(|model| !certain.contains(model));
-        let cell = Cell::new(Valid::Unknown, Some(checking::earlier_writes(history, &value)));
+        let cell =
+            Cell::new(Valid::Unknown, Some(checking::excerpt::earlier_writes(history, &value)));
         cells.extend(violated.into_iter().map(|model| (model, cell.clone())));
     }
     Ok(())
