@@ -82,8 +82,13 @@ pub fn read_with(
             Ok(Some(batch)) => batch.pieces(),
             Ok(None) | Err(_) => Vec::new(),
         };
-        let parse = || pieces.into_par_iter().map(parse_piece).collect();
-        let (taken, parsed) = rayon::join(|| reader.take(before), parse);
+        // Waking other threads takes longer than parsing a short history.
+        let (taken, parsed) = if pieces.len() < 2 {
+            (reader.take(before), pieces.into_iter().map(parse_piece).collect())
+        } else {
+            let parse = || pieces.into_par_iter().map(parse_piece).collect();
+            rayon::join(|| reader.take(before), parse)
+        };
         taken?;
         if next.map_err(|fault| fault.at(origin, reader.line))?.is_none() {
             break;

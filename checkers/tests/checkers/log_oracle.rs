@@ -173,9 +173,15 @@ fn written(ops: &[Op]) -> String {
 /// The definitions, evaluated directly on the operations.
 struct Oracle<'a> {
     ops: &'a [Op],
+    /// The result of [`Oracle::places`], which most definitions need.
+    places: Vec<(u8, i64, u32)>,
 }
 
 impl Oracle<'_> {
+    fn new(ops: &[Op]) -> Oracle<'_> {
+        Oracle { ops, places: Oracle { ops, places: Vec::new() }.places() }
+    }
+
     fn sent(&self, op: usize) -> &[Observed] {
         if let Action::Txn(sent, _) = &self.ops[op].act { sent } else { &[] }
     }
@@ -210,11 +216,11 @@ impl Oracle<'_> {
     }
 
     fn offset(&self, value: u32) -> Option<i64> {
-        self.places().iter().find(|place| place.2 == value).map(|place| place.1)
+        self.places.iter().find(|place| place.2 == value).map(|place| place.1)
     }
 
     fn is_between(&self, log: u8, low: i64, high: i64) -> bool {
-        self.places().iter().any(|place| place.0 == log && low < place.1 && place.1 < high)
+        self.places.iter().any(|place| place.0 == log && low < place.1 && place.1 < high)
     }
 
     /// Returns the position of a process in a log before an operation, or `None` if it is
@@ -250,9 +256,8 @@ impl Oracle<'_> {
 
     fn kinds(&self) -> BTreeSet<&'static str> {
         let mut kinds = BTreeSet::new();
-        let places = self.places();
-        for a in &places {
-            for b in &places {
+        for a in &self.places {
+            for b in &self.places {
                 if (a.0, a.1) == (b.0, b.1) && a.2 != b.2 {
                     kinds.insert("inconsistent-offsets");
                 }
@@ -404,7 +409,7 @@ fn anomalies_agree_with_their_definitions() {
         let report = invariants::log(&history);
         let kinds: BTreeSet<&str> =
             report.anomalies.iter().map(|anomaly| anomaly.kind.as_str()).collect();
-        assert_eq!(kinds, Oracle { ops: &ops }.kinds(), "round {round}:\n{text}");
+        assert_eq!(kinds, Oracle::new(&ops).kinds(), "round {round}:\n{text}");
         valid += u32::from(report.valid == Valid::True);
         seen.extend(report.anomalies.into_iter().map(|anomaly| anomaly.kind));
     }
