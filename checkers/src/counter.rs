@@ -65,7 +65,8 @@ pub fn check(history: &History) -> CheckerReport {
         let possible = Possible::of(&group, initial);
         totals.inexact |= !possible.sums.are_exact();
         let name = group.key.map_or_else(|| "counter".to_owned(), key_text);
-        let bounds = possible.sums.bounds().map(|sum| json(&Value::integer(sum)));
+        let bounds =
+            possible.sums.bounds().map(|sum| serde_json::Value::from(&Value::integer(sum)));
         totals.bounds.insert(name, bounds.to_vec().into());
         let over = final_phase::last_change(group.ops()).max(begin);
         let finals = reads.iter().map(|(op, _)| *op).enumerate();
@@ -113,10 +114,6 @@ fn sum(output: &Value) -> Option<i128> {
 fn added(op: &OpView<'_>) -> Option<i128> {
     (op.f().as_str() == "add" && op.outcome != EventType::Fail)
         .then(|| op.input().as_int().map(i128::from))?
-}
-
-fn json(value: &Value) -> serde_json::Value {
-    value.into()
 }
 
 /// Returns the operation from which on the sum of a counter is unknown: the first that may have

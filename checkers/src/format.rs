@@ -191,12 +191,15 @@ pub fn read(
     format: Format,
     options: Options,
 ) -> Result<ParsedHistory, ReadError> {
-    if format == Format::Jsonl {
-        let options = jsonl::Options { allow_torn_tail: options.allow_torn_tail };
-        return jsonl::read_with(input, origin, options);
-    }
-    if let Some(result) = read_sessions(&mut input, origin, format) {
-        return result;
+    let at_line = |(line, fault): (u64, ReadErrorKind)| fault.at(origin, line);
+    let torn_tail = jsonl::Options { allow_torn_tail: options.allow_torn_tail };
+    match format {
+        Format::Jsonl => return jsonl::read_with(input, origin, torn_tail),
+        Format::Dbcop => return sessions::dbcop::read(input).map_err(|(_, it)| it.at(origin, 1)),
+        Format::Plume => return sessions::text::read_plume(input).map_err(at_line),
+        Format::Awdit => return sessions::text::read_awdit(input).map_err(at_line),
+        Format::Cobra => return read_cobra([(0, origin.to_owned(), input)]),
+        _ => {}
     }
     let mut bytes = Vec::new();
     let read = input.read_to_end(&mut bytes);
@@ -209,23 +212,6 @@ pub fn read(
         _ => maps::read_edn(text, options),
     };
     result.map_err(|(at, fault)| with_position(text, at, fault, origin))
-}
-
-/// Reads the formats of sessions; returns `None` for all others.
-fn read_sessions(
-    input: &mut impl Read,
-    origin: &str,
-    format: Format,
-) -> Option<Result<ParsedHistory, ReadError>> {
-    let result = match format {
-        Format::Dbcop => sessions::dbcop::read(input),
-        Format::Plume => sessions::text::read_plume(input),
-        Format::Awdit => sessions::text::read_awdit(input),
-        Format::Cobra => return Some(read_cobra([(0, origin.to_owned(), input)])),
-        _ => return None,
-    };
-    let line = |at| if format == Format::Dbcop { 1 } else { at };
-    Some(result.map_err(|(at, fault)| fault.at(origin, line(at))))
 }
 
 /// Reads Cobra's logs, each with the number of its session and its file name in errors.

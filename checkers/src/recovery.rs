@@ -44,7 +44,8 @@ pub fn check(history: &History) -> CheckerReport {
     let begun = nemesis_events(history, FINAL_PHASE).next();
     let disturbance = final_phase::disturbance(history);
     let finished = begun.is_some() && disturbance.is_none();
-    let unanswered = if finished { unanswered_requests(history) } else { Vec::new() };
+    let begun = begun.filter(|_| finished);
+    let unanswered = begun.map(|begun| unanswered_requests(history, begun)).unwrap_or_default();
     if !unanswered.is_empty()
         && let Some(event) = nemesis_events(history, MANUAL_RECOVERY).next()
     {
@@ -107,28 +108,19 @@ pub fn still_open(event: &Event) -> Option<&Value> {
     (event.f.as_str() == "drain" && label.as_str() == Some("open")).then_some(open)
 }
 
-fn unanswered_requests(history: &History) -> Vec<UnansweredRequest> {
-    let Some(begin) = nemesis_events(history, FINAL_PHASE).map(|event| event.index).next() else {
-        return Vec::new();
-    };
+fn unanswered_requests(history: &History, final_phase: &Event) -> Vec<UnansweredRequest> {
     // For each node and key: whether any try was answered, and the request.
     let mut requests: BTreeMap<(String, String), (bool, UnansweredRequest)> = BTreeMap::new();
-    for operation in history.operations().iter().filter(|operation| operation.invoke > begin) {
-        let invocation = history.event(operation.invoke);
-        let node = invocation.node.as_deref().unwrap_or("").to_owned();
+    for op in history.ops().filter(|op| op.invoke.index > final_phase.index) {
+        let (node, last) = (op.invoke.node.as_deref().unwrap_or("").to_owned(), op.invoke.index);
         // Without a key, the argument identifies the request.
-        let key = invocation.key.as_ref().unwrap_or(&invocation.value).to_string();
-        let (answered, request) =
-            requests.entry((node.clone(), key.clone())).or_insert_with(|| {
-                let last = operation.invoke;
-                (false, UnansweredRequest { node, key, last, tries: 0, sent: 0 })
-            });
-        request.tries += 1;
-        request.last = operation.invoke;
-        let completion = operation.complete.map(|index| history.event(index));
-        *answered |= completion
-            .is_some_and(|event| event.kind == EventType::Ok || still_open(event).is_some());
-        let error = completion.and_then(|event| event.error.as_ref()?.as_list());
+        let key = op.invoke.key.as_ref().unwrap_or(op.input()).to_string();
+        let (answered, request) = requests
+            .entry((node.clone(), key.clone()))
+            .or_insert((false, UnansweredRequest { node, key, last, tries: 0, sent: 0 }));
+        (request.tries, request.last) = (request.tries + 1, last);
+        *answered |= op.outcome == EventType::Ok || op.complete.and_then(still_open).is_some();
+        let error = op.complete.and_then(|event| event.error.as_ref()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));
     }

@@ -276,20 +276,6 @@ impl<'h> OrderHistory<'h> {
         Ok(())
     }
 
-    /// Counts orders by how they ended.
-    pub(super) fn ends(&self) -> BTreeMap<&'static str, usize> {
-        let mut ends = BTreeMap::new();
-        for order in self.orders.values() {
-            *ends.entry(order.end()).or_default() += 1;
-        }
-        ends
-    }
-
-    /// Counts orders of which any step was undone.
-    pub(super) fn compensated(&self) -> usize {
-        self.orders.values().filter(|order| order.is_compensated()).count()
-    }
-
     /// Returns which data is missing for a complete check.
     pub(super) fn missing(&self) -> Option<String> {
         if self.book.is_none() {

@@ -106,19 +106,19 @@ impl Isolation {
     pub(super) fn counts(&self, facts: &OrderHistory<'_>) -> OrderCounts {
         let read = self.dirty_reads.first().map(|read| &read.explanation);
         let lost = self.lost_updates.first().map(|lost| &lost.explanation);
+        let examples = [read, self.dirty_refusals.first(), lost].into_iter().flatten();
+        let mut ended = BTreeMap::new();
+        for order in facts.orders.values() {
+            *ended.entry(order.end()).or_default() += 1;
+        }
         OrderCounts {
-            ended: facts.ends(),
-            compensated: facts.compensated(),
+            ended,
+            compensated: facts.orders.values().filter(|order| order.is_compensated()).count(),
             reads: self.reads,
             dirty_reads: self.dirty_reads.len(),
             dirty_refusals: self.dirty_refusals.len(),
             lost_updates: self.lost_updates.len(),
-            examples: read
-                .into_iter()
-                .chain(self.dirty_refusals.first())
-                .chain(lost)
-                .cloned()
-                .collect(),
+            examples: examples.cloned().collect(),
         }
     }
 

@@ -148,19 +148,16 @@ fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = orders.filter(|order| !order.effects.is_empty() && !facts.is_settled(order));
     let open: BTreeSet<&str> =
         open.filter_map(|order| field(order, "item").and_then(Value::as_str)).collect();
-    let differ = shipping.accounts.iter().filter(|(item, sent)| {
-        let left = stock.accounts.get(*item).copied().unwrap_or(stock.initial);
-        i128::from(stock.initial) != i128::from(left) + i128::from(**sent)
+    let settled = shipping.accounts.iter().filter(|(item, _)| !open.contains(*item));
+    let differ = settled.filter_map(|(item, sent)| {
+        let initial = stock.initial;
+        let left = stock.accounts.get(item).copied().unwrap_or(initial);
+        let explanation = format!(
+            "The stock of {item} was {initial} at first, and {sent} were shipped, but {left} are \
+             left"
+        );
+        let is_wrong = i128::from(initial) != i128::from(left) + i128::from(*sent);
+        is_wrong.then(|| not_conserved(shipping, None, explanation))
     });
-    differ
-        .filter(|(item, _)| !open.contains(*item))
-        .map(|(item, sent)| {
-            let left = stock.accounts.get(item).copied().unwrap_or(stock.initial);
-            let explanation = format!(
-                "The stock of {item} was {} at first, and {sent} were shipped, but {left} are left",
-                stock.initial
-            );
-            not_conserved(shipping, None, explanation)
-        })
-        .collect()
+    differ.collect()
 }

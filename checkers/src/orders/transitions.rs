@@ -34,12 +34,8 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
                 state(seen.stage),
                 by(seen)
             );
-            return Some(Violation::of(
-                "phantom-order",
-                id,
-                explanation,
-                vec![seen.op.invoke.index],
-            ));
+            let ops = vec![seen.op.invoke.index];
+            return Some(Violation::of("phantom-order", id, explanation, ops));
         }
         // Final stages come first, because these violations are the most serious.
         let leads_here = |stage: Stage| seen.stage.is_some_and(|now| stage.reaches(now));

@@ -47,11 +47,7 @@ fn shortest<'a>(history: &'a History, report: &CheckerReport) -> (Vec<OpView<'a>
     let Some(anomaly) = report.anomalies.iter().min_by_key(|anomaly| anomaly.ops.len()) else {
         return (Vec::new(), None);
     };
-    let mut ops: Vec<OpView<'a>> =
-        anomaly.ops.iter().filter_map(|index| history.op_at(*index)).collect();
-    ops.sort_unstable_by_key(|op| op.position);
-    ops.dedup_by_key(|op| op.position);
-    (ops, Some(anomaly.explanation.clone()))
+    (history.ops_at(&anomaly.ops), Some(anomaly.explanation.clone()))
 }
 
 /// Draws one line per operation, with its interval.

@@ -20,10 +20,9 @@ struct MessageOffset {
 /// Finds offsets with two values, and values with two offsets.
 pub(super) fn check(steps: &mut Steps<'_>, findings: &mut Findings) -> Offsets {
     let mut offsets: Vec<MessageOffset> = Vec::new();
-    let committed = |steps: &Steps<'_>, step: &Step| steps.is_committed(step.txn);
     for at in 0..steps.sent.len() {
         let step = steps.sent[at];
-        if step.offset.is_some() && committed(steps, &step) {
+        if step.offset.is_some() && steps.is_committed(step.txn) {
             note(steps, step, &mut offsets);
         }
     }
