@@ -86,10 +86,9 @@ pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
     let mut verdict = Verdict::merge(run_checkers(history, request, &stop));
     if verdict.valid == Valid::False && !request.starts_empty {
-        for (reading, why) in doubts::readings(history, &request.claims) {
-            if Verdict::merge(run_checkers(&reading, request, &stop)).valid != Valid::False {
-                return Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))]);
-            }
+        let recheck = |reading: &History| Verdict::merge(run_checkers(reading, request, &stop));
+        if let Some(why) = doubts::doubt(history, &request.claims, &verdict, recheck) {
+            return Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))]);
         }
     }
     simplest::sort_for_display(history, &mut verdict.anomalies);

@@ -16,12 +16,12 @@
 //! If steps differ in size, the search decides, because choosing the steps that make up a
 //! difference is a subset-sum problem. It also decides if crashed steps have deadlines.
 
-use super::Outcome;
 use super::by_model::ModelCalls;
 use super::describe::{counted, describe};
-use super::key::{Algorithm, KeyContext, KeyReport, decided};
+use super::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
 use super::objects::{counter_by_search, counter_calls};
 use super::options::Unknown;
+use super::{Call, Outcome};
 use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
 use crate::verdict::Anomaly;
@@ -58,8 +58,7 @@ fn with_sums(
     let is_read = calls.calls.iter().any(|call| call.input == CounterInput::Read);
     if !is_read && results.len() > 1 && results.iter().all(is_alike) {
         let why = "all increments return the same number, and no read shows whether it is the sum";
-        let outcome = Outcome::Unknown(Unknown::Input(why.into()));
-        return Some(KeyReport { outcome, algorithm: Algorithm::Levels, anomaly: None });
+        return Some(undecided(Algorithm::Levels, Unknown::Input(why.into())));
     }
     // One function may return sums while another repeats its argument.
     let differs =
@@ -69,22 +68,14 @@ fn with_sums(
     results.retain(|(at, ..)| names.contains(op(*at).f().as_str()));
     // A number that never changes is a status, such as the number of changed rows.
     if results.windows(2).all(|pair| pair[0].2 == pair[1].2) {
-        let total: u128 = calls
-            .calls
-            .iter()
-            .map(|call| match call.input {
-                CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
-                CounterInput::Read => 0,
-            })
-            .sum();
+        let size = |call: &Call<CounterInput, _>| match call.input {
+            CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
+            CounterInput::Read => 0,
+        };
+        let total: u128 = calls.calls.iter().map(size).sum();
         let may_be_sum = (2..=total).contains(&u128::from(results.get(1)?.2.unsigned_abs()));
         let why = "several additions return the same number, which may be a status or a wrong sum";
-        let outcome = Outcome::Unknown(Unknown::Input(why.into()));
-        return may_be_sum.then_some(KeyReport {
-            outcome,
-            algorithm: Algorithm::Levels,
-            anomaly: None,
-        });
+        return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));
     }
     let mut check = |is_before: bool| {
         for (at, delta, result) in &results {

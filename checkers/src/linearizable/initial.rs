@@ -10,7 +10,7 @@ use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
 
 /// Returns the operation that fills an object, and its arguments; none if the object starts empty.
-pub(super) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Value]) {
+pub(crate) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Value]) {
     use ModelKind::{
         AppendList, AppendString, Counter, MultiRegister, Mutex, OwnedLock, Register, Semaphore,
     };
@@ -34,6 +34,11 @@ pub(super) fn check_filled(
     options: &Options<'_>,
 ) -> Option<CheckerReport> {
     let (f, values) = filling(history, kind);
+    // Other checkers take a map for the items of each key, so it must not count as one item here.
+    if !values.is_empty() && history.initial().as_map().is_some() {
+        let why = "linearizability needs the same initial items for all keys, as a list";
+        return Some(CheckerReport::unknown(why.into()));
+    }
     let first = history.ops().next().filter(|_| !values.is_empty())?.invoke;
     let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.clone() };
     let mut events = Vec::new();

@@ -74,11 +74,9 @@ fn permits_were_available(op: &OpView<'_>) -> Result<Option<bool>, Unknown> {
         None => Ok(None),
         Some(Value::Bool(taken)) => Ok(Some(*taken)),
         Some(answer) if answer.is_null() || answer == op.input() => Ok(Some(true)),
-        Some(_) => Err(malformed_output(
-            op,
-            "true, false, null or the requested number of \
-                                             permits",
-        )),
+        Some(_) => {
+            Err(malformed_output(op, "true, false, null or the requested number of permits"))
+        }
     }
 }
 
@@ -217,7 +215,7 @@ pub(super) fn success(op: &OpView<'_>) -> Option<bool> {
 }
 
 /// Returns the outcome of an operation on a list or a string. An append that returns false failed.
-pub(super) fn outcome(op: &OpView<'_>) -> EventType {
+pub(crate) fn outcome(op: &OpView<'_>) -> EventType {
     if op.f().as_str() == "append" && success(op) == Some(false) {
         EventType::Fail
     } else {

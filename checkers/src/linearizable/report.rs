@@ -1,7 +1,7 @@
 //! Checks a recorded history: splits it by key, decides each key, and merges the results.
 
 use super::describe::{CHECKER, of_key, on_key};
-use super::key::{Algorithm, KeyContext, KeyReport};
+use super::key::{Algorithm, KeyContext, KeyReport, undecided};
 use super::kind::ModelKind;
 use super::lock::with_tokens;
 use super::meter::{Meter, SharedBudget};
@@ -158,11 +158,7 @@ pub(super) fn check_key(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> Ke
         ModelKind::OwnedLock => lock::check(context).map(|found| with_tokens(context, found)),
     };
     // An error means that the object lacks some of the operations, or that they are malformed.
-    checked.unwrap_or_else(|why| KeyReport {
-        outcome: Outcome::Unknown(why),
-        algorithm: Algorithm::Search,
-        anomaly: None,
-    })
+    checked.unwrap_or_else(|why| undecided(Algorithm::Search, why))
 }
 
 /// The maximum number of keys that a report lists for each algorithm.

@@ -1,15 +1,67 @@
 //! Finds other ways to read a history that Quorate did not record.
 //!
 //! Such a history may lack its beginning, the arguments of operations, or the order of events with
-//! equal times. A violation counts only if it remains in every reading.
+//! equal times. A violation counts only if it remains in every reading. In an excerpt, a value may
+//! also come from an operation that began before it and took effect at any later time.
 
 use quorate_checkers::checker::{BANK, Claims, MONOTONIC};
+use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{History, OpView};
+use quorate_checkers::invariants::feed;
 use quorate_checkers::transactions::Workload;
 use quorate_checkers::value::Value;
+use quorate_checkers::verdict::{Valid, Verdict};
 
 const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
                     verdict may depend on the order of these events. Record times with a finer clock";
+
+/// The types of anomaly that mean an effect without a cause.
+const UNCAUSED: [&str; 13] = [
+    "counter-out-of-bounds",
+    "counter-wrong",
+    "garbage-read",
+    "impossible-value",
+    "phantom",
+    "phantom-order",
+    "thin-air-read",
+    "unexpected",
+    "unexpected-change",
+    "unexpected-effect",
+    "unexpected-element",
+    "version-gap",
+    "wrong-fold",
+];
+
+/// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the
+/// same way.
+pub(super) fn doubt(
+    history: &History,
+    claims: &Claims,
+    verdict: &Verdict,
+    recheck: impl Fn(&History) -> Verdict,
+) -> Option<String> {
+    let mut kinds = verdict.anomaly_types.clone();
+    for (reading, why) in readings(history, claims) {
+        let certain = recheck(&reading);
+        if certain.valid != Valid::False {
+            return Some(why);
+        }
+        kinds.retain(|kind| certain.anomaly_types.contains(kind));
+    }
+    if !history.lacks_beginning() {
+        return None;
+    }
+    let has = |f: &str| history.nemesis().any(|event| event.f.as_str() == f);
+    if has(FINAL_PHASE) && !has(RUN_ENDED) {
+        return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
+    }
+    let is_uncaused = |kind: &String| UNCAUSED.contains(&kind.as_str());
+    (verdict.anomaly_types.iter().any(is_uncaused) && kinds.iter().all(is_uncaused)).then(|| {
+        "The history lacks its beginning, and shows effects of operations that it does not \
+         contain. Check the whole history, or say with --initial what the database held"
+            .to_owned()
+    })
+}
 
 /// Returns the other readings, each with the reason why it may be the true one.
 pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, String)> {
@@ -33,12 +85,19 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
 /// Returns the history after writes of the values that its first reads returned.
 fn earlier_writes(history: &History) -> Option<(History, String)> {
     let (assumed, value) = history.with_earlier_writes()?;
+    if feed::is_feed(history) {
+        let why = format!(
+            "If the feed had events up to position {value} before the history began, the history \
+             may be right. Then check the whole history"
+        );
+        return Some((assumed, why));
+    }
     let remedy = match value {
         _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
             "Then list its rows in an operation `init`, or check the whole history".to_owned()
         }
         Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
-            "Then check the whole history; for linearizability, --initial can list them".to_owned()
+            "Then list all of them in --initial, or check the whole history".to_owned()
         }
         _ => format!("Then say what it held, as in --initial {value}, or check the whole history"),
     };
