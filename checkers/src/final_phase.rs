@@ -18,7 +18,8 @@ use std::collections::BTreeMap;
 pub const MAIN_PHASE: &str = "main-phase";
 /// The nemesis event that marks the start of the final phase.
 pub const FINAL_PHASE: &str = "final-phase";
-/// The nemesis event of a run that was interrupted by a person or by the system.
+/// The nemesis event of a run that was interrupted by a person or by the system. Its value is the
+/// reason, or `null`.
 pub const INTERRUPTED: &str = "interrupted";
 /// The nemesis event of a node that ended without being killed by Quorate.
 pub const NODE_DIED: &str = "node-died";
@@ -52,8 +53,8 @@ pub(crate) fn was_killed(event: &Event) -> bool {
 /// node.
 pub(crate) fn disturbance(history: &History) -> Option<String> {
     let find = |f: &str| history.nemesis().find(|event| event.f.as_str() == f);
-    if find(INTERRUPTED).is_some() {
-        return Some("the run was interrupted".to_owned());
+    if let Some(event) = find(INTERRUPTED) {
+        return Some(event.value.as_str().unwrap_or("the run was interrupted").to_owned());
     }
     let mut died = history.nemesis().filter(|event| event.f.as_str() == NODE_DIED);
     if let Some(event) = died.find(|event| was_killed(event)) {

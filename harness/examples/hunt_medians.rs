@@ -75,6 +75,7 @@ fn one(entry: &Entry, number: u64, strategy: Strategy) -> Result<(u64, f64, Opti
         first: true,
         threads: std::thread::available_parallelism().context("cannot count the cores")?.get(),
         strategy,
+        shard: hunt::shard::Shard::WHOLE,
     };
     let interrupt = interrupt::listen()?;
     let begun = Instant::now();

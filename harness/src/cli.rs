@@ -24,6 +24,7 @@ use crate::errln;
 use crate::terminal::out;
 use crate::world::external::{scratch, supervise};
 use crate::world::processes::StartError;
+use crate::world::remote::agent;
 use crate::world::switch::namespace;
 use anyhow::Result;
 use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -68,6 +69,7 @@ enum Command {
     Learn(learn::Args),
     New(new::Args),
     Node(node::Args),
+    Agent(agent::Args),
     Completions(completions::Args),
     #[command(hide = true)]
     Supervise(supervise::Args),
@@ -160,6 +162,7 @@ fn dispatch(command: Command) -> Result<ExitCode> {
         Command::Learn(args) => learn::main(&args),
         Command::New(args) => new::main(&args),
         Command::Node(args) => node::main(args),
+        Command::Agent(args) => agent::main(&args),
         Command::Completions(args) => Ok(completions::main(&args)),
         Command::Supervise(args) => supervise::main(&args),
         Command::Scratch(args) => scratch::main(&args),

@@ -12,6 +12,7 @@ pub mod duration;
 pub mod known;
 pub mod maelstrom;
 pub mod nemesis;
+pub mod remote;
 pub mod script;
 pub mod subject;
 
@@ -23,6 +24,7 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::Conditions;
 use quorate_workloads::finale::RECOVERY;
+use remote::Remote;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -95,6 +97,9 @@ pub struct External {
     /// The consistency model of each workload that its client supports.
     #[serde(default)]
     pub promises: BTreeMap<String, String>,
+    /// Where its nodes are, unless they are on this machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remote: Option<Remote>,
 }
 
 /// Everything that decides a run.

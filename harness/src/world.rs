@@ -15,6 +15,7 @@ pub mod network;
 mod null;
 pub mod processes;
 pub mod proxy;
+pub mod remote;
 pub mod sim;
 mod statuses;
 #[cfg_attr(not(target_os = "linux"), path = "world/switch/unsupported.rs")]
@@ -27,6 +28,7 @@ use crate::plan::subject::Subject;
 use crate::run::link_traffic::LinkTraffic;
 use crate::run::messages::Message;
 use crate::terminal::interrupt::{self, AtExit};
+use crate::usage::usage_error;
 use anyhow::Result;
 use external::deployment::Deployment;
 use processes::Processes;
@@ -125,6 +127,9 @@ pub enum WorldEvent {
     Stopped(Value),
     /// The user asked to end the run (Ctrl-C).
     Interrupted,
+    /// The harness has lost control of the nodes, or cannot prove a fault. The run must end, because
+    /// the database would be blamed for what follows.
+    Aborted(String),
 }
 
 /// What is known about the nodes at one time.
@@ -181,7 +186,11 @@ pub fn open(
         Subject::Bundled => Box::new(Processes::bundled(std::env::current_exe()?, plan, folder)?),
         Subject::External(file, options) => {
             let (file, options) = (*file.clone(), options.clone());
-            let deployment = Deployment::new(file, options, &plan.members(), folder, plan.seed)?;
+            let deployment = match file.site.clone() {
+                None => Deployment::new(file, options, &plan.members(), folder, plan.seed)?,
+                Some(site) => Deployment::remote(&site, file, options, plan, folder)
+                    .map_err(|error| usage_error(format!("{error:#}")))?,
+            };
             Box::new(target_file::open(&deployment, plan, workload)?)
         }
         Subject::Maelstrom(nodes) => Box::new(maelstrom::start(nodes.clone(), plan, folder)?),

@@ -180,7 +180,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         run_options.seed = Some(plan.seed.0);
         run_options.workload = Some(plan.workload.clone());
         if plan.nodes > 0 {
-            run_options.nodes = Some(plan.nodes);
+            run_options.nodes = Some(plans::Nodes::Count(plan.nodes));
         }
         options.extend(plan.workload_options.clone());
         plans.push((plan, file));

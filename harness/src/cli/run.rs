@@ -6,11 +6,13 @@ mod repeat;
 pub(super) use plan::{concurrency, pairs, plan, random_seed, resolve_again};
 pub(super) use repeat::Tally;
 
-use super::{Format, exit_code};
-use crate::plan::{catalog, defaults, duration};
+use super::{Format, exit_code, usage_error};
+use crate::plan::remote::{Description, Remote, Site};
+use crate::plan::{Plan, catalog, defaults, duration};
 use crate::run::results::{self, VerdictFile};
 use crate::run::{FinishedRun, Run, machine};
 use crate::terminal::{ci, out, output, summary};
+use crate::world::external::file::TargetFile;
 use crate::{errln, outln};
 use anyhow::Result;
 use quorate_checkers::verdict::Valid;
@@ -21,11 +23,18 @@ use std::time::Duration;
 /// Run a cluster under load, inject faults, and check the history.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Examples:\n  quorate run raft-kv                                 a bundled database\n  quorate run raft-kv --bug follower-read             the same with a bug: INVALID\n  quorate run ./mystore.toml --nemesis kill           your own (`quorate new`)\n  quorate run ./mystore.toml --repeat 20              stop at the first violation\n  quorate run ./mystore.toml --for 10m --junit r.xml  in continuous integration\n  quorate run http://localhost:8080                   a running server\n  quorate run null -c 50 -r 0 -t 5s                   measure the harness itself"
+    after_help = "Examples:\n  quorate run raft-kv                                 a bundled database\n  quorate run raft-kv --bug follower-read             the same with a bug: INVALID\n  quorate run ./mystore.toml --nemesis kill           your own (`quorate new`)\n  quorate run ./mystore.toml --repeat 20              stop at the first violation\n  quorate run ./mystore.toml --for 10m --junit r.xml  in continuous integration\n  quorate run http://localhost:8080                   a running server\n  quorate run ssh:h1,h2,h3 --like mystore.toml        on your own machines\n  quorate run null -c 50 -r 0 -t 5s                   measure the harness itself"
 )]
 pub struct Args {
-    /// A bundled database (`quorate list targets`), a target file, or the URL of a server
+    /// A database from `quorate list targets`, a target file, the URL of a server, or a cluster
+    /// elsewhere: `ssh:h1,h2,h3`, `compose.yaml`, `k8s:NAMESPACE/STATEFULSET`
     target: String,
+    /// For a cluster elsewhere: its target file, or the name of a real database
+    #[arg(long, value_name = "TARGET", conflicts_with = "client")]
+    like: Option<String>,
+    /// For a cluster elsewhere that is running: its client, a command or a URL with `{ip}:PORT`
+    #[arg(long, value_name = "CLIENT")]
+    client: Option<String>,
     /// Run up to N times with consecutive seeds; stop at the first invalid run
     #[arg(long, value_name = "N", conflicts_with = "time")]
     repeat: Option<u32>,
@@ -48,9 +57,9 @@ pub struct RunOptions {
     /// Workload to run (`quorate list workloads`) [default: the target's first]
     #[arg(short, long, value_name = "W")]
     pub(super) workload: Option<String>,
-    /// Cluster size [default: set by the target; 5 for raft-kv]
+    /// Cluster size, or the services of a Compose file [default: set by the target; 5 for raft-kv]
     #[arg(short, long, value_name = "N")]
-    pub(super) nodes: Option<u16>,
+    pub(super) nodes: Option<Nodes>,
     /// Number of clients; `3n` means three per node [default: 2n, or 10 for a single node]
     #[arg(short, long, value_name = "C", allow_hyphen_values = true)]
     concurrency: Option<String>,
@@ -93,6 +102,34 @@ pub struct RunOptions {
     pub(super) output: Output,
 }
 
+/// The nodes that the user asks for.
+#[derive(Clone, Debug)]
+pub(super) enum Nodes {
+    Count(u16),
+    Services(Vec<String>),
+}
+
+impl From<&str> for Nodes {
+    fn from(text: &str) -> Nodes {
+        let services = |_| Nodes::Services(text.split(',').map(str::to_owned).collect());
+        text.parse().map_or_else(services, Nodes::Count)
+    }
+}
+
+impl RunOptions {
+    /// Returns the number of nodes, if the user has set it.
+    fn size(&self) -> Result<Option<u16>> {
+        match &self.nodes {
+            None => Ok(None),
+            Some(Nodes::Count(count)) => Ok(Some(*count)),
+            Some(Nodes::Services(names)) => Err(usage_error(format!(
+                "--nodes {}: expected a number of nodes; only a Compose file has names",
+                names.join(",")
+            ))),
+        }
+    }
+}
+
 /// Where the results of runs go.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub(super) struct Output {
@@ -126,7 +163,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         if let Some(limit) = repeat::Limit::of(args)? {
             return repeat::main(args, limit, results);
         }
-        let (plan, file) = plan(&args.target, &args.options)?;
+        let (plan, file) = args.plan(&args.options)?;
         let done = args.options.output.run_and_print(Run::new(plan, file)?)?;
         results.add(&done.plan.name(), &done.plan, &done);
         args.keep(&done)?;
@@ -135,6 +172,29 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 }
 
 impl Args {
+    /// Returns the plan of a run of the target with these options, and its target file.
+    fn plan(&self, options: &RunOptions) -> Result<(Plan, Option<TargetFile>)> {
+        let like = self.like.clone().map(Description::Like);
+        let description = like.or(self.client.clone().map(Description::Client));
+        let services =
+            if let Some(Nodes::Services(names)) = &options.nodes { &names[..] } else { &[] };
+        match (Site::parse(&self.target, services).map_err(usage_error)?, description) {
+            (None, None) => plan(&self.target, options),
+            (Some(site), Some(description)) => {
+                plan::of_remote(&self.target, &Remote { site, description }, options)
+            }
+            (Some(_), None) => Err(usage_error(format!(
+                "{}: say which database runs there: --like mystore.toml, --like etcd, or --client \
+                 './client.py {{ip}}:4000'",
+                self.target
+            ))),
+            (None, Some(_)) => Err(usage_error(
+                "--like and --client are for a cluster elsewhere: ssh:h1,h2,h3, compose.yaml or \
+                 k8s:NAMESPACE/STATEFULSET",
+            )),
+        }
+    }
+
     /// Saves the plan of an invalid run, if the user wants that.
     fn keep(&self, done: &FinishedRun) -> Result<()> {
         let Some(folder) = self.keep.as_ref().filter(|_| done.verdict.valid == Valid::False) else {

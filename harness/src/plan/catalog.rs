@@ -2,10 +2,13 @@
 //! [`quorate_targets::registry`], known real databases, target files and URLs. Errors about
 //! unknown names list the valid ones.
 
+use crate::checking;
+use crate::plan::remote::{Description, Remote};
 use crate::plan::{Plan, known};
 use crate::secret;
 use crate::text;
 use crate::usage::{usage_error, usage_error_from};
+use crate::world;
 use crate::world::external::file::{NODES_MAX, TargetFile};
 use crate::world::external::schemes;
 use anyhow::Result;
@@ -61,6 +64,8 @@ pub struct ExternalTarget {
     pub file: TargetFile,
     /// The text of the target file.
     pub text: String,
+    /// Where its nodes are, unless they are on this machine.
+    pub remote: Option<Remote>,
 }
 
 /// Finds the target, target file or URL that `argument` names. If it is a URL, `options` from the
@@ -90,6 +95,41 @@ pub fn target_choice(
         return external(argument.to_owned(), &stem, file, secret::hide(&text));
     }
     Err(usage_error(unknown(&secret::hide(argument))))
+}
+
+/// Finds the database of a cluster that runs elsewhere. A client alone is believed to support the
+/// workload that the user has chosen.
+pub fn remote(argument: &str, remote: &Remote, workload: Option<&str>) -> Result<ExternalTarget> {
+    let (choice, description) = match &remote.description {
+        Description::Like(target) if !target.contains("://") => {
+            (target_choice(target, &mut BTreeMap::new())?, remote.description.clone())
+        }
+        Description::Like(client) | Description::Client(client) => {
+            let hidden = secret::hide(client);
+            let mut text = format!("client = {}\n", serde_json::Value::from(client.as_str()));
+            let parse = |text: &str| {
+                TargetFile::parse(text, Path::new("--client")).map_err(usage_error_from)
+            };
+            if let Some(workload) =
+                workload.filter(|_| parse(&text).is_ok_and(|it| it.client_url().is_none()))
+            {
+                let entry = workloads::find(workload).map_err(usage_error_from)?;
+                let promise = checking::default_guarantee(entry);
+                text += &["promises = { ", workload, " = \"", promise, "\" }\n"].concat();
+            }
+            let choice =
+                external(argument.to_owned(), argument, parse(&text)?, secret::hide(&text));
+            (choice?, Description::Client(hidden))
+        }
+    };
+    let TargetChoice::External(mut target) = choice else {
+        return Err(usage_error("--like needs a target file or a real database, such as etcd"));
+    };
+    let nodes = world::remote::size(&remote.site).map_err(|why| usage_error(format!("{why:#}")))?;
+    let nodes = cluster_size(argument, Some(nodes.try_into().unwrap_or(u16::MAX)), 1)?;
+    target.file.move_to(remote.site.clone(), nodes);
+    let remote = Some(Remote { site: remote.site.clone(), description });
+    Ok(ExternalTarget { argument: argument.to_owned(), remote, ..*target })
 }
 
 /// Finds the bundled database called `argument`. Only bundled databases can be simulated.
@@ -127,7 +167,13 @@ fn external(argument: String, name: &str, file: TargetFile, text: String) -> Res
         known.check_query(&rest).map_err(usage_error_from)?;
     }
     let name = folder_name(name);
-    Ok(TargetChoice::External(Box::new(ExternalTarget { argument, name, file, text })))
+    Ok(TargetChoice::External(Box::new(ExternalTarget {
+        argument,
+        name,
+        file,
+        text,
+        remote: None,
+    })))
 }
 
 /// Converts a name to one that is safe as part of a path: words of plain characters, joined by
@@ -162,7 +208,7 @@ fn unknown(argument: &str) -> String {
     let near =
         unknown.nearest().map_or_else(String::new, |near| format!(" Did you mean `{near}`?"));
     format!(
-        "unknown target `{argument}`.{near} A target is\n  a bundled database:   {}\n  a real database:      {}\n  your own database:    a target file, such as ./mystore.toml (`quorate new mystore.toml` creates one)\n  a running server:     its URL, such as redis://localhost:6379",
+        "unknown target `{argument}`.{near} A target is\n  a bundled database:   {}\n  a real database:      {}\n  your own database:    a target file, such as ./mystore.toml (`quorate new mystore.toml` creates one)\n  a running server:     its URL, such as redis://localhost:6379\n  a cluster elsewhere:  ssh:h1,h2,h3, compose.yaml or k8s:NAMESPACE/STATEFULSET",
         names.join(", "),
         real.join(", ")
     )

@@ -3,6 +3,7 @@
 use super::{External, Plan, defaults};
 use crate::plan::duration;
 use crate::plan::nemesis;
+use crate::plan::remote::{Description, Remote};
 use quorate_targets::registry;
 use quorate_targets::sim::Conditions;
 use quorate_workloads::finale::RECOVERY;
@@ -25,7 +26,17 @@ impl Plan {
             flag("--workload", self.workload.clone());
         }
         let nodes = info.map_or(0, |info| info.nodes);
-        if self.nodes != nodes {
+        if let Some(Remote { site, description }) =
+            self.external.iter().find_map(|it| it.remote.as_ref())
+        {
+            if let Some(services) = site.services() {
+                flag("--nodes", services.join(","));
+            }
+            match description {
+                Description::Like(target) => flag("--like", target.clone()),
+                Description::Client(client) => flag("--client", client.clone()),
+            }
+        } else if self.nodes != nodes {
             flag("--nodes", self.nodes.to_string());
         }
         if self.concurrency != defaults::clients(self.nodes) {

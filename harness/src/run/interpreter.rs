@@ -259,6 +259,10 @@ impl<'a> Interpreter<'a> {
                 self.stopped = true;
                 self.note(stopped::EVENT, value)?;
             }
+            WorldEvent::Aborted(why) => {
+                self.interrupted = true;
+                self.note(INTERRUPTED, Value::str(why))?;
+            }
             WorldEvent::Interrupted => {
                 self.interrupted = true;
                 self.note(INTERRUPTED, Value::Null)?;

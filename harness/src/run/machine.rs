@@ -1,6 +1,7 @@
 //! Which faults this machine allows for the nodes of target files, and the namespaces for them.
 
 use crate::plan::nemesis::FaultKind;
+use crate::plan::remote::Site;
 use crate::run::Run;
 use crate::usage::usage_error;
 use crate::world::external::file::TargetFile;
@@ -11,6 +12,10 @@ use anyhow::Result;
 /// Returns why a fault is not possible for the nodes of a target file. Changes nothing, so only
 /// [`prepare`] finds out whether disks can lose power.
 pub fn obstacle(fault: FaultKind, file: &TargetFile) -> Option<String> {
+    if let Some(site) = &file.site {
+        return remote_obstacle(fault, site, file)
+            .map(|why| format!("not possible, because {why}"));
+    }
     match fault {
         _ if !file.starts_nodes() => Some(
             "not possible, because Quorate did not start this database; use a target file with \
@@ -20,6 +25,21 @@ pub fn obstacle(fault: FaultKind, file: &TargetFile) -> Option<String> {
         FaultKind::Kill | FaultKind::Pause | FaultKind::Power => None,
         FaultKind::Partition | FaultKind::Packet => lack_of("networks", namespace::test()),
         FaultKind::Clock => Some("not possible for the nodes of a target file".to_owned()),
+    }
+}
+
+/// The same for nodes that run elsewhere. Their agents find out the rest.
+fn remote_obstacle(fault: FaultKind, site: &Site, file: &TargetFile) -> Option<&'static str> {
+    use FaultKind::{Clock, Kill, Packet, Partition, Pause, Power};
+    match (fault, site) {
+        (Partition | Packet, _) | (Clock, Site::Ssh { .. }) => None,
+        (_, Site::Ssh { .. }) => (!file.starts_nodes()).then_some(
+            "Quorate did not start this database; use --like and a target file with `start`",
+        ),
+        (Kill, _) | (Pause, Site::Compose { .. }) => None,
+        (Pause, _) => Some("Kubernetes cannot pause a pod"),
+        (Clock, _) => Some("containers have no clock of their own"),
+        (Power, _) => Some("the disks of containers belong to their engine"),
     }
 }
 
@@ -36,10 +56,10 @@ pub fn keep_network() {
 /// This must precede the first run of a series: it cannot be undone, and needs a single thread.
 pub fn prepare(runs: &[Run]) -> Result<()> {
     let files = runs.iter().filter_map(|run| Some((&run.plan, run.subject.file()?)));
-    if files.clone().any(|(_, file)| !file.starts_nodes()) {
+    if files.clone().any(|(_, file)| !file.starts_nodes() || file.site.is_some()) {
         keep_network();
     }
-    for (plan, file) in files {
+    for (plan, file) in files.filter(|(_, file)| file.site.is_none()) {
         // This gives each node its own address. Without network faults, it may fail.
         let _ = namespace::enter();
         for fault in plan.faults() {

@@ -225,7 +225,7 @@ impl Cluster {
     /// Kills those of `nodes` that are running or paused. All get SIGKILL before this waits for
     /// any to exit, as in a power cut. Returns when the processes are gone.
     pub async fn kill(&mut self, nodes: &[NodeId]) -> ActionResult {
-        let mut result = ActionResult::default();
+        let mut running = Vec::new();
         for node in nodes {
             let Some(member) = self.nodes.get_mut(node).filter(|m| !m.child.has_ended()) else {
                 continue;
@@ -233,12 +233,21 @@ impl Cluster {
             self.launch.forget(*node);
             member.paused = false;
             member.child.ignore_exit();
-            result.note(*node, member.child.signal(Signal::SIGKILL));
+            running.push(*node);
         }
+        let mut result = self.signal(running, Signal::SIGKILL).await;
         let until = Instant::now() + KILL_MAX;
         for node in result.nodes.clone() {
             result.fail(self.nodes[&node].child.wait_end(until).await);
         }
+        result
+    }
+
+    /// Sends a signal to these nodes at the same time.
+    async fn signal(&self, nodes: Vec<NodeId>, signal: Signal) -> ActionResult {
+        let sent = join_all(nodes.iter().map(|node| self.nodes[node].child.signal(signal))).await;
+        let mut result = ActionResult::default();
+        nodes.into_iter().zip(sent).for_each(|(node, sent)| result.note(node, sent));
         result
     }
 
@@ -274,28 +283,27 @@ impl Cluster {
     }
 
     /// Pauses those of `nodes` that are running (SIGSTOP).
-    pub fn pause(&mut self, nodes: &[NodeId]) -> ActionResult {
-        self.set_paused(nodes, true)
+    pub async fn pause(&mut self, nodes: &[NodeId]) -> ActionResult {
+        self.set_paused(nodes, true).await
     }
 
     /// Resumes all paused nodes (SIGCONT).
-    pub fn resume(&mut self) -> ActionResult {
+    pub async fn resume(&mut self) -> ActionResult {
         let members = self.members().to_vec();
-        self.set_paused(&members, false)
+        self.set_paused(&members, false).await
     }
 
-    fn set_paused(&mut self, nodes: &[NodeId], paused: bool) -> ActionResult {
+    async fn set_paused(&mut self, nodes: &[NodeId], paused: bool) -> ActionResult {
         let signal = if paused { Signal::SIGSTOP } else { Signal::SIGCONT };
         let changes = |member: &&mut Member| !member.child.has_ended() && member.paused != paused;
-        let mut result = ActionResult::default();
+        let mut changed = Vec::new();
         for node in nodes {
-            let Some(member) = self.nodes.get_mut(node).filter(changes) else {
-                continue;
-            };
-            member.paused = paused;
-            result.note(*node, member.child.signal(signal));
+            if let Some(member) = self.nodes.get_mut(node).filter(changes) {
+                member.paused = paused;
+                changed.push(*node);
+            }
         }
-        result
+        self.signal(changed, signal).await
     }
 
     /// Handles the exit of a node that was not killed: removes its addresses.
@@ -309,13 +317,15 @@ impl Cluster {
     pub async fn stop(mut self) -> Result<(), ClusterError> {
         for member in self.nodes.values_mut().filter(|member| !member.child.has_ended()) {
             member.child.ignore_exit();
-            member.child.signal(Signal::SIGTERM)?;
-            member.child.signal(Signal::SIGCONT)?;
+            member.child.signal(Signal::SIGTERM).await?;
+            if member.paused {
+                member.child.signal(Signal::SIGCONT).await?;
+            }
         }
         let terminate_until = Instant::now() + STOP_MAX;
         for member in self.nodes.values() {
             if member.child.wait_end(terminate_until).await.is_err() {
-                member.child.signal(Signal::SIGKILL)?;
+                member.child.signal(Signal::SIGKILL).await?;
                 let kill_until = Instant::now() + KILL_MAX;
                 member.child.wait_end(kill_until).await?;
             }

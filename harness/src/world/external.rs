@@ -11,6 +11,7 @@
 
 #![cfg_attr(not(feature = "databases"), allow(dead_code, reason = "only absent clients use it"))]
 
+mod addresses;
 pub mod builtin;
 pub mod client;
 mod common;

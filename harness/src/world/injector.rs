@@ -7,6 +7,7 @@ use crate::usage::with_sources;
 use crate::world::WorldEvent;
 use crate::world::cluster::{ActionResult, Cluster, ClusterError, UnexpectedExit};
 use crate::world::network::{Links, Shaping};
+use crate::world::remote::Faults;
 use crate::world::statuses::{self, StatusSource};
 use futures_util::future::join_all;
 use quorate_targets::clock_fault::ClockFault;
@@ -25,9 +26,43 @@ pub(super) enum Command {
     Stop(oneshot::Sender<Result<(), ClusterError>>),
 }
 
+/// What carries the faults of the network.
+pub(super) enum Network {
+    /// Links on this machine.
+    Local(Arc<Links>),
+    /// The agents of nodes that run elsewhere, which also set their clocks.
+    Remote(Box<Faults>),
+}
+
+impl Network {
+    async fn partition(&mut self, grudge: &Grudge) -> anyhow::Result<()> {
+        match self {
+            Network::Local(links) => links.partition(grudge),
+            Network::Remote(faults) => faults.partition(grudge).await?,
+        }
+        Ok(())
+    }
+
+    async fn shape(&mut self, nodes: &[NodeId], packet: Packet) -> anyhow::Result<()> {
+        match self {
+            Network::Local(links) => links.shape(nodes, Shaping::of(packet)),
+            Network::Remote(faults) => faults.shape(nodes, packet).await?,
+        }
+        Ok(())
+    }
+
+    /// Returns how many messages faults have affected so far.
+    fn affected(&self) -> u64 {
+        match self {
+            Network::Local(links) => links.disturbed(),
+            Network::Remote(faults) => faults.affected(),
+        }
+    }
+}
+
 /// The links between the nodes, and how many messages faults have affected.
 pub(super) struct FaultyLinks {
-    links: Arc<Links>,
+    network: Network,
     /// The unit of counting: `messages` or `packets`.
     unit: &'static str,
     /// The number of affected messages when the current fault of each kind began.
@@ -35,22 +70,22 @@ pub(super) struct FaultyLinks {
 }
 
 impl FaultyLinks {
-    pub(super) fn new(links: Arc<Links>, unit: &'static str) -> FaultyLinks {
-        FaultyLinks { links, unit, before: BTreeMap::new() }
+    pub(super) fn new(network: Network, unit: &'static str) -> FaultyLinks {
+        FaultyLinks { network, unit, before: BTreeMap::new() }
     }
 
     /// Begins to count for a fault of this kind.
-    fn begin(&mut self, kind: &'static str) -> &Links {
-        self.before.insert(kind, self.links.disturbed());
-        &self.links
+    fn begin(&mut self, kind: &'static str) -> &mut Network {
+        self.before.insert(kind, self.network.affected());
+        &mut self.network
     }
 
-    /// Returns the outcome of healing a fault. It contains the number of messages that faults of
+    /// Returns the value of healing a fault. It contains the number of messages that faults of
     /// any kind affected while this one was active; 0 means that this fault had no effect.
-    fn end(&mut self, kind: &'static str) -> FaultOutcome {
-        let now = self.links.disturbed();
+    fn end(&mut self, kind: &'static str) -> serde_json::Value {
+        let now = self.network.affected();
         let messages = self.before.remove(kind).map_or(0, |before| now.saturating_sub(before));
-        FaultOutcome::Installed(serde_json::json!({ self.unit: messages }))
+        serde_json::json!({ self.unit: messages })
     }
 }
 
@@ -98,6 +133,11 @@ impl Injector {
         let _ = self.events.send(event);
     }
 
+    fn remote(&mut self) -> Option<&mut Faults> {
+        let Network::Remote(faults) = &mut self.network.as_mut()?.network else { return None };
+        Some(faults)
+    }
+
     async fn apply(&mut self, action: &Action) -> FaultOutcome {
         let outcome = action.apply(self).await;
         outcome.unwrap_or_else(|| FaultOutcome::Skipped(self.status_source.no_leader().into()))
@@ -122,43 +162,53 @@ impl FaultActions for Injector {
     }
 
     async fn start_stopped(&mut self) -> FaultOutcome {
-        outcome_of(&self.events, self.cluster.start_stopped().await, "no node is down")
+        let started = self.cluster.start_stopped().await;
+        if let Some(faults) = self.remote()
+            && let Err(error) = faults.prove(&started.nodes).await
+        {
+            return proved(&self.events, Err(error));
+        }
+        outcome_of(&self.events, started, "no node is down")
     }
 
     async fn pause(&mut self, nodes: &[NodeId]) -> FaultOutcome {
-        outcome_of(&self.events, self.cluster.pause(nodes), "the node is not running")
+        outcome_of(&self.events, self.cluster.pause(nodes).await, "the node is not running")
     }
 
     async fn resume(&mut self) -> FaultOutcome {
-        outcome_of(&self.events, self.cluster.resume(), "no node is paused")
+        outcome_of(&self.events, self.cluster.resume().await, "no node is paused")
     }
 
     async fn partition(&mut self, grudge: &Grudge) -> FaultOutcome {
-        let Some(disturbed) = &mut self.network else { return no_network() };
-        disturbed.begin("partition").partition(grudge);
-        FaultOutcome::Installed(grudge_json(grudge))
+        let Some(links) = &mut self.network else { return no_network() };
+        let done = links.begin("partition").partition(grudge).await;
+        proved(&self.events, done.map(|()| grudge_json(grudge)))
     }
 
     async fn heal(&mut self) -> FaultOutcome {
-        let Some(disturbed) = &mut self.network else { return no_network() };
-        disturbed.links.heal();
-        disturbed.end("partition")
+        let Some(links) = &mut self.network else { return no_network() };
+        let done = links.network.partition(&Grudge::new()).await;
+        proved(&self.events, done.map(|()| links.end("partition")))
     }
 
     async fn shape(&mut self, nodes: &[NodeId], packet: Packet) -> FaultOutcome {
-        let Some(disturbed) = &mut self.network else { return no_network() };
-        disturbed.begin("packet").shape(nodes, Shaping::of(packet));
-        FaultOutcome::Installed(nodes_json(nodes))
+        let Some(links) = &mut self.network else { return no_network() };
+        let done = links.begin("packet").shape(nodes, packet).await;
+        proved(&self.events, done.map(|()| nodes_json(nodes)))
     }
 
     async fn unshape(&mut self) -> FaultOutcome {
-        let Some(disturbed) = &mut self.network else { return no_network() };
-        disturbed.links.shape(&[], Shaping::default());
-        disturbed.end("packet")
+        let Some(links) = &mut self.network else { return no_network() };
+        let done = links.network.shape(&[], Packet::default()).await;
+        proved(&self.events, done.map(|()| links.end("packet")))
     }
 
     /// The outcome omits nodes that are down or paused, because they do not answer in time.
     async fn set_clocks(&mut self, nodes: &[NodeId], fault: ClockFault) -> FaultOutcome {
+        if let Some(faults) = self.remote() {
+            let done = faults.set_clocks(nodes, fault).await;
+            return proved(&self.events, done.map(|()| nodes_json(nodes)));
+        }
         let requests = nodes.iter().map(|node| self.status_source.set_clock(*node, fault));
         let requests = join_all(requests).await;
         let set: Vec<NodeId> =
@@ -168,6 +218,22 @@ impl FaultActions for Injector {
         }
         FaultOutcome::Installed(nodes_json(&set))
     }
+}
+
+/// Returns the outcome of a fault with this value, or ends the run if the fault is not proved.
+fn proved(events: &Sender<WorldEvent>, value: anyhow::Result<serde_json::Value>) -> FaultOutcome {
+    value.map_or_else(
+        |error| {
+            let _ = events.send(unproved(&error));
+            FaultOutcome::Indeterminate(format!("{error:#}"))
+        },
+        FaultOutcome::Installed,
+    )
+}
+
+/// Returns the event that ends a run in which a fault cannot be proved.
+pub(super) fn unproved(error: &anyhow::Error) -> WorldEvent {
+    WorldEvent::Aborted(format!("cannot prove that faults take effect: {error:#}"))
 }
 
 fn no_network() -> FaultOutcome {
@@ -181,8 +247,7 @@ fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> 
     match result.error {
         Some(error) => {
             if let ClusterError::Harness(_) = error {
-                crate::errln!("{}", with_sources(&error));
-                let _ = events.send(WorldEvent::Interrupted);
+                let _ = events.send(WorldEvent::Aborted(with_sources(&error)));
             }
             let done = nodes_json(&result.nodes);
             FaultOutcome::Indeterminate(format!("{}; succeeded on {done}", with_sources(&error)))

@@ -15,10 +15,11 @@ use crate::world::cluster::{
     Cluster, ClusterContext, ClusterError, PreflightError, Setup, UnexpectedExit, preflight,
 };
 use crate::world::external::deployment::Deployment;
-use crate::world::injector::{Command, FaultyLinks, Injector};
+use crate::world::injector::{Command, FaultyLinks, Injector, Network};
 use crate::world::maelstrom::simulated_network::SimulatedNetwork;
 use crate::world::network::{Counters, LinkId, Links};
 use crate::world::proxy::{NetworkError, Proxies};
+use crate::world::remote::Faults;
 use crate::world::statuses::{StatusSource, Statuses};
 use crate::world::{Answer, Leftovers, Operation, Remains, State, World, WorldEvent};
 use quorate_checkers::history::Nanos;
@@ -79,6 +80,8 @@ pub struct Processes {
     pub(super) nodes: NodeKind,
     /// The links between the nodes, if Quorate controls them.
     pub(super) links: Option<Arc<Links>>,
+    /// The faults of nodes that run elsewhere, until the injector has them.
+    pub(super) remote_faults: Option<Faults>,
     pub(super) statuses: Statuses,
     /// Absent if Quorate did not start the nodes.
     injector: Option<UnboundedSender<Command>>,
@@ -96,6 +99,7 @@ impl Processes {
         Ok(Processes {
             nodes: NodeKind::None,
             links: None,
+            remote_faults: None,
             statuses: Statuses::default(),
             injector: None,
             is_healed: false,
@@ -157,7 +161,9 @@ impl Processes {
         exits: UnboundedReceiver<UnexpectedExit>,
         status_source: Arc<StatusSource>,
     ) {
-        let network = self.links.clone().map(|links| FaultyLinks::new(links, self.unit()));
+        let remote = self.remote_faults.take().map(|faults| Network::Remote(Box::new(faults)));
+        let network = remote.or(self.links.clone().map(Network::Local));
+        let network = network.map(|network| FaultyLinks::new(network, self.unit()));
         let events = self.threads.sender.clone();
         let injector = Injector { cluster, network, status_source, events };
         let (sender, commands) = mpsc::unbounded_channel();

@@ -12,9 +12,11 @@ use crate::world::external::builtin;
 use crate::world::external::client::{CommandClient, CommandError, Job, with_log};
 use crate::world::external::deployment::{Deployment, Probe};
 use crate::world::external::run_keys::RunKeys;
+use crate::world::injector::unproved;
 use crate::world::processes::{NodeKind, Processes, StartError};
+use crate::world::remote::{Faults, Fleet};
 use crate::world::statuses::StatusSource;
-use crate::world::{Answer, Leftovers};
+use crate::world::{Answer, Leftovers, WorldEvent};
 use futures_util::future::try_join_all;
 use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
@@ -75,6 +77,19 @@ pub(super) fn open(
     })
 }
 
+/// Proves the faults of a cluster that runs elsewhere. Ends the run if that fails, or if an agent is
+/// lost later.
+fn watch_agents(world: &mut Processes, fleet: &Arc<Fleet>, plan: &Plan) -> Result<(), StartError> {
+    let (events, failure) = (world.threads.sender.clone(), fleet.failure());
+    let (fleet, plan) = (Arc::clone(fleet), plan.clone());
+    match world.launch(async move { Faults::new(fleet, &plan).await })? {
+        Ok(faults) => world.remote_faults = Some(faults),
+        Err(error) => drop(events.send(unproved(&error))),
+    }
+    world.threads.runtime.spawn(async move { events.send(WorldEvent::Aborted(failure.await)) });
+    Ok(())
+}
+
 fn start(
     deployment: &Deployment,
     plan: &Plan,
@@ -106,7 +121,7 @@ fn start(
     let factory = ClientFactory { run_keys, workload: plan.workload.clone(), probe, request };
     let (launch, nodes) = (deployment.clone(), members.clone());
     let (cluster, clients) = world.launch(async move {
-        let cluster = if launch.file().starts_nodes() {
+        let cluster = if launch.file().starts_nodes() || launch.fleet().is_some() {
             Some(Cluster::launch(Arc::new(launch.clone()), exits).await?)
         } else {
             for node in &nodes {
@@ -124,6 +139,9 @@ fn start(
         Ok::<_, StartError>((cluster, clients))
     })??;
     served.store(true, Ordering::Relaxed);
+    if let Some(fleet) = deployment.fleet() {
+        watch_agents(&mut world, fleet, plan)?;
+    }
     for client in clients {
         match client {
             Client::Command(client) => world.threads.add([*client]),

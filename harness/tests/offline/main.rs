@@ -22,5 +22,6 @@ mod sim_eventual;
 mod sim_hunt;
 mod sim_phases;
 mod sim_saga;
+mod sim_shards;
 mod sim_transactions;
 mod tidy;

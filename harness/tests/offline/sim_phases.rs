@@ -142,6 +142,7 @@ fn another_workload_is_checked_against_what_the_target_file_promises() {
     let promises = [("wr", "read-committed"), ("mini-txn", "serializable")];
     let promises = promises.map(|(workload, model)| (workload.to_owned(), model.to_owned()));
     let external = External {
+        remote: None,
         argument: "store.toml".to_owned(),
         file: String::new(),
         promise: "read-committed".to_owned(),

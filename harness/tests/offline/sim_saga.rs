@@ -23,6 +23,7 @@ fn hunt_for(bugs: &[&str], target_options: &[(&str, &str)], runs: u64) -> Tally 
         first: !bugs.is_empty(),
         threads: 2,
         strategy: Strategy::Random,
+        shard: hunt::shard::Shard::WHOLE,
     };
     hunt::hunt(&options, &AtomicBool::new(false), &mut |_| {}).unwrap()
 }

@@ -16,7 +16,7 @@ pub const DRIFT_MAX_PPM: i32 = 999_999;
 
 /// The clock of a node.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Clock {
+pub struct Clock {
     /// The time of the last change of drift, and the oscillator's count at that time.
     changed: Nanos,
     counted: u64,
@@ -42,7 +42,7 @@ impl Clock {
     }
 
     /// Returns the time that the node reads, `now` after the time `epoch`.
-    pub(crate) fn read(&self, epoch: Time, now: Nanos) -> Time {
+    pub fn read(&self, epoch: Time, now: Nanos) -> Time {
         let strobe = |Strobe { since, offset, period }| {
             if ((now - since).0 / period.0.max(1)) % 2 == 1 { offset } else { 0 }
         };
@@ -62,7 +62,7 @@ impl Clock {
     }
 
     /// Applies a fault. It ends drift and strobing, but the offset that has accumulated remains.
-    pub(crate) fn apply(&mut self, now: Nanos, fault: ClockFault) {
+    pub fn apply(&mut self, now: Nanos, fault: ClockFault) {
         let ns = |ms: i64| ms.saturating_mul(1_000_000);
         self.counted = self.count(now).0;
         (self.changed, self.drift_ppm, self.strobe) = (now, 0, None);

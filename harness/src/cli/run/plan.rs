@@ -3,11 +3,12 @@
 //! It finds the target, checks which workloads and faults the target supports, and chooses
 //! everything that the user did not set. It starts no nodes and enters no namespaces.
 
-use super::{FaultAim, RunOptions};
+use super::{FaultAim, Nodes, RunOptions};
 use crate::checking;
 use crate::errln;
 use crate::plan::catalog::{self, ExternalTarget, TargetChoice};
 use crate::plan::nemesis::{self, FaultKind};
+use crate::plan::remote::Remote;
 use crate::plan::{CONCURRENCY_MAX, External, Limits, Plan, defaults};
 use crate::run::{Run, machine};
 use crate::secret;
@@ -33,10 +34,29 @@ pub(in crate::cli) fn random_seed() -> u64 {
 /// Returns the plan for a target, and its target file if it has one.
 pub(in crate::cli) fn plan(target: &str, args: &RunOptions) -> Result<(Plan, Option<TargetFile>)> {
     let mut options = pairs("--target-opt", &args.target_options)?;
-    let (mut plan, file) = match catalog::target_choice(target, &mut options)? {
-        TargetChoice::BuiltIn(target) => (bundled(&target, args, options)?, None),
-        TargetChoice::External(target) => (external(&target, args, options)?, Some(target.file)),
-    };
+    match catalog::target_choice(target, &mut options)? {
+        TargetChoice::BuiltIn(target) => complete(bundled(&target, args, options)?, None, args),
+        TargetChoice::External(it) => complete(external(&it, args, options)?, Some(it.file), args),
+    }
+}
+
+/// The same for a cluster that runs elsewhere.
+pub(super) fn of_remote(
+    target: &str,
+    remote: &Remote,
+    args: &RunOptions,
+) -> Result<(Plan, Option<TargetFile>)> {
+    let target = catalog::remote(target, remote, args.workload.as_deref())?;
+    let plan = external(&target, args, pairs("--target-opt", &args.target_options)?)?;
+    complete(plan, Some(target.file), args)
+}
+
+/// Adds the settings that all targets have to a plan.
+fn complete(
+    mut plan: Plan,
+    file: Option<TargetFile>,
+    args: &RunOptions,
+) -> Result<(Plan, Option<TargetFile>)> {
     if let Some(text) = &args.concurrency {
         plan.concurrency = concurrency(text, plan.nodes)?;
     }
@@ -54,18 +74,25 @@ pub(in crate::cli) fn plan(target: &str, args: &RunOptions) -> Result<(Plan, Opt
 
 /// Resolves the plan of an earlier run with the current target file, which may have changed.
 pub(in crate::cli) fn resolve_again(mut plan: Plan) -> Result<Run> {
-    let Some(External { argument, .. }) = &plan.external else { return Run::new(plan, None) };
+    let Some(External { argument, remote, .. }) = &plan.external else {
+        return Run::new(plan, None);
+    };
     let file = Path::new(argument);
     if file.extension().is_some_and(|name| name == "toml") && !file.is_file() {
         return Err(usage_error(format!(
             "there is no target file {argument} in this folder; repeat the run where it was started"
         )));
     }
-    let TargetChoice::External(target) = catalog::target_choice(argument, &mut BTreeMap::new())?
-    else {
+    let target = if let Some(remote) = remote {
+        catalog::remote(argument, remote, Some(&plan.workload))?
+    } else if let TargetChoice::External(target) =
+        catalog::target_choice(argument, &mut BTreeMap::new())?
+    {
+        *target
+    } else {
         return Err(usage_error(format!("{argument} is now a bundled database")));
     };
-    let (workload, nodes) = (Some(plan.workload.clone()), Some(plan.nodes));
+    let (workload, nodes) = (Some(plan.workload.clone()), Some(Nodes::Count(plan.nodes)));
     let args = RunOptions { workload, nodes, ..RunOptions::default() };
     let current = external(&target, &args, plan.target_options.clone())?;
     plan.external = current.external;
@@ -80,7 +107,7 @@ fn bundled(
     target_options: BTreeMap<String, String>,
 ) -> Result<Plan> {
     let workload = args.workload.as_deref().unwrap_or(target.workloads[0]);
-    let nodes = catalog::cluster_size(target.name, args.nodes, target.nodes)?;
+    let nodes = catalog::cluster_size(target.name, args.size()?, target.nodes)?;
     let bugs = target.bugs_named(&args.bugs)?;
     let workload_options = target.bundled.map(|it| it.defaults(workload)).unwrap_or_default();
     Ok(Plan { bugs, target_options, workload_options, ..Plan::new(target.name, workload, nodes) })
@@ -88,7 +115,7 @@ fn bundled(
 
 /// Returns a plan with the defaults of a target file.
 fn external(
-    ExternalTarget { argument, name, file, text }: &ExternalTarget,
+    ExternalTarget { argument, name, file, text, remote }: &ExternalTarget,
     args: &RunOptions,
     target_options: BTreeMap<String, String>,
 ) -> Result<Plan> {
@@ -124,8 +151,13 @@ fn external(
         let others = others.collect::<Vec<_>>().join(", ");
         errln!("running the workload {wanted}; choose another with --workload: {others}");
     }
-    let mut plan =
-        Plan::new(name, entry.name, catalog::cluster_size(name, args.nodes, file.nodes)?);
+    let has_names = file.site.as_ref().is_some_and(|site| site.services().is_some());
+    let nodes =
+        catalog::cluster_size(name, if has_names { None } else { args.size()? }, file.nodes)?;
+    if remote.is_some() && nodes != file.nodes {
+        return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
+    }
+    let mut plan = Plan::new(name, entry.name, nodes);
     for (name, value) in target_options {
         plan.target_options.insert(name.clone(), secret::hide_option(&name, &value));
     }
@@ -138,8 +170,8 @@ fn external(
     plan.limits.startup = file.ready_timeout;
     plan.limits.drain += file.timeout;
     plan.limits.recovery = file.recovery.unwrap_or(plan.limits.recovery);
-    let external = External { argument: argument.clone(), file: text.clone(), promise, promises };
-    Ok(Plan { external: Some(external), ..plan })
+    let (argument, file, remote) = (argument.clone(), text.clone(), remote.clone());
+    Ok(Plan { external: Some(External { argument, file, promise, promises, remote }), ..plan })
 }
 
 /// Draws the faults of a plan. One that is not possible is an error if the user named it; among the

@@ -2,7 +2,7 @@
 //! invalid, because some violations are rare. [`Tally`] counts the results, also for
 //! `quorate regress`.
 
-use super::plan::{plan, random_seed};
+use super::plan::random_seed;
 use super::{Args, Format};
 use crate::cli::exit_code;
 use crate::outln;
@@ -171,7 +171,7 @@ pub(super) fn main(args: &Args, limit: Limit, results: &mut ci::Results) -> Resu
     let mut tally = Tally::new();
     loop {
         options.seed = Some(seed);
-        let (plan, file) = plan(&args.target, &options)?;
+        let (plan, file) = args.plan(&options)?;
         let mut done = options.output.run(Run::new(plan, file)?)?;
         let of = match limit {
             Limit::Runs(runs) => format!(" of {runs}"),

@@ -3,13 +3,14 @@
 use super::tree;
 use super::{ClusterError, UnexpectedExit, logs, node_folder};
 use anyhow::Context;
+use futures_util::future::BoxFuture;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use quorate_targets::node::NodeId;
-use std::io;
 use std::path::Path;
 use std::process::Stdio;
+use std::{fmt, io};
 use tokio::process::{self, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
@@ -29,12 +30,30 @@ pub enum SignalScope {
 /// Our ends of the pipes of a process, where it has any.
 pub type Pipes = (Option<ChildStdin>, Option<ChildStdout>, Option<ChildStderr>);
 
+/// Sends a signal to a node that runs elsewhere, and waits until it has had its effect.
+type SendSignal = Box<dyn Fn(Signal) -> BoxFuture<'static, anyhow::Result<()>> + Send + Sync>;
+
+/// Where a process runs.
+enum Process {
+    Local(Pid, SignalScope),
+    /// Elsewhere. Dropping the task that waits for its end also ends it.
+    Remote {
+        send: SendSignal,
+        _waiting: JoinSet<()>,
+    },
+}
+
+impl fmt::Debug for Process {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Process::Local(pid, _) = self { pid.fmt(f) } else { f.write_str("remote") }
+    }
+}
+
 /// A running process. Dropping it kills all processes that its signals reach.
 #[derive(Debug)]
 pub struct Child {
     node: NodeId,
-    pid: Pid,
-    scope: SignalScope,
+    process: Process,
     /// Exit status and last log lines, once it has ended.
     ended: watch::Receiver<Option<String>>,
     /// The task that reports its exit, unless that is expected.
@@ -59,16 +78,27 @@ impl Child {
         let mut process = spawn(command).context(failed.clone())?;
         let pid = Pid::from_raw(process.id().context(failed)?.cast_signed());
         let pipes = (process.stdin.take(), process.stdout.take(), process.stderr.take());
-        let (ended_to, ended) = watch::channel(None);
-        let folder = node_folder(run, node);
-        tokio::spawn(async move {
-            let status = match process.wait().await {
+        let (ended, task) = announce_end(node, run, async move {
+            match process.wait().await {
                 Ok(status) => status.to_string(),
                 Err(error) => format!("cannot wait for the process: {error}"),
-            };
-            ended_to.send_replace(Some(format!("{status}\n{}", logs::log_excerpt(&folder))));
+            }
         });
-        Ok((Child { node, pid, scope, ended, reporter: JoinSet::new() }, pipes))
+        tokio::spawn(task);
+        let process = Process::Local(pid, scope);
+        Ok((Child { node, process, ended, reporter: JoinSet::new() }, pipes))
+    }
+
+    /// Returns a process that runs elsewhere, and ends with this `status`.
+    pub fn remote(
+        node: NodeId,
+        run: &Path,
+        status: impl Future<Output = String> + Send + 'static,
+        send: SendSignal,
+    ) -> Child {
+        let (ended, task) = announce_end(node, run, status);
+        let process = Process::Remote { send, _waiting: [task].into_iter().collect() };
+        Child { node, process, ended, reporter: JoinSet::new() }
     }
 
     /// Reports its exit, even if that has already happened.
@@ -100,15 +130,17 @@ impl Child {
     }
 
     /// Sends a signal to all processes that it reaches; does nothing if it has ended.
-    pub(super) fn signal(&self, signal: Signal) -> Result<(), ClusterError> {
+    pub(super) async fn signal(&self, signal: Signal) -> Result<(), ClusterError> {
         if self.has_ended() {
             return Ok(());
         }
-        let sent = match self.scope {
-            SignalScope::Group => killpg(self.pid, signal),
-            SignalScope::Tree => tree::signal(self.pid, signal),
+        let unless_gone =
+            |sent: nix::Result<()>| if sent == Err(Errno::ESRCH) { Ok(()) } else { Ok(sent?) };
+        let sent = match &self.process {
+            Process::Local(pid, SignalScope::Group) => unless_gone(killpg(*pid, signal)),
+            Process::Local(pid, SignalScope::Tree) => unless_gone(tree::signal(*pid, signal)),
+            Process::Remote { send, .. } => send(signal).await,
         };
-        let sent = if sent == Err(Errno::ESRCH) { Ok(()) } else { sent };
         Ok(sent.with_context(|| format!("cannot send {signal} to node {}", self.node))?)
     }
 
@@ -119,15 +151,28 @@ impl Child {
     }
 }
 
+/// Returns a task that waits for the exit status of a node, and the receiver of its description.
+fn announce_end<F: Future<Output = String>>(
+    node: NodeId,
+    run: &Path,
+    status: F,
+) -> (watch::Receiver<Option<String>>, impl Future<Output = ()> + use<F>) {
+    let ((sender, ended), folder) = (watch::channel(None), node_folder(run, node));
+    (ended, async move {
+        let status = status.await;
+        sender.send_replace(Some(format!("{status}\n{}", logs::log_excerpt(&folder))));
+    })
+}
+
 impl Drop for Child {
     fn drop(&mut self) {
         self.ignore_exit();
-        if !self.has_ended() {
+        if let (false, Process::Local(pid, scope)) = (self.has_ended(), &self.process) {
             // Nobody is left to handle an error. The node dies together with the harness then.
-            let _ = match self.scope {
-                SignalScope::Group => killpg(self.pid, Signal::SIGKILL),
+            let _ = match scope {
+                SignalScope::Group => killpg(*pid, Signal::SIGKILL),
                 // The supervisor then kills the others, even those that are only just starting.
-                SignalScope::Tree => kill(self.pid, Signal::SIGTERM),
+                SignalScope::Tree => kill(*pid, Signal::SIGTERM),
             };
         }
     }

@@ -1,28 +1,32 @@
 //! The nodes of a target file in one run: their addresses, folders and commands.
 
+use super::addresses;
 use super::common::CONNECT_MAX;
 use super::file::{Commands, TargetFile};
 use super::loopback::Block;
 use super::power::{self, Disk};
 use super::scratch::Scratch;
-use super::shell::{NOT_FOUND, Shell, nobody};
+use super::shell::{NOT_FOUND, Shell};
 use super::supervise::Supervised;
 use super::template::{Place, Scope};
+use crate::plan::Plan;
+use crate::plan::nemesis::FaultKind;
+use crate::plan::remote::Site;
 use crate::sync::locked;
 use crate::world::WorldEvent;
 use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
 use crate::world::network::Links;
+use crate::world::remote::Fleet;
 use crate::world::switch::{Switch, namespace};
 use anyhow::{Context, Result};
 use futures_util::future::BoxFuture;
-use nix::unistd::geteuid;
 use quorate_checkers::recovery::MANUAL_RECOVERY;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -89,15 +93,83 @@ struct Inner {
 #[derive(Debug)]
 enum NodeNetwork {
     /// The loopback device, shared with all other programs. Faults cannot affect it.
-    Loopback(Block),
+    Loopback { _block: Block },
     /// A network namespace for each node.
     Switch(Switch),
+    /// The network of other machines or containers.
+    Remote(Arc<Fleet>),
 }
 
 impl Inner {
-    /// Fills in the placeholders of a template for `node`.
+    /// Returns a deployment whose nodes have no places yet.
+    fn new(
+        file: TargetFile,
+        options: BTreeMap<String, String>,
+        members: &[NodeId],
+        folder: &Path,
+        network: NodeNetwork,
+        epoch: std::time::Instant,
+    ) -> Result<Inner> {
+        let first = node_folder(folder, members[0]);
+        std::fs::create_dir_all(&first)?;
+        let scratch = match &file.cleanup {
+            Some(_) => Scratch::with_cleanup(&file, first.join("cleanup.log")),
+            None => Scratch::new(),
+        };
+        Ok(Inner {
+            scratch: scratch.context("cannot create a temporary folder")?,
+            shell: Shell { unprivileged: file.starts_nodes() },
+            file,
+            options,
+            places: Vec::new(),
+            disks: BTreeMap::new(),
+            members: members.to_vec(),
+            folder: folder.to_path_buf(),
+            unready: Mutex::default(),
+            down: Mutex::default(),
+            is_healed: AtomicBool::new(false),
+            has_stale_clients: AtomicBool::new(false),
+            probe: OnceLock::new(),
+            network,
+            epoch,
+        })
+    }
+
+    /// Arranges for `cleanup` to run at the end.
+    fn finish(mut self) -> Result<Deployment> {
+        let first = self.members[0];
+        match (&self.file.cleanup, self.hosts()) {
+            (Some(it), Some(fleet)) => {
+                fleet.at_exit(first, self.render_on_host(first, it), self.shell)?
+            }
+            (Some(template), None) => self.scratch.set_cleanup(&self.render(first, template))?,
+            (None, _) => {}
+        }
+        Ok(Deployment(Arc::new(self)))
+    }
+
+    fn fleet(&self) -> Option<&Arc<Fleet>> {
+        if let NodeNetwork::Remote(fleet) = &self.network { Some(fleet) } else { None }
+    }
+
+    /// Returns the other machines, if the commands of nodes run there.
+    fn hosts(&self) -> Option<&Arc<Fleet>> {
+        self.fleet().filter(|_| self.file.site.as_ref().is_some_and(|site| !site.has_containers()))
+    }
+
+    /// Fills in the placeholders of a command that runs on this machine for `node`.
     fn render(&self, node: NodeId, template: &str) -> String {
-        let places = &self.places;
+        let Some(fleet) = self.fleet() else { return self.fill(&self.places, node, template) };
+        addresses::through_tunnels(fleet, &self.members, |places| self.fill(places, node, template))
+    }
+
+    /// The same for a command that runs on the host of `node`.
+    fn render_on_host(&self, node: NodeId, template: &str) -> String {
+        let places = self.fleet().map(|fleet| addresses::places(fleet, &self.members));
+        self.fill(&places.unwrap_or_default(), node, template)
+    }
+
+    fn fill(&self, places: &[Place], node: NodeId, template: &str) -> String {
         let at = places.iter().position(|place| place.number == node.0).unwrap_or(0);
         let scope = Scope { places, at, options: &self.options };
         // Cannot fail: unknown placeholders were found when the file was read.
@@ -134,58 +206,51 @@ impl Deployment {
         seed: Seed,
     ) -> Result<Deployment> {
         let epoch = std::time::Instant::now();
-        let network = if file.starts_nodes() && namespace::is_entered() {
-            NodeNetwork::Switch(Switch::start(members, seed, epoch)?)
+        let (ips, network): (Vec<_>, _) = if file.starts_nodes() && namespace::is_entered() {
+            let switch = Switch::start(members, seed, epoch)?;
+            (members.iter().map(|node| switch.ip(*node)).collect(), NodeNetwork::Switch(switch))
         } else {
-            NodeNetwork::Loopback(
-                Block::take().context("no free block of addresses in 127.0.0.0/8")?,
+            let block = Block::take().context("no free block of addresses in 127.0.0.0/8")?;
+            (
+                members.iter().map(|node| block.ip(node.0)).collect(),
+                NodeNetwork::Loopback { _block: block },
             )
         };
-        let first = node_folder(folder, members[0]);
-        std::fs::create_dir_all(&first)?;
-        let log = first.join("cleanup.log");
-        let scratch = match &file.cleanup {
-            Some(_) => Scratch::with_cleanup(&file, log),
-            None => Scratch::new(),
-        };
-        let scratch = scratch.context("cannot create a temporary folder")?;
-        let shell = Shell { unprivileged: file.starts_nodes() };
-        let (mut places, mut disks) = (Vec::new(), BTreeMap::new());
-        for node in members {
+        let mut inner = Inner::new(file, options, members, folder, network, epoch)?;
+        for (node, ip) in members.iter().zip(ips) {
             let data = node_folder(folder, *node).join("data");
-            if file.starts_nodes() && power::is_possible() {
-                disks.insert(*node, Disk::new(&data)?);
+            if inner.file.starts_nodes() && power::is_possible() {
+                inner.disks.insert(*node, Disk::new(&data)?);
             }
-            let link = prepare(&data, *node, &scratch, shell)
-                .with_context(|| format!("cannot create the data folder {}", data.display()))?;
-            let ip = match &network {
-                NodeNetwork::Loopback(block) => block.ip(node.0),
-                NodeNetwork::Switch(switch) => switch.ip(*node),
-            };
-            places.push(Place { number: node.0, ip: ip.to_string(), data: link });
+            let link = inner.shell.create_folder(&data);
+            let link = link.and_then(|()| inner.scratch.link(&node.to_string(), &data));
+            let link =
+                link.with_context(|| format!("cannot create the data folder {}", data.display()))?;
+            inner.places.push(Place { number: node.0, ip: ip.to_string(), data: link });
         }
-        let mut inner = Inner {
-            scratch,
-            file,
-            options,
-            places,
-            disks,
-            members: members.to_vec(),
-            folder: folder.to_path_buf(),
-            shell,
-            unready: Mutex::default(),
-            down: Mutex::default(),
-            is_healed: AtomicBool::new(false),
-            has_stale_clients: AtomicBool::new(false),
-            probe: OnceLock::new(),
-            network,
-            epoch,
-        };
-        if let Some(template) = &inner.file.cleanup {
-            let script = inner.render(members[0], template);
-            inner.scratch.set_cleanup(&script)?;
+        inner.finish()
+    }
+
+    /// Starts an agent beside each node of a cluster that runs elsewhere.
+    pub fn remote(
+        site: &Site,
+        file: TargetFile,
+        options: BTreeMap<String, String>,
+        plan: &Plan,
+        folder: &Path,
+    ) -> Result<Deployment> {
+        let (members, epoch) = (plan.members(), std::time::Instant::now());
+        let ports = addresses::ports(&file, &options, &members);
+        let has_disks = plan.faults().contains(&FaultKind::Power);
+        let fleet = Fleet::open(site, &members, &ports, has_disks, folder)?;
+        let inner = Inner::new(file, options, &members, folder, NodeNetwork::Remote(fleet), epoch)?;
+        if let Some(fleet) = inner.hosts() {
+            for node in members {
+                let commands = inner.file.node_commands(node.0);
+                fleet.copy(node, &inner.render_on_host(node, &commands), &inner.file.folder)?;
+            }
         }
-        Ok(Deployment(Arc::new(inner)))
+        inner.finish()
     }
 
     /// Returns the target file.
@@ -205,14 +270,17 @@ impl Deployment {
 
     /// Returns the links between the nodes, if faults can affect them.
     pub fn links(&self) -> Option<&Arc<Links>> {
-        match &self.0.network {
-            NodeNetwork::Loopback(_) => None,
-            NodeNetwork::Switch(switch) => Some(switch.links()),
-        }
+        if let NodeNetwork::Switch(switch) = &self.0.network { Some(switch.links()) } else { None }
+    }
+
+    /// Returns the agents of the nodes, if they run elsewhere.
+    pub fn fleet(&self) -> Option<&Arc<Fleet>> {
+        self.0.fleet()
     }
 
     /// Syncs all disks, so that the data written so far survives every power cut.
     pub fn sync_disks(&self) -> io::Result<()> {
+        self.fleet().map_or(Ok(()), |fleet| fleet.sync_disks()).map_err(io::Error::other)?;
         self.0.disks.values().try_for_each(Disk::sync)
     }
 
@@ -293,8 +361,7 @@ impl Deployment {
         let template = self.commands(node).client?;
         let (_, rest) = template.split_once("{ip}:")?;
         let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        let ip: Ipv4Addr = self.0.render(node, "{ip}").parse().ok()?;
-        Some(SocketAddr::from((ip, digits.parse().ok()?)))
+        self.0.render(node, &format!("{{ip}}:{digits}")).parse().ok()
     }
 
     /// Starts the client command of a node. Its stderr goes to `clients.log`.
@@ -352,13 +419,17 @@ impl Deployment {
         // In a file without `start`, `setup` may start the database, whose processes must survive.
         let detached = key == "setup" && !self.0.file.starts_nodes();
         let flags: &[&str] = if detached { &["--detach"] } else { &[] };
-        let mut command = self.command(node, template, flags).map_err(failed)?;
         let path = node_folder(&self.0.folder, node).join(format!("{key}.log"));
         let log = logs::append(&path).map_err(failed)?;
         log.set_len(0).map_err(failed)?;
-        command.stdout(log.try_clone().map_err(failed)?).stderr(log);
-        let mut process = Supervised(self.spawn_on(node, command).map_err(failed)?);
-        let status = process.0.wait().await.map_err(failed)?;
+        let status = if let Some(fleet) = self.0.hosts() {
+            fleet.run(node, self.0.render_on_host(node, template), self.0.shell, log).await?
+        } else {
+            let mut command = self.command(node, template, flags).map_err(failed)?;
+            command.stdout(log.try_clone().map_err(failed)?).stderr(log);
+            let mut process = Supervised(self.spawn_on(node, command).map_err(failed)?);
+            process.0.wait().await.map_err(failed)?
+        };
         let how =
             format!("{status}\n{}", logs::tail(&path).as_deref().unwrap_or("it printed nothing"));
         Ok(CommandResult { code: status.code(), how: self.with_hint(how, status.code()) })
@@ -420,16 +491,14 @@ impl Deployment {
     /// [`RESTART_MAX`] or [`RESTART_ALONE_MAX`].
     async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Child, ClusterError> {
         if incarnation == 1 {
-            self.expect_free_port(node).await?;
+            if self.0.file.starts_nodes() {
+                self.expect_free_port(node).await?;
+            }
             self.set_up(node).await?;
         }
         locked(&self.0.down).remove(&node);
         locked(&self.0.unready).insert(node);
-        let command =
-            self.command(node, &self.commands(node).start.unwrap_or_default(), &["--namespace"]);
-        let command = command.context("cannot find the running program")?;
-        let spawn = |command| self.spawn_on(node, command);
-        let (child, _) = Child::start(command, node, SignalScope::Tree, &self.0.folder, spawn)?;
+        let child = self.spawn_node(node, incarnation).await?;
         let (deployment, end) = (self.clone(), child.end());
         let ready = tokio::spawn(async move {
             tokio::select! {
@@ -458,6 +527,22 @@ impl Deployment {
             }
         }
         Ok(child)
+    }
+
+    /// Starts the process of a node, or takes control of one that runs elsewhere.
+    async fn spawn_node(&self, node: NodeId, incarnation: u32) -> Result<Child> {
+        match (self.fleet(), self.commands(node).start) {
+            (Some(fleet), None) => fleet.adopt(node, incarnation > 1).await,
+            (Some(fleet), Some(it)) => {
+                fleet.start(node, self.0.render_on_host(node, &it), self.0.shell)
+            }
+            (None, start) => {
+                let command = self.command(node, &start.unwrap_or_default(), &["--namespace"]);
+                let command = command.context("cannot find the running program")?;
+                let spawn = |command| self.spawn_on(node, command);
+                Ok(Child::start(command, node, SignalScope::Tree, &self.0.folder, spawn)?.0)
+            }
+        }
     }
 
     /// Checks that the node's port is free. Otherwise clients would talk to another program that
@@ -496,6 +581,9 @@ impl Launch for Deployment {
     }
 
     fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, Result<()>> {
+        if let Some(fleet) = self.fleet() {
+            return Box::pin(fleet.lose_unsynced(node));
+        }
         let deployment = self.clone();
         let lose = move || deployment.0.disks.get(&node).map_or(Ok(()), Disk::lose_unsynced);
         Box::pin(async { tokio::task::spawn_blocking(lose).await? })
@@ -505,15 +593,4 @@ impl Launch for Deployment {
 /// Checks whether a program accepts connections at this address.
 async fn accepts(address: SocketAddr) -> bool {
     matches!(timeout(CONNECT_MAX, TcpStream::connect(address)).await, Ok(Ok(_)))
-}
-
-/// Creates the data folder of a node, owned by the user that runs the node, and a short link to
-/// it.
-fn prepare(data: &Path, node: NodeId, scratch: &Scratch, shell: Shell) -> io::Result<String> {
-    std::fs::create_dir_all(data)?;
-    if shell.unprivileged && geteuid().is_root() {
-        let (uid, gid) = nobody();
-        std::os::unix::fs::chown(data, Some(uid.as_raw()), Some(gid.as_raw()))?;
-    }
-    scratch.link(&node.to_string(), data)
 }

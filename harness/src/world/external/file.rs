@@ -4,6 +4,7 @@
 //! and column, wrong types, unknown workloads. `docs/targets.md` explains the keys.
 
 use crate::checking;
+use crate::plan::remote::Site;
 use crate::world::external::template::{self, Place, Scope};
 use crate::world::external::{schemes, sql};
 use quorate_targets::names::UnknownName;
@@ -97,6 +98,8 @@ pub struct TargetFile {
     pub promises: BTreeMap<String, String>,
     /// Instructions for installing the database.
     pub install: Option<String>,
+    /// Where the nodes are, unless they are on this machine. The command line sets this.
+    pub site: Option<Site>,
     commands: Commands,
     /// The commands in `[node.n1]`, and those in `[node.rest]` under 0.
     own: BTreeMap<u16, Commands>,
@@ -136,6 +139,31 @@ impl TargetFile {
         }
     }
 
+    /// Returns all commands that run on a node, one per line.
+    pub fn node_commands(&self, number: u16) -> String {
+        let Commands { setup, start, ready, leader, .. } = self.commands(number);
+        let once =
+            [self.bootstrap.clone(), self.cleanup.clone()].into_iter().filter(|_| number == 1);
+        [setup, start, ready, leader]
+            .into_iter()
+            .chain(once)
+            .flatten()
+            .collect::<Vec<_>>()
+            .join("\n")
+    }
+
+    /// Makes the file describe the nodes at a site. If their engine starts them, the commands that
+    /// would start them here no longer apply.
+    pub fn move_to(&mut self, site: Site, nodes: u16) {
+        if site.has_containers() && self.starts_nodes() {
+            for commands in self.own.values_mut().chain([&mut self.commands]) {
+                (commands.setup, commands.start, commands.ready) = (None, None, None);
+            }
+            (self.bootstrap, self.cleanup) = (None, None);
+        }
+        (self.site, self.nodes) = (Some(site), nodes);
+    }
+
     /// Returns whether Quorate starts the nodes of the database.
     pub fn starts_nodes(&self) -> bool {
         self.commands(1).start.is_some()
@@ -143,7 +171,8 @@ impl TargetFile {
 
     /// Returns whether the database was already running: no command of the file starts it.
     pub fn is_running(&self) -> bool {
-        !self.starts_nodes() && self.commands(1).setup.is_none() && self.bootstrap.is_none()
+        let is_set_up = self.commands(1).setup.is_some() || self.bootstrap.is_some();
+        !self.starts_nodes() && !is_set_up && self.site.is_none()
     }
 
     /// Splits the URL of a built-in client into its scheme and the rest; `None` if `client` is a

@@ -64,7 +64,7 @@ fn own_mounts() -> Result<()> {
 
 /// The disk of a node.
 #[derive(Debug)]
-pub(super) enum Disk {
+pub(in crate::world) enum Disk {
     Image(Image),
     Folder(Folder),
 }
@@ -72,7 +72,7 @@ pub(super) enum Disk {
 impl Disk {
     /// Creates a disk and mounts it at the data folder of a node. Tests that a power cut loses
     /// unsynced data and nothing else.
-    pub(super) fn new(folder: &Path) -> Result<Disk> {
+    pub(in crate::world) fn new(folder: &Path) -> Result<Disk> {
         let make = || -> Result<Disk> {
             fs::create_dir_all(folder)?;
             let disk = if nix::unistd::geteuid().is_root() {
@@ -106,7 +106,7 @@ impl Disk {
     }
 
     /// Syncs everything that was written until now.
-    pub(super) fn sync(&self) -> io::Result<()> {
+    pub(in crate::world) fn sync(&self) -> io::Result<()> {
         match self {
             Disk::Image(image) => image.sync(),
             Disk::Folder(folder) => {
@@ -117,7 +117,7 @@ impl Disk {
     }
 
     /// Cuts the power and restores it. The node must be dead.
-    pub(super) fn lose_unsynced(&self) -> Result<()> {
+    pub(in crate::world) fn lose_unsynced(&self) -> Result<()> {
         match self {
             Disk::Image(image) => image.lose_unsynced(),
             Disk::Folder(folder) => Ok(folder.lose_unsynced()?),

@@ -1,10 +1,10 @@
 //! Runs the commands of target files with `sh -e`, in the folder of the file, with an environment
 //! that avoids common problems.
 
-use nix::unistd::{Gid, Uid, User};
+use nix::unistd::{Gid, Uid, User, geteuid};
 use std::ffi::OsString;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The variable for a command, and the command that runs it. All users can see the arguments of a
@@ -35,6 +35,16 @@ impl Shell {
         let mut command = self.supervise(&flags, FROM_ENVIRONMENT)?;
         command.env(SCRIPT, script);
         Ok(command)
+    }
+
+    /// Creates a folder in which commands can write.
+    pub fn create_folder(self, folder: &Path) -> io::Result<()> {
+        std::fs::create_dir_all(folder)?;
+        if self.unprivileged && geteuid().is_root() {
+            let (uid, gid) = nobody();
+            std::os::unix::fs::chown(folder, Some(uid.as_raw()), Some(gid.as_raw()))?;
+        }
+        Ok(())
     }
 
     /// Returns a supervisor with exactly these flags, whose command all users can see.

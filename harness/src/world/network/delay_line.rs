@@ -30,7 +30,7 @@ pub(in crate::world) struct Waiting {
 
 /// The frames in transit on one link.
 #[derive(Debug)]
-pub(super) struct DelayLine {
+pub(in crate::world) struct DelayLine {
     /// The frames by due time, and then by order of arrival.
     waiting: BTreeMap<(Nanos, u64), Waiting>,
     bytes: usize,
@@ -58,7 +58,7 @@ struct FrameEffects {
 }
 
 impl DelayLine {
-    pub(super) fn new(rng: ChaCha8Rng, bytes_max: usize) -> Self {
+    pub(in crate::world) fn new(rng: ChaCha8Rng, bytes_max: usize) -> Self {
         DelayLine {
             waiting: BTreeMap::new(),
             bytes: 0,
@@ -78,7 +78,7 @@ impl DelayLine {
 
     /// Accepts a frame, with the effects of `shaping`. The error is the fate of a frame that is
     /// not accepted.
-    pub(super) fn admit(
+    pub(in crate::world) fn admit(
         &mut self,
         frame: &Bytes,
         now: Nanos,
@@ -142,12 +142,12 @@ impl DelayLine {
     }
 
     /// Returns when the next frame is due; `None` if there is none.
-    pub(super) fn next_due(&self) -> Option<Nanos> {
+    pub(in crate::world) fn next_due(&self) -> Option<Nanos> {
         self.waiting.keys().next().map(|(due, _)| *due)
     }
 
     /// Removes the next frame that is due at `now`.
-    pub(super) fn pop_due(&mut self, now: Nanos) -> Option<Waiting> {
+    pub(in crate::world) fn pop_due(&mut self, now: Nanos) -> Option<Waiting> {
         let waiting = self.waiting.first_entry().filter(|first| first.key().0 <= now)?.remove();
         self.bytes -= waiting.frame.len();
         Some(waiting)

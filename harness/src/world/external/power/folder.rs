@@ -53,7 +53,7 @@ pub(super) fn expect_device() -> Result<()> {
 
 /// A folder that can lose power. Dropping it unmounts the file system.
 #[derive(Debug)]
-pub(in crate::world::external) struct Folder {
+pub(in crate::world) struct Folder {
     files: Server,
     _session: BackgroundSession,
 }

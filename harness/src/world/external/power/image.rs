@@ -27,7 +27,7 @@ const UNMOUNT_EVERY: Duration = Duration::from_millis(10);
 
 /// A disk image, mounted at a folder. Dropping it moves the data to the folder itself.
 #[derive(Debug)]
-pub(in crate::world::external) struct Image {
+pub(in crate::world) struct Image {
     file: File,
     folder: PathBuf,
     /// The folder under the mounted file system.

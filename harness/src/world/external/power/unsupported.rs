@@ -16,18 +16,18 @@ pub fn is_possible() -> bool {
 
 /// A type without values, because no disk can be created.
 #[derive(Debug)]
-pub(super) enum Disk {}
+pub(in crate::world) enum Disk {}
 
 impl Disk {
-    pub(super) fn new(_: &Path) -> anyhow::Result<Disk> {
+    pub(in crate::world) fn new(_: &Path) -> anyhow::Result<Disk> {
         anyhow::bail!("only Linux can do this")
     }
 
-    pub(super) fn sync(&self) -> io::Result<()> {
+    pub(in crate::world) fn sync(&self) -> io::Result<()> {
         match *self {}
     }
 
-    pub(super) fn lose_unsynced(&self) -> anyhow::Result<()> {
+    pub(in crate::world) fn lose_unsynced(&self) -> anyhow::Result<()> {
         match *self {}
     }
 }

@@ -1,0 +1,256 @@
+//! `quorate agent`: runs beside a node on another machine or in another container. It starts the
+//! node's commands, applies faults, and carries the connections of clients.
+//!
+//! It undoes everything when its stdin closes, when it receives a signal, and when the harness falls
+//! silent. Even SIGKILL leaves next to nothing: the kernel then ends its commands, and removes the
+//! devices of [`links`] and the disk. Only a wrong [`clock`] stays, until the next agent starts.
+
+mod clock;
+mod links;
+
+use super::protocol::{self, Bytes, Facts, Reply, Request, SILENCE_MAX, pump};
+use crate::terminal::interrupt;
+use crate::world::cluster::tree;
+use crate::world::external::power::{self, Disk};
+use crate::world::external::shell::Shell;
+use crate::world::external::supervise::Supervised;
+use anyhow::{Context, Result, bail};
+use clock::MachineClock;
+use links::Links;
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::net::Ipv4Addr;
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::{ExitCode, Stdio};
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::{JoinHandle, LocalSet, spawn_local};
+use tokio::time::{sleep, timeout};
+
+/// The time limit of each step of the cleanup.
+const CLEANUP_MAX: Duration = Duration::from_secs(20);
+
+/// Apply faults beside a node on another machine (used by `quorate run`).
+#[derive(clap::Args, Debug)]
+pub struct Args {
+    /// The value of the variable of the same name, which has the address of the node
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    ssh_connection: String,
+    /// The address of the node [default: the one that SSH used, or else all]
+    #[arg(long, value_name = "IP")]
+    address: Option<Ipv4Addr>,
+    /// Give the node a disk that can lose power
+    #[arg(long)]
+    disk: bool,
+}
+
+/// The state of the agent, which all calls share.
+struct Agent {
+    facts: Facts,
+    links: Links,
+    clock: MachineClock,
+    disk: Option<Disk>,
+    /// The supervisors of running commands, by call.
+    commands: RefCell<BTreeMap<u64, Pid>>,
+    at_exit: RefCell<Option<(String, Shell)>>,
+    output: std::sync::mpsc::Sender<Vec<u8>>,
+}
+
+/// Serves the harness until it is gone. Keeps its files in the current folder.
+pub fn main(args: &Args) -> Result<ExitCode> {
+    // This must precede all threads.
+    if args.disk {
+        power::enter().map_err(anyhow::Error::msg).context("the disk cannot lose power")?;
+    }
+    interrupt::listen()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    LocalSet::new().block_on(&runtime, async {
+        let agent = Rc::new(Agent::new(args)?);
+        agent.print(&agent.facts);
+        let served = agent.serve().await;
+        agent.clean_up().await;
+        served.map(|()| ExitCode::SUCCESS)
+    })
+}
+
+impl Agent {
+    fn new(args: &Args) -> Result<Agent> {
+        let links = Links::new()?;
+        let ssh = |field: usize| args.ssh_connection.split(' ').nth(field)?.parse().ok();
+        let address = args.address.or(ssh(2).filter(|ip: &Ipv4Addr| !ip.is_loopback()));
+        let data = std::env::current_dir()?.join("data");
+        let disk = args.disk.then(|| Disk::new(&data)).transpose()?;
+        // Nothing runs here unless the agent came through SSH.
+        if !args.ssh_connection.is_empty() {
+            Shell { unprivileged: true }.create_folder(&data)?;
+        }
+        let facts = Facts {
+            addresses: links::addresses(address)?,
+            ssh_client: ssh(0),
+            probe_port: links.probe_port(),
+            kernel: protocol::kernel(),
+            data: data.display().to_string(),
+        };
+        // A thread of its own, so that a harness that does not read cannot delay the cleanup.
+        let (output, lines) = std::sync::mpsc::channel::<Vec<u8>>();
+        std::thread::spawn(move || lines.iter().try_for_each(|line| io::stdout().write_all(&line)));
+        let (commands, at_exit) = Default::default();
+        Ok(Agent { facts, links, clock: MachineClock::new()?, disk, commands, at_exit, output })
+    }
+
+    fn print(&self, message: &impl serde::Serialize) {
+        // If the harness is gone, stdin ends too.
+        let _ = self.output.send(protocol::line(message));
+    }
+
+    /// Starts a task for each call, and ends all of them when it returns.
+    async fn serve(self: &Rc<Self>) -> Result<()> {
+        let (sender, mut lines) = unbounded_channel();
+        std::thread::spawn(move || {
+            io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
+        });
+        let mut calls = BTreeMap::<u64, (JoinHandle<()>, UnboundedSender<Bytes>)>::new();
+        let served = loop {
+            let line = tokio::select! {
+                line = timeout(SILENCE_MAX, lines.recv()) => line.ok().flatten(),
+                () = interrupt::requested() => None,
+            };
+            let Some(line) = line else { break Ok(()) };
+            calls.retain(|_, (task, _)| !task.is_finished());
+            match serde_json::from_str(&line) {
+                _ if line.is_empty() => {}
+                Ok((call, Request::Input(bytes))) => {
+                    // The connection may have ended.
+                    let _ = calls.get(&call).map(|(_, input)| input.send(bytes));
+                }
+                Ok((call, Request::Cancel)) => {
+                    calls.remove(&call).inspect(|(task, _)| task.abort());
+                }
+                Ok((call, request)) => {
+                    let (agent, (sender, input)) = (Rc::clone(self), unbounded_channel());
+                    let task = spawn_local(async move {
+                        let result = agent.carry_out(call, request, input).await;
+                        let failed = |error| Reply::Failed(format!("{error:#}"));
+                        agent.print(&(call, result.map_or_else(failed, Reply::Done)));
+                    });
+                    calls.insert(call, (task, sender));
+                }
+                Err(error) => break Err(error).context("the harness has another version"),
+            }
+        };
+        for (task, _) in calls.into_values() {
+            task.abort();
+            // It was cancelled, which is no error here.
+            let _ = task.await;
+        }
+        served
+    }
+
+    async fn carry_out(
+        &self,
+        call: u64,
+        request: Request,
+        input: UnboundedReceiver<Bytes>,
+    ) -> Result<u64> {
+        match request {
+            Request::Append { path, mode, bytes } => {
+                Path::new(&path).parent().map_or(Ok(()), std::fs::create_dir_all)?;
+                let file = std::fs::File::options().create(true).append(true).mode(mode).open(path);
+                file?.write_all(&bytes.0)?;
+            }
+            Request::Run { script, flags, unprivileged } => {
+                return self.run(call, &script, &flags, Shell { unprivileged }).await;
+            }
+            Request::Signal { call, signal } => {
+                if let Some(supervisor) = self.commands.borrow().get(&call) {
+                    tree::signal(*supervisor, Signal::try_from(signal)?)?;
+                }
+            }
+            Request::AtExit { script, unprivileged } => {
+                self.at_exit.replace(Some((script, Shell { unprivileged })));
+            }
+            Request::Connect { port } => self.connect(call, port, input).await?,
+            Request::Links(faults) => return self.links.set(&faults).await,
+            Request::Probe { round, node, peers } => {
+                let report = |node| self.print(&(call, Reply::Heard(node)));
+                self.links.probe(round, node, &peers, report).await?;
+            }
+            Request::Clock(fault) => self.clock.apply(fault)?,
+            Request::Sync => self.disk.as_ref().map_or(Ok(()), Disk::sync)?,
+            Request::LoseUnsynced => {
+                self.disk.as_ref().context("the disk cannot lose power")?.lose_unsynced()?;
+            }
+            Request::Input(_) | Request::Cancel => bail!("this request does not begin a call"),
+        }
+        Ok(0)
+    }
+
+    /// Runs a command and sends its output. Returns its exit code, as a shell does.
+    async fn run(&self, call: u64, script: &str, flags: &[String], shell: Shell) -> Result<u64> {
+        let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+        let mut command = tokio::process::Command::from(shell.supervised(script, &flags)?);
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut process = Supervised(command.process_group(0).spawn()?);
+        let (Some(pid), Some(out), Some(errors)) =
+            (process.0.id(), process.0.stdout.take(), process.0.stderr.take())
+        else {
+            bail!("the command has no pipes");
+        };
+        self.commands.borrow_mut().insert(call, Pid::from_raw(pid.cast_signed()));
+        let _running = scopeguard::guard((), |()| _ = self.commands.borrow_mut().remove(&call));
+        let out = pump(out, |bytes| self.print(&(call, Reply::Output(bytes))));
+        let errors = pump(errors, |bytes| self.print(&(call, Reply::ErrorOutput(bytes))));
+        let (_, _, status) = tokio::join!(out, errors, process.0.wait());
+        let status = status?;
+        Ok(status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(1) as u64)
+    }
+
+    /// Carries a connection of a client until the harness ends it.
+    async fn connect(
+        &self,
+        call: u64,
+        port: u16,
+        mut input: UnboundedReceiver<Bytes>,
+    ) -> Result<()> {
+        let mut socket = TcpStream::connect((self.facts.addresses[0], port)).await?;
+        socket.set_nodelay(true)?;
+        let send = |bytes| self.print(&(call, Reply::Output(bytes)));
+        send(Bytes::default());
+        let (from_node, mut to_node) = socket.split();
+        let answers = async {
+            pump(from_node, send).await;
+            send(Bytes::default());
+        };
+        let requests = async {
+            while let Some(bytes) = input.recv().await.filter(|bytes| !bytes.0.is_empty()) {
+                to_node.write_all(&bytes.0).await?;
+            }
+            to_node.shutdown().await
+        };
+        Ok(tokio::join!(answers, requests).1?)
+    }
+
+    /// Ends all faults, waits until the commands are gone, and runs the last command.
+    async fn clean_up(&self) {
+        // Nobody is left to read errors, and each step must be tried.
+        let _ = self.links.set(&[]).await;
+        let _ = self.clock.apply(quorate_targets::clock_fault::ClockFault::Reset);
+        let gone = async {
+            while !tree::descendants(Pid::this()).is_empty() {
+                sleep(Duration::from_millis(10)).await;
+            }
+        };
+        let _ = timeout(CLEANUP_MAX, gone).await;
+        if let Some((script, shell)) = self.at_exit.take() {
+            let _ = timeout(CLEANUP_MAX, self.run(0, &script, &[], shell)).await;
+        }
+    }
+}
