@@ -3,11 +3,13 @@
 //! Each seed determines a plan ([`parameters`]), and each plan is one single-threaded simulation.
 //! The plans run in batches of fixed size, and the results are processed in order. So the failures
 //! found depend on the seeds and not on the number of threads. A [`Strategy`] may use the results
-//! of earlier batches to choose new plans ([`novelty`]).
+//! of earlier batches to choose new plans ([`novelty`]). A hunt can be split among many machines
+//! ([`shard`]).
 
 pub mod events;
 pub mod novelty;
 pub mod parameters;
+pub mod shard;
 pub mod shrink;
 pub mod trial;
 
@@ -19,6 +21,9 @@ use parameters::FixedParameters;
 use quorate_checkers::verdict::Valid;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{CoverageCounters, Detail};
+use serde::{Deserialize, Serialize};
+use shard::Shard;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -47,7 +52,7 @@ pub struct Options {
     pub fixed: FixedParameters,
     /// The first seed.
     pub from: u64,
-    /// The maximum number of runs.
+    /// The maximum number of runs, in all shards together.
     pub runs: Option<u64>,
     /// The time limit.
     pub time: Option<Duration>,
@@ -57,12 +62,14 @@ pub struct Options {
     pub threads: usize,
     /// How plans are made.
     pub strategy: Strategy,
+    /// Which of the runs to make.
+    pub shard: Shard,
 }
 
 /// A run that failed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FailedRun {
-    /// The number of the run in this hunt, from 0.
+    /// The number of the run in the whole hunt, from 0.
     pub number: u64,
     /// The plan of the run.
     pub plan: Plan,
@@ -71,7 +78,7 @@ pub struct FailedRun {
 }
 
 /// The results of a hunt so far.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Tally {
     /// The number of completed runs.
     pub runs: u64,
@@ -81,8 +88,8 @@ pub struct Tally {
     pub undecided: u64,
     /// The number of those in which faults let no operation of some kind succeed.
     pub starved: u64,
-    /// The command line of the first undecided run, and why it is undecided.
-    pub first_undecided: Option<(String, String)>,
+    /// The number and the command line of the first undecided run, and why it is undecided.
+    pub first_undecided: Option<(u64, String, String)>,
     /// The total virtual time in nanoseconds.
     pub virtual_ns: u128,
     /// The total number of simulator events.
@@ -90,9 +97,9 @@ pub struct Tally {
     /// The total number of client operations.
     pub operations: u64,
     /// How often each interesting state was reached.
-    pub coverage: CoverageCounters,
-    /// The number of different situations reached.
-    pub situations: usize,
+    pub coverage: BTreeMap<String, u64>,
+    /// The hashes of the situations reached.
+    pub situations: BTreeSet<u64>,
     /// The failures, in the order of the runs.
     pub failures: Vec<FailedRun>,
 }
@@ -122,18 +129,18 @@ pub fn hunt(
     let begun = Instant::now();
     let mut tally = Tally::default();
     let faults = options.fixed.faults.as_deref().unwrap_or(FaultKind::ALL);
-    let mut corpus = Corpus::new(Seed(options.from), faults.to_vec());
+    let seed = |run: u64| Seed(options.from.wrapping_add(options.shard.number(run)));
+    let mut corpus = Corpus::new(seed(0), faults.to_vec());
     loop {
-        let left = options.runs.map_or(u64::MAX, |runs| runs - tally.runs);
+        let left = options.runs.map_or(u64::MAX, |runs| options.shard.share(runs) - tally.runs);
         let late = options.time.is_some_and(|time| begun.elapsed() >= time);
         if left == 0 || late || interrupt.load(Ordering::Relaxed) {
             return Ok(tally);
         }
-        let numbers = (tally.runs..).take(BATCH.min(usize::try_from(left).unwrap_or(BATCH)));
-        let plans = numbers
-            .map(|number| {
-                let seed = Seed(options.from.wrapping_add(number));
-                let fresh = parameters::random_plan(&options.fixed, seed)?;
+        let runs = (tally.runs..).take(BATCH.min(usize::try_from(left).unwrap_or(BATCH)));
+        let plans = runs
+            .map(|run| {
+                let fresh = parameters::random_plan(&options.fixed, seed(run))?;
                 Ok(match options.strategy {
                     Strategy::Random => fresh,
                     Strategy::Novelty => corpus.vary(fresh),
@@ -145,8 +152,7 @@ pub fn hunt(
             let Some(outcome) = outcome else { return Ok(tally) };
             let failed = outcome.failure.is_some();
             corpus.learn(&plan, &outcome.windows, failed);
-            tally.situations = corpus.situations();
-            tally.add(plan, outcome);
+            tally.add(options.shard.number(tally.runs), plan, outcome);
             if failed && options.first {
                 return Ok(tally);
             }
@@ -165,19 +171,46 @@ impl Tally {
         }
     }
 
-    fn add(&mut self, plan: Plan, outcome: Outcome) {
-        let number = self.runs;
+    /// Returns the interesting states that no run reached.
+    pub fn never(&self) -> impl Iterator<Item = &str> {
+        self.coverage.iter().filter(|(_, count)| **count == 0).map(|(state, _)| state.as_str())
+    }
+
+    /// Adds the results of another shard.
+    fn merge(&mut self, other: Tally) {
+        self.runs += other.runs;
+        self.valid += other.valid;
+        self.undecided += other.undecided;
+        self.starved += other.starved;
+        let firsts = self.first_undecided.take().into_iter().chain(other.first_undecided);
+        self.first_undecided = firsts.min();
+        self.virtual_ns += other.virtual_ns;
+        self.events += other.events;
+        self.operations += other.operations;
+        for (state, count) in other.coverage {
+            *self.coverage.entry(state).or_default() += count;
+        }
+        self.situations.extend(other.situations);
+        self.failures.extend(other.failures);
+        self.failures.sort_by_key(|failed| failed.number);
+        self.failures.truncate(FAILURES_MAX);
+    }
+
+    fn add(&mut self, number: u64, plan: Plan, outcome: Outcome) {
         self.runs += 1;
         self.valid += u64::from(outcome.is_valid);
         if let Some(why) = outcome.undecided {
             self.undecided += 1;
             self.starved += u64::from(outcome.is_starved);
-            self.first_undecided.get_or_insert_with(|| (plan.command.clone(), why));
+            self.first_undecided.get_or_insert_with(|| (number, plan.command.clone(), why));
         }
         self.virtual_ns += u128::from(outcome.end);
         self.events += outcome.events;
         self.operations += outcome.operations;
-        self.coverage.merge(&outcome.coverage);
+        for (state, count) in outcome.coverage.iter() {
+            *self.coverage.entry(state.to_owned()).or_default() += count;
+        }
+        self.situations.extend(outcome.windows);
         if let Some(failure) = outcome.failure
             && self.failures.len() < FAILURES_MAX
         {

@@ -4,6 +4,7 @@ use super::run::{Output, pairs};
 use super::{ConditionsChoice, Format, exit_code, usage_error, usage_error_from};
 use crate::hunt::events;
 use crate::hunt::parameters::FixedParameters;
+use crate::hunt::shard::{self, Findings, Record, Shard};
 use crate::hunt::shrink::{self, ShrunkRun, Size};
 use crate::hunt::{self, FailedRun, Options, Strategy, Tally};
 use crate::outln;
@@ -29,16 +30,24 @@ use std::time::{Duration, Instant};
 const LISTED_MAX: usize = 20;
 /// The maximum number of failures to shrink: the first one for each reason.
 const SHRUNK_MAX: usize = 5;
+/// The arguments that decide the runs, which are over when shards are merged.
+#[rustfmt::skip]
+const NOT_FOR_MERGE: [&str; 20] = [
+    "target", "seeds", "time", "from", "first", "all", "shard", "strategy", "clients_only",
+    "workload", "nodes", "clients", "rate", "time_limit", "nemesis", "nemesis_interval", "bugs",
+    "target_options", "workload_options", "conditions",
+];
 
 /// Run many randomized simulations and shrink the failures.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Examples:\n  quorate hunt raft-kv --seeds 2000\n  quorate hunt raft-kv --for 1m --nemesis partition,power\n  quorate hunt raft-kv --seeds 500 --bug forget-vote --first\n\nParameters that you do not set are chosen at random for each run.\nExit codes: 0 no failure, 1 failures found, 2 interrupted or no run was valid."
+    after_help = "Examples:\n  quorate hunt raft-kv --seeds 2000\n  quorate hunt raft-kv --for 1m --nemesis partition,power\n  quorate hunt raft-kv --seeds 500 --bug forget-vote --first\n  quorate hunt raft-kv --for 1h --shard 3/8\n  quorate hunt --merge results\n\nParameters that you do not set are chosen at random for each run.\nExit codes: 0 no failure, 1 failures found, 2 interrupted, incomplete or no run was valid."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub struct Args {
     /// Bundled database to test (`quorate list targets`)
-    target: String,
+    #[arg(required_unless_present = "merge")]
+    target: Option<String>,
     /// Number of runs [default: 200, or unlimited with --for]
     #[arg(long, value_name = "N")]
     seeds: Option<u64>,
@@ -54,6 +63,13 @@ pub struct Args {
     /// Continue after a failure (the default)
     #[arg(long)]
     all: bool,
+    /// Make only the K-th of N parts of the runs, and save the results for --merge [default: from
+    /// an array job of Slurm or an indexed job of Kubernetes]
+    #[arg(long, value_name = "K/N", value_parser = |text: &str| Shard::try_from(text.to_owned()))]
+    shard: Option<Shard>,
+    /// Combine the results of the shards in these folders, and shrink their failures
+    #[arg(long, value_name = "DIR", num_args = 1.., conflicts_with_all = NOT_FOR_MERGE)]
+    merge: Vec<PathBuf>,
     /// Worker threads [default: one per core]
     #[arg(long, value_name = "N")]
     threads: Option<usize>,
@@ -113,28 +129,60 @@ struct SavedFailure {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    let options = options(args)?;
+    let Some(target) = &args.target else {
+        return report(args, &shard::merge(&args.merge)?, None);
+    };
+    let shard = if args.shard.is_some() { args.shard } else { Shard::from_environment()? };
+    let options = options(args, target, shard.unwrap_or(Shard::WHOLE))?;
+    if shard.is_none() {
+        return report(args, &simulate(args, &options)?, None);
+    }
+    // Written first, so that a shard that is killed leaves no results of an earlier hunt behind.
+    let mut record = Record::new(&options);
+    record.write(&args.output.results)?;
+    let findings = simulate(args, &options)?;
+    record.is_complete = findings.incomplete.is_empty();
+    (record.tally, record.took) = (findings.tally.clone(), findings.took);
+    record.write(&args.output.results)?;
+    report(args, &findings, Some(&record))
+}
+
+fn simulate(args: &Args, options: &Options) -> Result<Findings> {
     let interrupt = interrupt::listen()?;
     let begun = Instant::now();
     let mut progress = Progress::new(args.output.quiet);
-    let runs = options.runs.map_or("runs".to_owned(), |runs| text::count(runs as usize, "run"));
-    progress.print_line(&format!("simulating {runs} of {}", args.target));
-    let tally = hunt::hunt(&options, interrupt, &mut |tally| {
-        progress.show(&so_far(tally, options.runs, begun));
+    let share = options.runs.map(|runs| options.shard.share(runs));
+    let runs = share.map_or("runs".to_owned(), |runs| text::count(runs as usize, "run"));
+    progress.print_line(&format!("simulating {runs} of {}", options.fixed.target));
+    let tally = hunt::hunt(options, interrupt, &mut |tally| {
+        progress.show(&so_far(tally, share, begun));
     })?;
     progress.finish();
-    let took = begun.elapsed();
-    let unfinished = if interrupt::is_requested() { Valid::Unknown } else { Valid::True };
-    let saved = save_failures(args, &tally)?;
-    match args.output.format {
-        Format::Json => out::json(&as_json(&tally, &saved, took))?,
-        Format::Text => print(&tally, &saved, took),
-    }
-    Ok(exit_code(tally.verdict().and(unfinished)))
+    let incomplete = if interrupt::is_requested() { vec![options.shard] } else { Vec::new() };
+    Ok(Findings { tally, took: begun.elapsed(), incomplete })
 }
 
-fn options(args: &Args) -> Result<Options> {
-    let target = catalog::simulated(&args.target)?;
+/// Saves and shrinks the failures, unless a merge will do that, and prints the results.
+fn report(args: &Args, findings: &Findings, record: Option<&Record>) -> Result<ExitCode> {
+    let part = record.map(|record| record.part).filter(|part| *part != Shard::WHOLE);
+    let saved = if part.is_some() { Vec::new() } else { save_failures(args, &findings.tally)? };
+    match args.output.format {
+        Format::Json => out::json(&as_json(findings, &saved, record))?,
+        Format::Text => {
+            print(findings, &saved);
+            if let Some(part) = part {
+                let folder = args.output.results.display();
+                outln!();
+                outln!("  this was only shard {part}; combine all: quorate hunt --merge {folder}");
+            }
+        }
+    }
+    let complete = if findings.incomplete.is_empty() { Valid::True } else { Valid::Unknown };
+    Ok(exit_code(findings.tally.verdict().and(complete)))
+}
+
+fn options(args: &Args, target: &str, shard: Shard) -> Result<Options> {
+    let target = catalog::simulated(target)?;
     let workload = args.workload.as_deref().unwrap_or(target.workloads[0]);
     catalog::cluster_size(target.name, args.nodes, target.nodes)?;
     let faults = args.nemesis.as_deref().map(FaultKind::parse_list);
@@ -164,6 +212,7 @@ fn options(args: &Args) -> Result<Options> {
         first: args.first,
         threads: args.threads.unwrap_or_else(cores),
         strategy: args.strategy,
+        shard,
     })
 }
 
@@ -244,10 +293,11 @@ pub(super) fn describe_size(size: Size) -> String {
     format!("{faults}, {operations}, {clients}, {nodes}, {} ms", size.length_ms)
 }
 
-fn print(tally: &Tally, saved: &[SavedFailure], took: Duration) {
+fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]) {
     let style = Style::stdout();
     let seconds = took.as_secs_f64();
     let word = match (tally.verdict(), tally.failures.len()) {
+        (_, 0) if !incomplete.is_empty() => style.unsure("INCOMPLETE"),
         (Valid::True, _) => style.good("NOTHING FOUND"),
         (Valid::Unknown, _) => style.unsure("NOTHING DECIDED"),
         (_, found @ hunt::FAILURES_MAX) => style.bad(&format!("FOUND AT LEAST {found}")),
@@ -262,7 +312,12 @@ fn print(tally: &Tally, saved: &[SavedFailure], took: Duration) {
         tally.virtual_ns as f64 / 1e9,
         tally.virtual_ns as f64 / 1e9 / seconds.max(1e-3)
     );
-    if let Some((command, why)) = &tally.first_undecided {
+    if incomplete.iter().any(|shard| *shard != Shard::WHOLE) {
+        let listed: Vec<_> = incomplete.iter().take(LISTED_MAX).map(Shard::to_string).collect();
+        let more = if incomplete.len() > LISTED_MAX { ", and more" } else { "" };
+        outln!("  shards that are missing or were cut short: {}{more}", listed.join(", "));
+    }
+    if let Some((_, command, why)) = &tally.first_undecided {
         let runs = text::count(tally.undecided as usize, "run");
         outln!(
             "  {runs} could not be decided ({} with too few successes); the first one:",
@@ -270,7 +325,7 @@ fn print(tally: &Tally, saved: &[SavedFailure], took: Duration) {
         );
         outln!("{}", summary::wrap(why, 4));
         outln!("{}", style.dim(&summary::wrap(command, 4)));
-    } else if tally.verdict() == Valid::Unknown {
+    } else if tally.verdict() == Valid::Unknown && tally.runs > 0 {
         outln!("  no run was valid: too few operations succeeded, or the faults had no effect");
     }
     print_failures(tally, style);
@@ -319,13 +374,14 @@ fn print_failures(tally: &Tally, style: Style) {
 fn print_coverage(tally: &Tally, style: Style) {
     outln!();
     outln!("  {}", style.bold("coverage: how often each state was reached"));
-    for (state, count) in tally.coverage.iter() {
+    for (state, &count) in &tally.coverage {
         let mark = if count == 0 { style.unsure("   not reached") } else { String::new() };
         outln!("  {count:>9}  {state}{mark}");
     }
 }
 
-fn as_json(tally: &Tally, saved: &[SavedFailure], took: Duration) -> Value {
+fn as_json(findings: &Findings, saved: &[SavedFailure], record: Option<&Record>) -> Value {
+    let Findings { tally, took, incomplete } = findings;
     let found: Vec<Value> = tally
         .failures
         .iter()
@@ -353,9 +409,11 @@ fn as_json(tally: &Tally, saved: &[SavedFailure], took: Duration) -> Value {
         "events": tally.events,
         "virtual_s": tally.virtual_ns as f64 / 1e9,
         "real_s": took.as_secs_f64(),
-        "situations": tally.situations,
+        "situations": tally.situations.len(),
         "found": found,
         "coverage": tally.coverage,
-        "never": tally.coverage.never().collect::<Vec<_>>(),
+        "never": tally.never().collect::<Vec<_>>(),
+        "incomplete": incomplete,
+        "shard": record,
     })
 }

@@ -43,11 +43,6 @@ impl Corpus {
         Corpus { rng: seed.stream("novelty"), seen: BTreeSet::new(), kept: Vec::new(), faults }
     }
 
-    /// Returns the number of different hashes seen.
-    pub fn situations(&self) -> usize {
-        self.seen.len()
-    }
-
     /// Records a run, and keeps its plan if it reached a new situation.
     pub fn learn(&mut self, plan: &Plan, windows: &[u64], failed: bool) {
         let before = self.seen.len();

@@ -44,7 +44,7 @@ pub struct Trial {
 }
 
 /// Why a run failed.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Failure {
     /// The name of the violated invariant or of the checker. Failures with equal reasons count as
     /// the same failure.

@@ -42,6 +42,7 @@ fn hunt_in(target: &str, bugs: &[&str], runs: u64, change: impl FnOnce(&mut Opti
         first: !bugs.is_empty(),
         threads: 2,
         strategy: Strategy::Random,
+        shard: hunt::shard::Shard::WHOLE,
     };
     change(&mut options);
     hunt::hunt(&options, &AtomicBool::new(false), &mut |_| {}).unwrap()
@@ -61,7 +62,7 @@ fn finds_nothing(target: &str, runs: u64, change: impl FnOnce(&mut Options)) {
     // never opens even without faults, and there is nothing to check.
     assert_eq!(tally.undecided, tally.starved, "{:?}", tally.first_undecided);
     assert!(tally.starved <= if target == "shards" { tally.runs / 8 } else { 0 });
-    let never: Vec<&str> = tally.coverage.never().collect();
+    let never: Vec<&str> = tally.never().collect();
     assert_eq!(never, [""; 0], "a hunt that does not get there proves nothing");
 }
 
