@@ -294,8 +294,10 @@ fn commands_in_the_documents_exist() {
             else {
                 continue;
             };
-            let words: Vec<&str> =
-                rest.split('#').next().unwrap_or("").split_whitespace().collect();
+            // Every other part is in quotes, and is one word.
+            let parts = rest.split('#').next().unwrap_or("").split('\'').enumerate();
+            let words = parts.flat_map(|(at, part)| part.split(move |c| at % 2 == 0 && c == ' '));
+            let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
             seen += 1;
             let name = words.first().copied().unwrap_or("");
             if !known.iter().any(|sub| sub == name) {
