@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn timeouts_that_outlast_a_run_are_refused() {
+    fn timeouts_that_do_not_fit_a_run_are_refused() {
         for (target, options, is_valid) in [
             ("queue", "lease-beats=200 heartbeat-ms=100", true),
             ("queue", "lease-beats=200 heartbeat-ms=250", false),
@@ -329,6 +329,8 @@ mod tests {
             ("events", "gap-beats=1000 positions=begin", false),
             ("shards", "patience-ms=10000", false),
             ("eventual", "handoff-ms=100000", false),
+            ("raft-kv", "txn-timeout-ms=5", false),
+            ("raft-kv", "txn-timeout-ms=60000", false),
         ] {
             let pairs = options.split(' ').filter_map(|option| option.split_once('='));
             let given = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();

@@ -48,7 +48,10 @@ impl Node for RaftKv {
     fn boot(config: Config, journal: Vec<Self::Record>) -> Result<RaftKv, String> {
         let mut options = Reader::new(&config.options);
         let isolation = options.choice("isolation", &Isolation::ALL);
-        let txn_timeout = Duration::from_millis(options.positive("txn-timeout-ms", 2000));
+        // With less, no transaction of a distant client ever commits. With more, ended transactions
+        // could fill the table and block new ones for the whole final phase of a run.
+        let txn_timeout =
+            Duration::from_millis(options.number("txn-timeout-ms", 2000, 100..=10_000));
         let replica = Replica::recover(&config, options, journal)?;
         let mut node = RaftKv { replica, config, isolation, txn_timeout, txns: Txns::default() };
         node.trim_undo_log();
