@@ -49,9 +49,7 @@ type CheckResult = Result<(), (&'static str, String)>;
 
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
-        let mut all = CoverageCounters::declare(STATES);
-        all.merge(&self.counters);
-        all
+        self.counters.with(STATES)
     }
 }
 

@@ -247,8 +247,6 @@ impl Observer<Stream> for Invariants {
 
 impl Coverage for Invariants {
     fn coverage(&self) -> CoverageCounters {
-        let mut all = CoverageCounters::declare(STATES);
-        all.merge(&self.counters);
-        all
+        self.counters.with(STATES)
     }
 }
