@@ -47,13 +47,14 @@ impl<T> Grouped<T> {
     }
 
     /// Sorts the items of each group.
-    pub(crate) fn sort(&mut self)
+    pub(crate) fn sorted(mut self) -> Self
     where
         T: Ord,
     {
         for ends in self.starts.windows(2) {
             self.items[ends[0] as usize..ends[1] as usize].sort_unstable();
         }
+        self
     }
 
     /// Returns the positions of a group's items among all items.

@@ -69,12 +69,10 @@ fn try_check(
     if workload == Workload::Append {
         lists_start_empty(history)?;
     }
-    let table = Table::of_workload(history, workload)
-        .map_err(|error| format!("A transaction is malformed: {error}."))?;
+    let table = table_of(history, workload)?;
     if table.is_empty() && !history.operations().is_empty() {
         return Err("The history contains no transactions.".into());
     }
-    fits(&table, workload)?;
     let ranks = options.transaction_order.as_ref().map(|field| ranks(history, &table, field));
     let ranks = ranks.transpose()?.unwrap_or_default();
     let check = |table: &Table, options: &Options, ranks| {
@@ -201,6 +199,13 @@ pub(super) fn infer<T>(
             then(&inference, edges)
         }
     }
+}
+
+/// Returns the transactions of a history, or the reason why they are not those of the workload.
+pub(super) fn table_of(history: &History, workload: Workload) -> Result<Table, String> {
+    let table = Table::of_workload(history, workload)
+        .map_err(|error| format!("A transaction is malformed: {error}."))?;
+    fits(&table, workload).map(|()| table)
 }
 
 /// Checks that every micro-operation belongs to the workload.

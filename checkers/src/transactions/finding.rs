@@ -4,7 +4,7 @@ use super::kind::{AnomalyKind, KindSet};
 use super::table::{KeyId, Table, ValueId};
 use crate::evidence::Evidence;
 use serde_json::{Map, Value as Json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// At most this many anomalies of each kind are reported, but all are counted.
 const REPORTED_MAX: u64 = 16;
@@ -65,6 +65,8 @@ pub(super) struct Findings {
     pub(super) unchecked: Vec<String>,
     /// The number of keys that could not be checked.
     pub(super) unchecked_keys: usize,
+    /// The keys whose values do not identify their writers.
+    pub(super) ambiguous: BTreeSet<KeyId>,
 }
 
 impl Findings {
@@ -159,6 +161,7 @@ impl Findings {
         value: ValueId,
         written: &str,
     ) {
+        self.ambiguous.insert(key);
         let (key, value) = (table.key_text(key), table.value_text(value));
         self.record_unchecked(|| {
             format!("{value} was {written} to {key} twice, so its reads are ambiguous")

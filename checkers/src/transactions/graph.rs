@@ -272,11 +272,8 @@ pub(super) type Graph = graph::Graph<Arc>;
 /// Returns the strongly connected components of the edges with these reasons.
 pub(super) fn components(graph: &Graph, reasons: Reasons) -> graph::Components {
     graph::components_of(graph.nodes(), |node| {
-        graph
-            .arcs(node)
-            .iter()
-            .filter(move |arc| reasons.contains(arc.kind()))
-            .map(|arc| arc.target())
+        let arcs = graph.arcs(node).iter();
+        arcs.filter(move |arc| reasons.contains(arc.kind())).map(|arc| arc.target())
     })
 }
 

@@ -1,5 +1,6 @@
 //! The evidence for a data dependency between two transactions.
 
+use super::finding::Findings;
 use super::table::{Action, KeyId, Table, TxnId};
 use serde_json::Value as Json;
 
@@ -16,13 +17,15 @@ pub(super) struct Reason {
 }
 
 /// Returns the pairs of micro-operations by which two transactions access the same key: that key,
-/// their positions, and their actions.
+/// their positions, and their actions. Ambiguous keys show no dependency, so they are left out.
 pub(super) fn pairs(
     table: &Table,
+    findings: &Findings,
     a: u32,
     b: u32,
 ) -> impl Iterator<Item = (KeyId, (usize, usize), (Action, Action))> {
-    table.ops(TxnId(a)).iter().enumerate().flat_map(move |(i, from)| {
+    let first = table.ops(TxnId(a)).iter().enumerate();
+    first.filter(|(_, from)| !findings.ambiguous.contains(&from.key)).flat_map(move |(i, from)| {
         let same = table.ops(TxnId(b)).iter().enumerate().filter(|(_, to)| to.key == from.key);
         same.map(move |(j, to)| (from.key, (i, j), (from.action, to.action)))
     })

@@ -268,7 +268,7 @@ fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Deci
     let mut effort = Effort { links: problem.links.len(), ..Effort::default() };
     let blamed = match saturated {
         Saturation::Acyclic => None,
-        Saturation::Cycle(cycle) => Some(reduce::transactions_behind(&problem, &cycle.0)),
+        Saturation::Cycle(cycle) => Some(reduce::transactions_behind(&problem, &cycle)),
         Saturation::NoWriter(read) => Some(reduce::transactions_behind_read(&problem, read)),
     };
     if let Some(blamed) = blamed {

@@ -13,7 +13,7 @@
 //!
 //! The cost is that of sorting the timestamps, plus one step for each read and write.
 
-use super::check::fits;
+use super::check::table_of;
 use super::registers::anomaly;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload};
 use crate::history::{Event, EventType, History};
@@ -56,19 +56,19 @@ pub fn has_timestamps(history: &History) -> bool {
 /// Checks a history by its timestamps; with `sessions`, snapshots must also include the earlier
 /// transactions of their session. What remains open without timestamps is left to other checkers.
 pub fn check(history: &History, sessions: bool) -> CheckerReport {
-    let table = match Table::from_history(history) {
+    let table = match table_of(history, Workload::Register) {
         Ok(table) => table,
-        Err(error) => {
-            return CheckerReport::unknown(format!("A transaction is malformed: {error}."));
-        }
+        Err(why) => return CheckerReport::unknown(why),
     };
-    if let Err(why) = fits(&table, Workload::Register) {
-        return CheckerReport::unknown(why);
-    }
     let times = times(history, &table);
     let mut replay = Replay::new(&table);
-    for moment in moments(&table, &times) {
-        replay.step(moment, &times);
+    for (_, kind, id) in moments(&table, &times) {
+        if kind != COMMITS {
+            replay.read(id, &times);
+        }
+        if kind != STARTS {
+            replay.commit(id, &times);
+        }
     }
     if sessions {
         replay.sessions(&times);
@@ -141,15 +141,6 @@ impl<'t> Replay<'t> {
             anomalies: Vec::new(),
             count: 0,
             unsure: 0,
-        }
-    }
-
-    fn step(&mut self, (_, kind, id): Moment, times: &Times) {
-        if kind != COMMITS {
-            self.read(id, times);
-        }
-        if kind != STARTS {
-            self.commit(id, times);
         }
     }
 

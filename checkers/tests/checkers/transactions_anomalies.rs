@@ -338,6 +338,15 @@ fn repeated_values_neither_hide_nor_invent_anomalies() {
         1 ok ["r",2,1],["w",2,3],["w",1,1]
         1 ok ["r",1,1]"#;
     assert_eq!(valid(Model::Serializable, retried), Valid::True);
+    // Client 0 read the element that client 1 appended, not its own.
+    let appended_twice = r#"0 ok ["r",1,[1]],["r",2,[7]],["append",1,1]
+        1 ok ["append",1,1],["append",2,7]"#;
+    assert_eq!(valid(Model::Serializable, appended_twice), Valid::Unknown);
+    // Client 2 may have read key 3 from client 0, and seen client 1 only after it missed key 1.
+    let seen_later = r#"0 ok ["w",3,1]
+        1 ok ["w",3,1],["w",1,1],["w",2,1]
+        2 ok ["r",3,1],["r",1,null],["r",2,1]"#;
+    assert_eq!(valid(Model::MonotonicAtomicView, seen_later), Valid::Unknown);
 }
 
 #[test]

@@ -33,10 +33,8 @@ impl Universe {
         let (mut list, mut own) = (Vec::new(), Vec::new());
         for (op, step) in table.ops(TxnId(txn)).iter().enumerate() {
             let key = step.key;
-            let read = |key, state| {
-                let wanted = Expected::State(state);
-                Observation { op, key, expected: wanted, kind: ObservationKind::Read }
-            };
+            let kind = ObservationKind::Read;
+            let read = |key, state| Observation { op, key, expected: Expected::State(state), kind };
             match step.action {
                 Action::Read(value) if !own.contains(&key) => {
                     list.push(read(key, Some(value).filter(|value| *value != ValueId::NIL)));
@@ -114,10 +112,8 @@ impl Universe {
             }
             for observation in observations {
                 let writes = self.last_write(observation.key, txn).is_some();
-                let same = known
-                    .get(&(observation.key, observation.expected))
-                    .filter(|_| !writes)
-                    .copied();
+                let subject = (observation.key, observation.expected);
+                let same = known.get(&subject).filter(|_| !writes).copied();
                 let versions = if let Some(same) = same {
                     same
                 } else {
@@ -140,7 +136,7 @@ impl Universe {
                     }
                     let versions = self.facts.add_versions(observation.key, sources);
                     if !writes {
-                        known.insert((observation.key, observation.expected), versions);
+                        known.insert(subject, versions);
                     }
                     versions
                 };

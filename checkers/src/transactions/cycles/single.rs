@@ -63,12 +63,8 @@ pub(super) fn closing(
             }
         }
         let closed = |at: usize, source: u32| bits[of(source) as usize][at / 64] >> (at % 64) & 1;
-        let hits: Vec<(u32, Arc)> = batch
-            .iter()
-            .enumerate()
-            .filter(|(at, (source, _))| closed(*at, *source) == 1)
-            .map(|(_, edge)| *edge)
-            .collect();
+        let hits = batch.iter().enumerate().filter(|(at, (source, _))| closed(*at, *source) == 1);
+        let hits: Vec<(u32, Arc)> = hits.map(|(_, edge)| *edge).collect();
         if !hits.is_empty() {
             return Some(hits);
         }

@@ -37,19 +37,7 @@ struct Walker<'a> {
     steps: u64,
 }
 
-impl<'a> Walker<'a> {
-    fn new(part: &'a Part, rules: Rules) -> Walker<'a> {
-        let states = 2 * part.graph.nodes();
-        Walker {
-            part,
-            rules,
-            round: 0,
-            seen: vec![(0, 0, 0, DependencyKind::Link); states],
-            queue: VecDeque::new(),
-            steps: 0,
-        }
-    }
-
+impl Walker<'_> {
     /// Returns the shortest cycle that begins with the edge `arc` from `source` and has at most
     /// `edges_max` further edges.
     fn close(&mut self, source: u32, arc: Arc, edges_max: u32) -> Option<Cycle> {
@@ -132,7 +120,8 @@ pub(super) fn shortest(
     rules: Rules,
     stop: &Stop<'_>,
 ) -> Option<Cycle> {
-    let mut walker = Walker::new(part, rules);
+    let seen = vec![(0, 0, 0, DependencyKind::Link); 2 * part.graph.nodes()];
+    let mut walker = Walker { part, rules, round: 0, seen, queue: VecDeque::new(), steps: 0 };
     let size = (part.graph.nodes() + part.graph.all_arcs().len()) as u64;
     for edges_max in 1..=3 {
         let limit = walker.steps + SHORTENING_STEPS + size;

@@ -1,10 +1,10 @@
 //! Explains why one transaction precedes another, by the elements that show it.
 
 use super::Lists;
-use super::open::{by_others, order_of};
+use super::open::order_of;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::reason::{Reason, pairs};
-use crate::transactions::table::{Action, Table, ValueId};
+use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};
 
 /// Returns the evidence for a data dependency from `a` to `b`. If there is more than one, it
 /// chooses the pair that is closest in the version order.
@@ -15,7 +15,7 @@ pub(in crate::transactions) fn explain(
     b: u32,
     why: DependencyKind,
 ) -> Option<Reason> {
-    let ranked = pairs(table, a, b).filter_map(|(key, ops, actions)| {
+    let ranked = pairs(table, &lists.findings, a, b).filter_map(|(key, ops, actions)| {
         let order = order_of(table, lists, key);
         // An element that no read shows comes after all others.
         let place =
@@ -32,12 +32,8 @@ pub(in crate::transactions) fn explain(
             }
             (DependencyKind::Wr, (Action::Append(element), read)) => {
                 by_others(table, b, key, read)?.last().filter(|last| **last == element)?;
-                (
-                    0,
-                    Some(element),
-                    None,
-                    format!("{{b}} read {{a}}'s append of {}", append(element)),
-                )
+                let text = format!("{{b}} read {{a}}'s append of {}", append(element));
+                (0, Some(element), None, text)
             }
             (DependencyKind::Rw, (read, Action::Append(after))) => {
                 let seen = by_others(table, a, key, read).filter(|seen| order.starts_with(seen))?;
@@ -51,4 +47,15 @@ pub(in crate::transactions) fn explain(
         Some((distance, Reason { key, ops, before, after, text }))
     });
     ranked.min_by_key(|(distance, _)| *distance).map(|(_, reason)| reason)
+}
+
+/// Returns the elements of a read without the reader's own appends at the end.
+fn by_others(table: &Table, reader: u32, key: KeyId, read: Action) -> Option<&[ValueId]> {
+    let is_own = |element: &&ValueId| {
+        let append = Action::Append(**element);
+        table.ops(TxnId(reader)).iter().any(|op| op.key == key && op.action == append)
+    };
+    let elements = table.list_read(read)?;
+    let own = elements.iter().rev().take_while(is_own).count();
+    Some(&elements[..elements.len() - own])
 }

@@ -4,7 +4,7 @@
 use super::Lists;
 use crate::transactions::access::Accesses;
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};
+use crate::transactions::table::{Action, KeyId, Table, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind, VersionFacts};
 
 /// Returns everything that the reads of lists show about versions. Takes linear time, like the
@@ -14,6 +14,7 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
     let mut scratch = Scratch::new(table.values());
     // For each transaction, the last key to whose list of writers it was added.
     let mut noted = vec![NONE; table.len()];
+    let mut own: Vec<ValueId> = Vec::new();
     for key in (0..table.keys() as u32).map(KeyId) {
         scratch.next_key();
         let accesses = lists.accesses.of_key(key);
@@ -43,8 +44,16 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
         for run in Accesses::runs(accesses).filter(|run| counts(&run[0].txn)) {
             let reader = run[0].txn;
             let mut before = None;
+            own.clear();
             for access in run {
-                let Some(seen) = by_others(table, reader, key, access.action) else { continue };
+                if let Action::Append(element) = access.action {
+                    own.push(element);
+                }
+                // Only its appends so far are its own: others may have appended equal elements.
+                let read = table.list_read(access.action);
+                let Some(seen) = read.and_then(|read| read.strip_suffix(own.as_slice())) else {
+                    continue;
+                };
                 if before.replace(seen.len()) != Some(seen.len()) && order.starts_with(seen) {
                     let writer = left_by[seen.len()];
                     let version = versions[seen.len()]
@@ -60,20 +69,4 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
 /// Returns the known order of a key's elements.
 pub(super) fn order_of<'t>(table: &'t Table, lists: &Lists, key: KeyId) -> &'t [ValueId] {
     lists.longest[key.0 as usize].map_or(&[], |longest| longest.elements(table))
-}
-
-/// Returns the elements of a read without the reader's own appends at the end.
-pub(super) fn by_others(
-    table: &Table,
-    reader: u32,
-    key: KeyId,
-    read: Action,
-) -> Option<&[ValueId]> {
-    let is_own = |element: &&ValueId| {
-        let append = Action::Append(**element);
-        table.ops(TxnId(reader)).iter().any(|op| op.key == key && op.action == append)
-    };
-    let elements = table.list_read(read)?;
-    let own = elements.iter().rev().take_while(is_own).count();
-    Some(&elements[..elements.len() - own])
 }

@@ -202,31 +202,26 @@ impl Key<'_> {
         };
         let table = self.table;
         let at = elements.iter().zip(others).take_while(|(a, b)| a == b).count();
-        lists.findings.add_as(
-            AnomalyKind::IncompatibleOrder,
-            KindSet::EMPTY.with(counts_as),
-            || {
-                let mut evidence = self.evidence(&[]);
-                evidence.insert(
-                    "values".into(),
-                    json!([table.elements_json(elements), table.elements_json(others)]),
-                );
-                Finding {
-                    text: format!(
-                        "{} read {} from {}, and {} read {}: no order of appends explains the \
+        let counts_as = KindSet::EMPTY.with(counts_as);
+        lists.findings.add_as(AnomalyKind::IncompatibleOrder, counts_as, || {
+            let values = json!([table.elements_json(elements), table.elements_json(others)]);
+            let mut evidence = self.evidence(&[]);
+            evidence.insert("values".into(), values);
+            Finding {
+                text: format!(
+                    "{} read {} from {}, and {} read {}: no order of appends explains the \
                      difference from position {} on.",
-                        table.describe(access.txn),
-                        table.elements_text(elements),
-                        table.key_text(self.id),
-                        table.describe(reader),
-                        table.elements_text(others),
-                        at + 1,
-                    ),
-                    txns: vec![access.txn, reader],
-                    evidence,
-                }
-            },
-        );
+                    table.describe(access.txn),
+                    table.elements_text(elements),
+                    table.key_text(self.id),
+                    table.describe(reader),
+                    table.elements_text(others),
+                    at + 1,
+                ),
+                txns: vec![access.txn, reader],
+                evidence,
+            }
+        });
     }
 
     /// Reports transactions that read the same version and all appended to it.

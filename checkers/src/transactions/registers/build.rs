@@ -11,6 +11,7 @@ use crate::grouped::Grouped;
 use crate::transactions::{Action, KeyId, MicroOp, Outcome, Table, TxnId, ValueId};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::cell::LazyCell;
 use std::sync::OnceLock;
 
 /// Reads or writes with their nodes, in the order of the table.
@@ -112,17 +113,28 @@ impl<'t> ReadsFrom<'t> {
 
     /// Finds the source of each read. Reports and removes the reads that have none.
     fn resolve(&mut self, reads: &mut ByRow<Read>, writes: &[(Node, Write)]) {
+        // The key and the writer of each value that was written once; others have no key. If all
+        // values are unique, the versions are never sorted and searched.
+        let table = self.table;
+        let mut unique = vec![(u32::MAX, INITIAL); table.values()];
+        for (node, write) in writes {
+            let entry = &mut unique[write.value.0 as usize];
+            *entry = (if entry.1 == INITIAL { write.key } else { u32::MAX }, *node);
+        }
         let by_value = || writes.iter().map(|(node, write)| (write.value.0, (write.key, *node)));
-        let mut versions = Grouped::new(self.table.values(), by_value);
-        versions.sort();
+        let versions = LazyCell::new(|| Grouped::new(table.values(), by_value).sorted());
         let (mut choices, mut wrong) = (HashMap::<_, u32, FxBuildHasher>::default(), Vec::new());
         reads.retain_mut(|(reader, read)| {
             let (reader, key, value) = (*reader, read.key, ValueId(read.source));
+            let (written, writer) = unique[value.0 as usize];
+            if value == ValueId::NIL || (written == key && writer != reader) {
+                read.source = if value == ValueId::NIL { INITIAL } else { writer };
+                return true;
+            }
             let same = with_key(versions.of(value.0), &key);
             let own = same.binary_search(&(key, reader)).is_ok();
             let mut others = same.iter().map(|(_, node)| *node).filter(|node| *node != reader);
             read.source = match same.len() - usize::from(own) {
-                _ if value == ValueId::NIL => INITIAL,
                 0 => {
                     wrong.push((key, reader, read.op, value));
                     return false;
@@ -139,7 +151,6 @@ impl<'t> ReadsFrom<'t> {
             return;
         }
         // Writes that others cannot see show what kind of anomaly a wrong read is.
-        let table = self.table;
         let of = |id| table.ops(id).iter().map(move |op| Some(((op.key, as_write(op)?.value), id)));
         let mut all: Vec<_> = table.ids().flat_map(of).flatten().collect();
         all.sort_unstable();

@@ -15,7 +15,7 @@ pub(in crate::transactions) fn explain(
     why: DependencyKind,
 ) -> Option<Reason> {
     let (first, second) = (table.ops(TxnId(a)), table.ops(TxnId(b)));
-    pairs(table, a, b).find_map(|(key, ops, actions)| {
+    pairs(table, &registers.findings, a, b).find_map(|(key, ops, actions)| {
         let (name, text) = (|| table.key_text(key), |value| table.value_text(value));
         let (did, u, v) = match (why, actions) {
             (DependencyKind::Wr, (Action::Write(u), Action::Read(v))) if u == v => {
@@ -33,13 +33,8 @@ pub(in crate::transactions) fn explain(
         let rule = is_last(second, ops.1).then(|| rule(table, registers, key, u, v))??;
         let (name, old, new) = (name(), text(u), text(v));
         let text = format!("{{a}} {did} {name} = {old}, which {{b}} replaced by {new}: {rule}");
-        Some(Reason {
-            key,
-            ops,
-            before: table.value_json(u),
-            after: Some(table.value_json(v)),
-            text,
-        })
+        let (before, after) = (table.value_json(u), Some(table.value_json(v)));
+        Some(Reason { key, ops, before, after, text })
     })
 }
 

@@ -19,7 +19,7 @@ pub(super) struct Clocks {
 }
 
 /// A cycle of links, as their positions in order.
-pub(super) struct Cycle(pub(super) Vec<u32>);
+pub(super) type Cycle = Vec<u32>;
 
 impl Clocks {
     /// Returns whether the clocks for this problem fit into memory.
@@ -32,19 +32,16 @@ impl Clocks {
         let incoming = problem.incoming();
         let order = topological(problem, &incoming)?;
         let chains = problem.chains();
-        let mut clocks = Clocks { chains, counts: vec![0; problem.points() * chains] };
+        let mut counts = vec![0; problem.points() * chains];
         for point in order {
             for at in incoming.of(point) {
-                clocks.join(problem, point, problem.links[*at as usize].from);
+                let past = problem.links[*at as usize].from;
+                let clock = graph::join_clocks(&mut counts, chains, point, past);
+                let (chain, place) = problem.chain(past);
+                clock[chain] = clock[chain].max(place + 1);
             }
         }
-        Ok(clocks)
-    }
-
-    fn join(&mut self, problem: &Problem<'_, '_>, point: Point, past: Point) {
-        let target = graph::join_clocks(&mut self.counts, self.chains, point, past);
-        let (chain, place) = problem.chain(past);
-        target[chain] = target[chain].max(place + 1);
+        Ok(Clocks { chains, counts })
     }
 
     /// Returns whether `a` precedes `b`.
@@ -66,6 +63,6 @@ fn topological(problem: &Problem<'_, '_>, incoming: &Grouped<u32>) -> Result<Vec
     let before = |point| edges(point).map(|(from, _)| from);
     graph::topological(points, 0..points as Point, before).map_err(|cycle| {
         let through = cycle[cycle.len() - 1];
-        Cycle(Paths::new(points).shortest((through, through), points, edges).unwrap_or_default())
+        Paths::new(points).shortest((through, through), points, edges).unwrap_or_default()
     })
 }

@@ -90,7 +90,7 @@ fn prove(
     let beyond = || Proof::no_order("All orders were tried.".into());
     match saturate(problem, stop) {
         Saturation::Cycle(found) => {
-            let links: Vec<Link> = found.0.iter().map(|at| problem.links[*at as usize]).collect();
+            let links: Vec<Link> = found.iter().map(|at| problem.links[*at as usize]).collect();
             let cycle = cycle_steps(problem, &links);
             Proof {
                 kind: kind(&links, model),

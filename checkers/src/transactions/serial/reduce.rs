@@ -173,8 +173,8 @@ impl Parts<'_, '_, '_> {
                 };
                 let key = table.key_id(source.key(KeyId(key)));
                 let value = table.value_id(source.value(value));
-                table
-                    .push(key, if kept.write { Action::Write(value) } else { Action::Read(value) });
+                let action = if kept.write { Action::Write } else { Action::Read };
+                table.push(key, action(value));
             }
         }
         (table, rows)

@@ -121,18 +121,14 @@ impl Round<'_, '_, '_> {
         }
         let begin = self.problem.begin(writer);
         let at = stretch.partition_point(|other| {
-            *other == writer || !self.before(begin, self.problem.end(*other))
+            *other == writer || !self.clocks.before(self.problem, begin, self.problem.end(*other))
         });
         // Earlier writers in the session of `writer` do not come after it.
         stretch.get(at).copied()
     }
 
-    fn before(&self, a: Point, b: Point) -> bool {
-        self.clocks.before(self.problem, a, b)
-    }
-
     fn add(&mut self, from: Point, to: Point, cause: Cause) {
-        if !self.before(from, to) {
+        if !self.clocks.before(self.problem, from, to) {
             self.new.push(Link { from, to, cause });
         }
     }

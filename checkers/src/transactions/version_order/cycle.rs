@@ -50,12 +50,10 @@ pub(super) fn forbidden(
     steps: &mut u64,
 ) -> Option<Vec<Cycle>> {
     let nodes = written.count();
-    let relevant = rule.order.or(rule.visibility);
-    let relevant = if rule.looks_for_anti_dependencies() {
-        relevant.or(rule.anti_dependencies)
-    } else {
-        relevant
-    };
+    let mut relevant = rule.order.or(rule.visibility);
+    if rule.looks_for_anti_dependencies() {
+        relevant = relevant.or(rule.anti_dependencies);
+    }
     let all = Graph::new(nodes, arcs, |arc| relevant.contains(arc.kind));
     take(steps, all.out.items().len())?;
     let whole = components_of(nodes, |node| all.of(node).iter().map(|at| arcs[*at as usize].to));

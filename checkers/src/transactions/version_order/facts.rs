@@ -234,11 +234,8 @@ impl VersionFacts {
     pub(super) fn default_version(&self, observation: &Observation) -> usize {
         let (key, places) = self.seen(observation);
         let moment = self.read_positions[observation.reader as usize];
-        let before = |place: &u32| match self.writer(key, *place) {
-            Some(writer) => self.ranks[writer as usize] < moment,
-            None => true,
-        };
-        places.iter().rposition(before).unwrap_or(0)
+        let before = |writer: u32| self.ranks[writer as usize] < moment;
+        places.iter().rposition(|place| self.writer(key, *place).is_none_or(before)).unwrap_or(0)
     }
 
     /// Returns the key and the place of the versions that each transaction left, sorted by key.

@@ -51,7 +51,7 @@ pub(super) fn infer(
             read_committed(registers, registers.by_row().iter().copied().take_while(in_time), add);
         }
         Level::ReadAtomic => {
-            read_atomic(registers, (1..registers.len() as Node).take_while(in_time), add)
+            read_atomic(registers, (1..registers.len() as Node).take_while(in_time), add);
         }
         Level::Causal => {
             let is_long = registers.sessions() > causal::BLOCK;

@@ -166,11 +166,8 @@ impl Replay<'_> {
         let open = open
             .filter(|writer| same.iter().all(|observation| self.facts.fits(observation, *writer)));
         open.min_by_key(|writer| {
-            let waits = !self
-                .facts
-                .observations_of(*writer)
-                .iter()
-                .all(|observation| self.is_there(observation));
+            let mut observations = self.facts.observations_of(*writer).iter();
+            let waits = !observations.all(|observation| self.is_there(observation));
             (waits, self.ends[*writer as usize])
         })
     }
