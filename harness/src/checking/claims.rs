@@ -108,11 +108,11 @@ fn isolated(models: Vec<Model>) -> Options {
 }
 
 /// Returns the claims for the checks of a workload that belong to the isolation levels in
-/// `options`. No level means strict serializability, which implies all others.
+/// `options`. Unless they name anomalies, no level means strict serializability, which implies all.
 pub(super) fn claims_at(entry: &Entry, options: &Options) -> Claims {
-    let is_promised = |least: &Model| {
-        options.models.is_empty() || options.models.iter().any(|model| model.implies(*least))
-    };
+    let is_strict = options.models.is_empty() && options.anomalies.is_empty();
+    let is_promised =
+        |least: &Model| is_strict || options.models.iter().any(|model| model.implies(*least));
     let has_stale_reads = !is_promised(&Model::StrongSnapshotIsolation);
     let mut claims = Claims { has_stale_reads, ..Claims::default() };
     for check in entry.checks {
@@ -164,4 +164,20 @@ pub(super) fn transactions_of(entry: &Entry) -> Option<Workload> {
 
 fn isolation_option(plan: &Plan) -> Option<&str> {
     plan.target_options.get("isolation").map(String::as_str)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_checkers::checker::LONG_FORK;
+    use quorate_checkers::transactions::AnomalyKind;
+
+    #[test]
+    fn a_named_anomaly_claims_no_level() {
+        let entry = registry::find("long-fork").unwrap();
+        let claims_forks = |options| claims_at(entry, &options).guarantees.contains(&&LONG_FORK);
+        let anomalies = AnomalyKind::from_name("G1a").into_iter().collect();
+        assert!(claims_forks(Options::default()));
+        assert!(!claims_forks(Options { anomalies, ..Options::default() }));
+    }
 }

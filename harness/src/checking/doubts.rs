@@ -6,19 +6,27 @@
 
 use quorate_checkers::checker::{BANK, Claims, MONOTONIC};
 use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
-use quorate_checkers::history::{History, OpView};
+use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
+use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::transactions::Workload;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Valid, Verdict};
+use std::collections::BTreeSet;
 
 const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
                     verdict may depend on the order of these events. Record times with a finer clock";
 
+const ATTEMPTS: &str = "The history lacks its beginning, and may be right if earlier operations \
+                        acquired a lock, or added or removed items. Check the whole history";
+const PERMITS: &str = "The history lacks its beginning, so the number of permits is unknown. Check \
+                       the whole history, or give this number with --initial";
+
 /// The types of anomaly that mean an effect without a cause.
-const UNCAUSED: [&str; 13] = [
+const UNCAUSED: [&str; 14] = [
     "counter-out-of-bounds",
     "counter-wrong",
+    "future-read",
     "garbage-read",
     "impossible-value",
     "phantom",
@@ -48,6 +56,19 @@ pub(super) fn doubt(
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
     }
+    if claims.objects.contains(&ModelKind::Semaphore) && history.lacks_beginning() {
+        return Some(PERMITS.to_owned());
+    }
+    of_excerpt(history, &verdict.anomaly_types, &kinds)
+}
+
+/// Returns why operations from before an excerpt may explain its violations. `found` are their
+/// types, and `certain` those that remain in every reading.
+pub(super) fn of_excerpt(
+    history: &History,
+    found: &[String],
+    certain: &[String],
+) -> Option<String> {
     if !history.lacks_beginning() {
         return None;
     }
@@ -56,11 +77,31 @@ pub(super) fn doubt(
         return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
     }
     let is_uncaused = |kind: &String| UNCAUSED.contains(&kind.as_str());
-    (verdict.anomaly_types.iter().any(is_uncaused) && kinds.iter().all(is_uncaused)).then(|| {
-        "The history lacks its beginning, and shows effects of operations that it does not \
+    let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(is_uncaused);
+    (lacks_causes || may_repeat_earlier_writes(history)).then(|| {
+        "The history lacks its beginning, and may show effects of operations that it does not \
          contain. Check the whole history, or say with --initial what the database held"
             .to_owned()
     })
+}
+
+/// Checks whether an excerpt writes a value that it has written or read before. If values repeat,
+/// any read may have seen a write that timed out before the excerpt began. Gaps in the indices mean
+/// that somebody selected a key, whose operations are all there.
+fn may_repeat_earlier_writes(history: &History) -> bool {
+    let indices = history.events().iter().filter_map(|it| it.field("original-index")?.as_int());
+    let mut accesses = history.events().iter().filter_map(|event| {
+        let op = history.op_at(event.index).filter(|op| op.outcome != EventType::Fail)?;
+        let value = match (event.kind, op.verb()) {
+            (EventType::Invoke, "write") | (EventType::Ok, "read") => &event.value,
+            (EventType::Invoke, "cas") => event.value.as_list()?.get(1)?,
+            _ => return None,
+        };
+        Some((op.key(), value, event.kind == EventType::Invoke))
+    });
+    let mut seen = BTreeSet::new();
+    indices.is_sorted_by(|a, b| a.abs_diff(*b) == 1)
+        && accesses.any(|(key, value, writes)| !seen.insert((key, value)) && writes)
 }
 
 /// Returns the other readings, each with the reason why it may be the true one.
@@ -72,8 +113,12 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let unclear = missing_argument(history).filter(|_| !is_monotonic);
     let overlapping = history.with_ties_overlapping();
     let both = overlapping.as_ref().and_then(earlier);
+    let attempts = history.with_earlier_attempts();
+    let after_attempts = attempts.as_ref().and_then(earlier);
     let readings = [
         earlier(history),
+        attempts.map(|history| (history, ATTEMPTS.to_owned())),
+        after_attempts,
         // Without arguments, nothing is known to have happened.
         unclear.map(|why| (History::default(), why)),
         overlapping.map(|history| (history, TIES.to_owned())),

@@ -5,6 +5,7 @@ use crate::plan::Plan;
 use crate::run::remarks;
 use crate::run::results::{self, file};
 use crate::usage::{file_error, usage_error, usage_error_from};
+use crate::{errln, secret};
 use anyhow::{Context, Result};
 use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
@@ -30,9 +31,11 @@ pub struct LoadedHistory {
 }
 
 impl LoadedHistory {
-    /// Returns everything that the user should know before the verdict.
-    pub fn messages(&self) -> impl Iterator<Item = &String> {
-        self.notes.iter().chain(&self.missing)
+    /// Prints everything that the user should know before the verdict.
+    pub fn print_notes(&self) {
+        for note in self.notes.iter().chain(&self.missing) {
+            errln!("{note}");
+        }
     }
 
     /// Checks the history. The verdict notes the parts of the run that are missing.
@@ -65,7 +68,9 @@ pub fn load(
         && !path.is_dir()
     {
         if !path.exists() && path != Path::new(STDIN) {
-            return Err(usage_error(format!("{}: no such file or folder", path.display())));
+            // People give `quorate compare` the URLs of servers without `--targets`.
+            let name = secret::hide(&path.to_string_lossy());
+            return Err(usage_error(format!("{name}: no such file or folder")));
         }
         return load_file(path, format);
     }

@@ -109,8 +109,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let loaded = ManuallyDrop::new(loaded);
     let mut request = request(args, &loaded)?;
     if !args.quiet {
-        for note in loaded.messages().chain(&request.source) {
-            errln!("{note}");
+        loaded.print_notes();
+        if let Some(source) = &request.source {
+            errln!("{source}");
         }
     }
     let keys = request.claims.transactions.as_ref().map(|options| options.keys).unwrap_or_default();
@@ -152,12 +153,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 
 /// Returns what to check, and within which limits.
 fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
-    let mut request = Request::choose(
-        &loaded.history,
-        loaded.plan.as_ref(),
-        args.workload.as_deref(),
-        &args.model_options,
-    )?;
+    let (plan, workload) = (loaded.plan.as_ref(), args.workload.as_deref());
+    let mut request = Request::choose(&loaded.history, plan, workload, &args.model_options)?;
     request.timeout = args.timeout;
     request.threads = args.threads;
     let claims = &mut request.claims;

@@ -9,6 +9,7 @@ use crate::checking::compare::column::Column;
 use crate::checking::compare::service::Service;
 use crate::checking::compare::{Comparison, page, text};
 use crate::checking::load;
+use crate::outln;
 use crate::plan::Plan;
 use crate::plan::catalog;
 use crate::plan::duration;
@@ -20,7 +21,6 @@ use crate::world::Leftovers;
 use crate::world::external::file::TargetFile;
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
-use crate::{errln, outln};
 use anyhow::{Result, ensure};
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
@@ -85,9 +85,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
     let loaded = load::load(&args.options.output.results, Some(path), None)?;
     if !args.options.output.quiet {
-        for note in loaded.messages() {
-            errln!("{note}");
-        }
+        loaded.print_notes();
     }
     let name = match &loaded.plan {
         Some(plan) => name_of(plan, &[]),
@@ -124,6 +122,11 @@ struct Configuration {
 fn configurations(text: &str) -> Result<Vec<Configuration>> {
     let mut all: Vec<Configuration> = Vec::new();
     let error = |why: String| usage_error(secret::hide(&format!("--targets {text}: {why}")));
+    // The pieces of a password would no longer be recognized as secret.
+    let separators = |text: &str| text.matches([',', '=']).count();
+    if text.contains("://") && separators(&secret::hide(text)) != separators(text) {
+        return Err(error("in a password, write `,` as %2C and `=` as %3D".to_owned()));
+    }
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let (target, option) = match options_of(part) {
             Some((target, option)) => (Some(target), Some(option)),
@@ -276,8 +279,8 @@ mod tests {
             of("http://[::1]:80", &["x=1"], &[]),
         ];
         assert_eq!(parsed.ok().as_deref(), Some(&expected[..]));
-        for bad in ["", "a=b", "raft-kv:x"] {
-            assert!(configurations(bad).is_err(), "{bad}");
+        for bad in ["", "a=b", "raft-kv:x", "mysql://me:hush==@host", "mysql://me:hush,x@host"] {
+            assert!(!configurations(bad).unwrap_err().to_string().contains("hush"), "{bad}");
         }
     }
 }

@@ -44,12 +44,10 @@ pub(super) fn format_named(name: &str) -> Result<Format, UnknownName> {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    let to = args
-        .to
-        .or_else(|| Format::of_name(unpacked_name(&args.output.to_string_lossy())))
-        .ok_or_else(|| {
-            usage_error("cannot infer the format of OUT from its name; set it with --to")
-        })?;
+    let name = args.output.to_string_lossy();
+    let Some(to) = args.to.or(Format::of_name(name.strip_suffix(".gz").unwrap_or(&name))) else {
+        return Err(usage_error("cannot infer the format of OUT from its name; set it with --to"));
+    };
     if output::is_same(&args.input, &args.output) {
         let file = args.output.display();
         return Err(usage_error(format!("IN and OUT are the same file, {file}; name another OUT")));
@@ -71,11 +69,6 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         args.output.display()
     );
     Ok(ExitCode::SUCCESS)
-}
-
-/// Returns a file name without its extension `.gz`.
-fn unpacked_name(name: &str) -> &str {
-    name.strip_suffix(".gz").unwrap_or(name)
 }
 
 /// Writes a history to a file, compressed if the file name ends in `.gz`.

@@ -134,12 +134,8 @@ fn check_answers(args: &Args, exercise: &Exercise, run: &Path) -> Result<Vec<Fee
     }
     if let Some(letter) = args.defect {
         let last = char::from(b'a' + exercise.wrong.len() as u8);
-        let feedback = answer::check_defect(exercise, letter);
-        answers.push(
-            feedback.ok_or_else(|| {
-                usage_error(format!("--defect must be a letter from a to {last}"))
-            })?,
-        );
+        let unknown = || usage_error(format!("--defect must be a letter from a to {last}"));
+        answers.push(answer::check_defect(exercise, letter).ok_or_else(unknown)?);
     }
     Ok(answers)
 }

@@ -2,9 +2,9 @@
 
 use super::usage_error;
 use crate::checking::{Request, load};
+use crate::outln;
 use crate::report;
 use crate::run::results::file;
-use crate::{errln, outln};
 use anyhow::Result;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -23,9 +23,7 @@ pub struct Args {
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     let loaded = load::load(&args.results, args.run.as_deref(), None)?;
-    for note in loaded.messages() {
-        errln!("{note}");
-    }
+    loaded.print_notes();
     let Some((plan, folder)) = loaded.run() else {
         return Err(usage_error(
             "this is a history without plan.json; write its report with: \

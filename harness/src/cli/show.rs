@@ -3,11 +3,11 @@
 use super::{Format, usage_error};
 use crate::checking;
 use crate::checking::load;
+use crate::outln;
 use crate::run::results;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::text;
-use crate::{errln, outln};
 use anyhow::{Context, Result};
 use quorate_checkers::history::{Event, EventType, History, OpIndex, jsonl};
 use std::path::PathBuf;
@@ -56,15 +56,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         )));
     }
     let loaded = load::load(&args.results, args.run.as_deref(), None)?;
-    for note in loaded.messages() {
-        errln!("{note}");
-    }
-    let has_filter = args.key.is_some()
-        || args.process.is_some()
-        || args.f.is_some()
-        || kind.is_some()
-        || args.around.is_some();
-    if has_filter {
+    loaded.print_notes();
+    let filters = [&args.key, &args.process, &args.f, &args.kind];
+    if args.around.is_some() || filters.into_iter().any(Option::is_some) {
         let events = pick(args, kind, &loaded.history)?;
         print_events(args.format, &loaded.history, &events, args.around.is_some())?;
     } else {

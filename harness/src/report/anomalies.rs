@@ -8,6 +8,7 @@ use super::{
 };
 use crate::checking::{headline, statements};
 use crate::plan::nemesis::windows::Window;
+use crate::run::results::file::VERDICT;
 use maud::{Markup, html};
 use quorate_checkers::history::{Event, History, OpView};
 use quorate_checkers::invariants::feed::Feed;
@@ -55,7 +56,9 @@ pub(super) fn section(
                             @for (at, anomaly) in more.iter().take(FOLDED_MAX) {
                                 (card(sources, windows, sagas, (*at, anomaly), &html! {}))
                             }
-                            @if more.len() > FOLDED_MAX { (rest(more.len() - FOLDED_MAX)) }
+                            @if let Some(rest @ 1..) = more.len().checked_sub(FOLDED_MAX) {
+                                p.quiet { "and " (text::thousands(rest as u64)) " more in " a href=(VERDICT) { (VERDICT) } }
+                            }
                         }
                     }
                 }
@@ -63,15 +66,6 @@ pub(super) fn section(
                     p.quiet { "Counted, but not explained: " (others) "." }
                 }
             }
-        }
-    }
-}
-
-fn rest(count: usize) -> Markup {
-    html! {
-        p.quiet {
-            "and " (text::thousands(count as u64)) " more in "
-            a href=(crate::run::results::file::VERDICT) { (crate::run::results::file::VERDICT) }
         }
     }
 }

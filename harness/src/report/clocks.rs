@@ -28,7 +28,7 @@ const TURN_MIN: f64 = 0.35;
 const TURNS_MAX: u64 = 400;
 
 /// A period in which a clock was wrong in one way.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 struct Piece {
     node: String,
     begin: u64,
@@ -217,20 +217,14 @@ fn pieces(sources: &Sources<'_>, end: u64) -> Vec<Piece> {
                 let before = open.remove(&node).map(|piece| Piece { end: time, ..piece });
                 let offset = before.as_ref().map_or(0, |piece| piece.at(time));
                 done.extend(before);
-                let piece =
-                    apply_fault(fault, Piece { node, begin: time, end, ..at_offset(offset) });
-                open.insert(piece.node.clone(), piece);
+                let piece = Piece { node, begin: time, end, offset, ..Piece::default() };
+                open.insert(piece.node.clone(), apply_fault(fault, piece));
             }
         }
     }
     done.extend(open.into_values());
     done.sort_by(|a, b| (a.begin, &a.node).cmp(&(b.begin, &b.node)));
     done
-}
-
-/// Returns a piece for a clock with this offset and no other error.
-fn at_offset(offset: i64) -> Piece {
-    Piece { node: String::new(), begin: 0, end: 0, offset, drift_ppm: 0, strobe: None }
 }
 
 /// Returns the announced clock fault, if the event announces one.
@@ -270,10 +264,11 @@ mod tests {
 
     #[test]
     fn drift_continues_from_the_current_offset() {
-        let piece = Piece { begin: 10, end: 1_000_000_010, ..at_offset(-5) };
+        let piece = Piece { begin: 10, end: 1_000_000_010, offset: -5, ..Piece::default() };
         let piece = apply_fault(ClockFault::Drift { ppm: 100_000 }, piece);
         assert_eq!((piece.at(10), piece.at(1_000_000_010)), (-5, 99_999_995));
-        let jumped = apply_fault(ClockFault::Jump { by_ms: -1 }, at_offset(7));
+        let jumped =
+            apply_fault(ClockFault::Jump { by_ms: -1 }, Piece { offset: 7, ..Piece::default() });
         assert_eq!(jumped.extremes(), [-999_993; 3]);
     }
 }

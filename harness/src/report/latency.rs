@@ -32,12 +32,9 @@ struct Scale {
 
 impl Scale {
     fn of(spans: impl Iterator<Item = u64>) -> Scale {
-        let (mut low, mut high) = (u64::MAX, 1);
-        for span in spans {
-            (low, high) = (low.min(span.max(1)), high.max(span));
-        }
-        let low = low.min(high).ilog10();
-        Scale { low, high: (high.ilog10() + 1).max(low + 1) }
+        let decades = spans.map(|span| span.max(1).ilog10());
+        let (low, high) = decades.fold((u32::MAX, 0), |(low, high), d| (d.min(low), d.max(high)));
+        Scale { low: low.min(high), high: high + 1 }
     }
 
     fn y(self, frame: &Frame, ns: u64) -> f64 {

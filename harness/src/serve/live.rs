@@ -80,8 +80,7 @@ pub(super) async fn events(state: State) -> Response {
         return problem(StatusCode::SERVICE_UNAVAILABLE, what);
     };
     let latest = LatestRun { shared: Arc::clone(&state), follower: None, _permit: permit };
-    let events =
-        stream::unfold((latest, None), |(latest, last)| async move { next(latest, last).await });
+    let events = stream::unfold((latest, None), |(latest, last)| next(latest, last));
     Sse::new(events).keep_alive(KeepAlive::default()).into_response()
 }
 

@@ -21,17 +21,7 @@ pub(super) struct StoredVerdict {
 
 #[derive(Deserialize)]
 struct Checkers {
-    stats: Option<Stats>,
-}
-
-#[derive(Deserialize)]
-struct Stats {
-    total: Option<Total>,
-}
-
-#[derive(Deserialize)]
-struct Total {
-    count: u64,
+    stats: Option<serde_json::Value>,
 }
 
 impl StoredVerdict {
@@ -46,7 +36,7 @@ impl StoredVerdict {
     }
 
     pub(super) fn operations(&self) -> Option<u64> {
-        Some(self.checkers.as_ref()?.stats.as_ref()?.total.as_ref()?.count)
+        self.checkers.as_ref()?.stats.as_ref()?["total"]["count"].as_u64()
     }
 }
 

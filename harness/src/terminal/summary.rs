@@ -25,7 +25,7 @@ pub const ANOMALIES_SHOWN_MAX: usize = 1;
 const EVENTS_MAX: usize = 40;
 /// The times of shorter histories, in seconds, are only an order, so there is no rate.
 const MEASURED_MIN_S: f64 = 0.05;
-/// The maximum length of an operation, in characters.
+/// The maximum length of an operation, in characters: a read may return thousands of values.
 const LINE_MAX: usize = 160;
 
 /// Prints the verdict on a history. `run` is the plan and the folder of the run, if there is one;
@@ -65,6 +65,8 @@ pub fn print(
 
 /// Prints the verdict: for a violation, first what it violates, and last what was found.
 fn print_conclusion(verdict: &Verdict, plan: Option<&Plan>, requested: &[String], style: Style) {
+    // Other checks say nothing about what the target promises.
+    let plan = plan.filter(|_| requested.is_empty());
     if let Some(missed) = plan.and_then(|plan| headline::missed_bugs(verdict, plan)) {
         outln!("{}", wrap(&missed, 0));
     }
@@ -73,8 +75,6 @@ fn print_conclusion(verdict: &Verdict, plan: Option<&Plan>, requested: &[String]
     // Colors are invisible, so they must not count as columns.
     let conclusion =
         |text: &str| wrap(&format!("{plain}: {text}"), 0).replacen(&plain, &colored, 1);
-    // Other checks say nothing about what the target promises.
-    let plan = plan.filter(|_| requested.is_empty());
     let why = headline::answer(verdict, requested).unwrap_or_else(|| reason(verdict, plan));
     match headline::finding(verdict) {
         Some(finding) => outln!("{}\n{}", wrap(&why, 0), conclusion(&finding)),
@@ -262,18 +262,9 @@ pub fn describe_anomaly(
     let known = anomaly.ops.iter().filter(|op| (op.0 as usize) < history.events().len());
     let operations =
         if sql.is_empty() { known.map(|op| operation_line(history, *op)).collect() } else { sql };
-    lines.extend(operations.into_iter().map(|line| format!("    {}", clip(line))));
+    lines.extend(operations.iter().map(|line| format!("    {}", text::cut(line, LINE_MAX))));
     lines.extend(events(anomaly));
     lines
-}
-
-/// Cuts a long line: a read may return thousands of values.
-fn clip(mut line: String) -> String {
-    if let Some((end, _)) = line.char_indices().nth(LINE_MAX) {
-        line.truncate(end);
-        line.push('…');
-    }
-    line
 }
 
 /// Returns the events of the order that an anomaly is about, if any.

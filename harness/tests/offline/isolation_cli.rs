@@ -400,12 +400,55 @@ fn an_excerpt_may_show_late_effects_of_earlier_operations() {
         (0, 1, "INVALID", "write 1 1; read nil 7"),
         (40, 2, "--initial", "write 1 1; read nil 7"),
         (40, 1, "INVALID", "write 1 1; write 2 2; read nil 1"),
+        (40, 2, "--initial", "write 1 1; read nil 2; write 2 2"),
+        (0, 1, "INVALID", "write 1 1; write 2 2; write 2 2; read nil 1"),
+        (40, 2, "--initial", "write 1 1; write 2 2; write 2 2; read nil 1"),
     ] {
         let numbered =
             |(event, index): (String, u32)| event.replace('}', &format!(" :index {index}}}"));
         let lines = ops.split("; ").flat_map(events).zip(first..).map(numbered);
         fs::write(&path, lines.collect::<String>()).unwrap();
         expect(&path, &[], code, said);
+        let table = binary::quorate(folder.path(), &["compare", "excerpt.edn"]).stdout;
+        assert_eq!(String::from_utf8_lossy(&table).contains("  no ("), code == 1, "{ops}");
+    }
+}
+
+#[test]
+fn an_excerpt_may_begin_with_locks_held_and_items_present() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    for (model, cut, code, ops) in [
+        ("multi-register", 0, 2, "txn [[:read,1,nil]] [[:read,1,7]]"),
+        ("set", 0, 2, "contains 7 true; remove 7 true; add 7 true"),
+        ("set", 0, 1, "add 7 true; remove 7 true; contains 7 true"),
+        ("grow-only-set", 0, 2, "read nil [7]; add 7 7"),
+        ("mutex", 0, 2, "release nil nil; acquire nil nil"),
+        ("mutex", 0, 1, "release nil nil; acquire nil nil; acquire nil nil"),
+        ("semaphore", 0, 2, "acquire nil true"),
+        ("queue", 1, 2, "enqueue 1 1; dequeue nil nil"),
+        ("queue", 0, 1, "enqueue 1 1; dequeue nil nil"),
+    ] {
+        let numbered =
+            |(event, index): (String, u32)| event.replace('}', &format!(" :index {index}}}"));
+        let lines = ops.split("; ").flat_map(events).zip(40..).skip(cut).map(numbered);
+        fs::write(&path, lines.collect::<String>()).unwrap();
+        expect(&path, &["-m", model], code, if code == 2 { "whole" } else { "INVALID" });
+    }
+}
+
+#[test]
+fn a_lock_may_return_a_status() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("lock.edn");
+    let again = "acquire nil 1; release nil 1; acquire nil 1".split("; ").flat_map(events);
+    let [begin, end] = events("acquire nil 1");
+    let [other, refusal] = events("acquire nil 0").map(|event| event.replace("s 0", "s 1"));
+    let at_once = [begin, other, end, refusal].concat() + &events("release nil 1").concat();
+    for text in [again.collect(), at_once] {
+        fs::write(&path, text).unwrap();
+        expect(&path, &["-w", "lock"], 2, "status");
+        expect(&path, &["-m", "mutex"], 2, "status");
     }
 }
 

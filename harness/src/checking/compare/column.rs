@@ -3,7 +3,7 @@
 use super::cell::{Cell, Results};
 use super::service::Service;
 use super::transactions;
-use crate::checking;
+use crate::checking::{self, doubts};
 use crate::terminal::summary;
 use crate::text;
 use anyhow::Result;
@@ -76,7 +76,7 @@ impl Column {
             None => Ok(object(history, &options)),
         };
         let (mut cells, anomalies) = check(history)?;
-        add_doubts(history, &mut cells, check)?;
+        add_doubts(history, &mut cells, &anomalies, check)?;
         let staleness = (family == Some(Family::Registers)).then(|| {
             let options = linearizable::Options { steps: ATOMICITY_STEPS_MAX, ..options };
             (consistency::atomicity(history, &options), linearizable::staleness(history, &options))
@@ -152,26 +152,36 @@ impl Column {
 fn add_doubts(
     history: &History,
     cells: &mut BTreeMap<Model, Cell>,
+    anomalies: &BTreeMap<Model, Anomaly>,
     check: impl Fn(&History) -> Result<Results>,
 ) -> Result<()> {
     let silent = || checking::lacks_answers(history).then(|| checking::NO_SUCCESS.to_owned());
     if let Some(why) = final_phase::unfinished(history).or_else(silent) {
-        for cell in cells.values_mut().filter(|cell| cell.valid == Valid::True) {
-            *cell = Cell::new(Valid::Unknown, Some(why.clone()));
-        }
+        undecide(cells, models(cells, Valid::True), why);
     }
     let is_run = history.nemesis().any(|event| event.f.as_str() == final_phase::MAIN_PHASE);
     if is_run || models(cells, Valid::False).is_empty() {
         return Ok(());
     }
-    for (reading, why) in checking::doubts::readings(history, &Claims::default()) {
-        let certain = models(&check(&reading)?.0, Valid::False);
+    let mut remaining = anomalies.clone();
+    for (reading, why) in doubts::readings(history, &Claims::default()) {
+        let results;
+        (results, remaining) = check(&reading)?;
         let mut violated = models(cells, Valid::False);
-        violated.retain(|model| !certain.contains(model));
-        let cell = Cell::new(Valid::Unknown, Some(why));
-        cells.extend(violated.into_iter().map(|model| (model, cell.clone())));
+        violated.retain(|model| results.get(model).is_none_or(|cell| cell.valid != Valid::False));
+        undecide(cells, violated, why);
+    }
+    // Each model has its own name for an effect without a cause, so none of the types is certain.
+    let found: Vec<String> = remaining.into_values().map(|anomaly| anomaly.kind).collect();
+    if let Some(why) = doubts::of_excerpt(history, &found, &[]) {
+        undecide(cells, models(cells, Valid::False), why);
     }
     Ok(())
+}
+
+fn undecide(cells: &mut BTreeMap<Model, Cell>, models: Vec<Model>, why: String) {
+    let cell = Cell::new(Valid::Unknown, Some(why));
+    cells.extend(models.into_iter().map(|model| (model, cell.clone())));
 }
 
 /// Returns the cells of a history without operations: all models are undecided.

@@ -152,16 +152,13 @@ fn lattice(comparison: &Comparison) -> Markup {
     let widest = sizes.iter().max().copied().unwrap_or(1) as f64;
     let width = widest * (side + GAP) + GAP;
     let height = layers as f64 * LAYER - (LAYER - BOX) + 2.0 * GAP;
-    let mut placed = vec![0_usize; layers];
-    let places: Vec<Place> = depths
-        .iter()
-        .map(|layer| {
-            let own = sizes[*layer] as f64 * (side + GAP) - GAP;
-            let x = (width - own) / 2.0 + placed[*layer] as f64 * (side + GAP);
-            placed[*layer] += 1;
-            Place { x, y: GAP + *layer as f64 * LAYER }
-        })
-        .collect();
+    let place = |(at, layer): (usize, &usize)| {
+        let own = sizes[*layer] as f64 * (side + GAP) - GAP;
+        let before = depths[..at].iter().filter(|depth| *depth == layer).count();
+        let x = (width - own) / 2.0 + before as f64 * (side + GAP);
+        Place { x, y: GAP + *layer as f64 * LAYER }
+    };
+    let places: Vec<Place> = depths.iter().enumerate().map(place).collect();
     let lines = models.iter().zip(&places).flat_map(|(above, from)| {
         let below = models.iter().zip(&places);
         below.filter(|(row, _)| above.weaker().contains(row)).map(move |(_, to)| (from, to))

@@ -9,6 +9,7 @@ use crate::outln;
 use crate::terminal::out::Style;
 use crate::terminal::summary::wrap;
 use quorate_checkers::verdict::Valid;
+use std::collections::BTreeSet;
 
 /// The explanation of a row of the table.
 pub(super) const LONGEST_IN_DOUBT_LOCK: &str = "longest in-doubt lock: how long a key stayed locked \
@@ -76,14 +77,9 @@ fn print_reasons(column: &Column, style: Style) {
             outln!("  {operation}");
         }
     }
-    let unknown = |cell: &&super::cell::Cell| cell.valid == Valid::Unknown;
-    let mut reasons: Vec<&str> = Vec::new();
-    for why in column.cells.values().filter(unknown).filter_map(|cell| cell.why.as_deref()) {
-        if !reasons.contains(&why) {
-            reasons.push(why);
-        }
-    }
-    for why in reasons {
+    let unknown = column.cells.values().filter(|cell| cell.valid == Valid::Unknown);
+    let mut seen = BTreeSet::new();
+    for why in unknown.filter_map(|cell| cell.why.as_deref()).filter(|why| seen.insert(*why)) {
         outln!();
         outln!("{} is undecided:", style.bold(&column.name));
         outln!("{}", wrap(why, 2));

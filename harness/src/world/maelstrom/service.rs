@@ -45,7 +45,7 @@ impl Services {
                 return error(10, "lin-tso supports only `ts`");
             }
             self.timestamp += 1;
-            return reply("ts_ok", Some(("ts", (self.timestamp - 1).into())));
+            return reply("ts_ok", [("ts", (self.timestamp - 1).into())]);
         }
         let request = match Request::of(body, service != Service::LwwKv) {
             Ok(request) => request,
@@ -116,29 +116,27 @@ impl<'a> Request<'a> {
     /// if it changes.
     fn on(&self, known: Option<&Value>) -> (Value, Option<&'a Value>) {
         match (&self.action, known) {
-            (Action::Read, Some(value)) => (reply("read_ok", Some(("value", value.clone()))), None),
-            (Action::Write(value), _) => (reply("write_ok", None), Some(value)),
+            (Action::Read, Some(value)) => (reply("read_ok", [("value", value.clone())]), None),
+            (Action::Write(value), _) => (reply("write_ok", []), Some(value)),
             (Action::Cas { from, to, .. }, Some(value)) if *from == value => {
-                (reply("cas_ok", None), Some(to))
+                (reply("cas_ok", []), Some(to))
             }
             (Action::Cas { from, .. }, Some(value)) => {
                 (error(22, &format!("current value {value} is not {from}")), None)
             }
-            (Action::Cas { to, creates: true, .. }, None) => (reply("cas_ok", None), Some(to)),
+            (Action::Cas { to, creates: true, .. }, None) => (reply("cas_ok", []), Some(to)),
             (Action::Read | Action::Cas { .. }, None) => (error(20, "key does not exist"), None),
         }
     }
 }
 
-fn reply(kind: &str, field: Option<(&str, Value)>) -> Value {
-    let kind = Some(("type", Value::str(kind)));
-    let fields = kind.into_iter().chain(field);
+fn reply<const N: usize>(kind: &str, fields: [(&str, Value); N]) -> Value {
+    let fields = [("type", Value::str(kind))].into_iter().chain(fields);
     Value::Map(fields.map(|(name, value)| (Value::str(name), value)).collect())
 }
 
 fn error(code: i64, text: &str) -> Value {
-    let fields = [("type", "error".into()), ("code", code.into()), ("text", text.into())];
-    Value::Map(fields.map(|(name, value): (&str, Value)| (Value::str(name), value)).into())
+    reply("error", [("code", code.into()), ("text", text.into())])
 }
 
 /// A store in which clients may see old states, but never one older than they have already seen.
