@@ -53,9 +53,7 @@ const FAR: i64 = 20;
 /// The watch workload.
 #[derive(Debug)]
 pub struct Watch {
-    watchers: usize,
-    progress: bool,
-    seed: Seed,
+    load: Load,
     nodes: Vec<NodeId>,
 }
 
@@ -68,22 +66,15 @@ impl Watch {
             _ => options.number(&WATCHERS, 1, 100_000)? as usize,
         };
         let progress = options.choice(&PROGRESS, [("true", true), ("false", false)])?;
-        Ok(Watch { watchers, progress, seed, nodes: nodes.to_vec() })
+        let (rng, turn, watches) = (seed.stream("watch"), RoundRobin::default(), Vec::new());
+        let load = Load { watchers, progress, rng, turn, written: 0, newest: 0, watches };
+        Ok(Watch { load, nodes: nodes.to_vec() })
     }
 }
 
 impl Workload for Watch {
     fn main(&mut self) -> Box<dyn Generator> {
-        Load {
-            watchers: self.watchers,
-            progress: self.progress,
-            rng: self.seed.stream("watch"),
-            turn: RoundRobin::default(),
-            written: 0,
-            newest: 0,
-            watches: Vec::new(),
-        }
-        .boxed()
+        self.load.clone().boxed()
     }
 
     fn can_be_replayed(&self) -> bool {
@@ -119,7 +110,7 @@ impl Workload for Watch {
             watch::Request::Put { root, pairs: pairs.iter().filter_map(pair).collect() }
         } else {
             let from = invocation.value.as_int().map(|from| from.max(0) as u64);
-            watch::Request::Watch { root, from, progress: self.progress }
+            watch::Request::Watch { root, from, progress: self.load.progress }
         })
     }
 
@@ -147,14 +138,10 @@ fn message(message: watch::Message) -> Value {
     Value::list([Value::Int(message.revision as i64), Value::list(changes)])
 }
 
-/// Returns the number of threads that watch, which are the first ones.
-fn count(watchers: usize, context: &Context<'_>) -> usize {
-    watchers.min(context.threads.len() / 2).max(1)
-}
-
 /// The generator of the main phase, which never ends.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Load {
+    /// The most threads that watch. They are the first ones.
     watchers: usize,
     progress: bool,
     rng: ChaCha8Rng,
@@ -167,10 +154,9 @@ struct Load {
 }
 
 /// The state of a client's watch.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 enum State {
     /// There is no watch.
-    #[default]
     Ended,
     /// The last poll returned messages, up to this revision.
     Reports(i64),
@@ -211,7 +197,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
-        let watchers = count(self.watchers, context);
+        let watchers = self.watchers.min(context.threads.len() / 2).max(1);
         self.watches.resize(watchers, State::Ended);
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
         let invocation = if thread < watchers { self.watch(thread) } else { self.put() };

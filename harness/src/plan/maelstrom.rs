@@ -6,7 +6,6 @@ use crate::plan::duration;
 use quorate_targets::node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
-use std::time::Duration;
 
 /// Maelstrom's defaults.
 pub mod defaults {
@@ -121,28 +120,23 @@ impl Maelstrom {
         if plan.concurrency != self.members.len() {
             flag("--concurrency", plan.concurrency.to_string());
         }
-        let of = |text: &str, default: String| (text != default).then(|| text.to_owned());
-        let length = |time: Duration, default: Duration| {
-            of(&duration::format(time), duration::format(default))
-        };
-        let name = |value: serde_json::Value| value.as_str().map(str::to_owned);
-        let network = self.network;
-        let options = [
-            ("--rate", of(&plan.rate.to_string(), defaults::RATE.to_string())),
-            ("--time-limit", length(plan.time_limit, defaults::TIME_LIMIT)),
-            ("--nemesis", of(&plan.nemesis.join(","), String::new())),
-            ("--nemesis-interval", length(plan.nemesis_interval, defaults::INTERVAL)),
-            ("--latency", of(&network.latency_ms.to_string(), "0".into())),
-            ("--latency-dist", name(serde_json::json!(network.latency_dist))),
-            ("--loss", of(&network.loss_percent.to_string(), "0".into())),
-            ("--duplicate", of(&network.duplicate_percent.to_string(), "0".into())),
-            ("--topology", name(serde_json::json!(self.topology))),
-            ("--consistency-models", of(&self.models.join(","), STRICTEST.into())),
-            ("--availability", self.availability.map(|share| share.to_string())),
-        ];
-        for (name, value) in options {
-            if let Some(value) = value.filter(|value| !["constant", "grid"].contains(&&**value)) {
-                flag(name, value);
+        let name = |value: serde_json::Value| value.as_str().unwrap_or_default().to_owned();
+        let (network, time) = (self.network, duration::format);
+        for (option, value, default) in [
+            ("--rate", plan.rate.to_string(), &*defaults::RATE.to_string()),
+            ("--time-limit", time(plan.time_limit), &*time(defaults::TIME_LIMIT)),
+            ("--nemesis", plan.nemesis.join(","), ""),
+            ("--nemesis-interval", time(plan.nemesis_interval), &*time(defaults::INTERVAL)),
+            ("--latency", network.latency_ms.to_string(), "0"),
+            ("--latency-dist", name(serde_json::json!(network.latency_dist)), "constant"),
+            ("--loss", network.loss_percent.to_string(), "0"),
+            ("--duplicate", network.duplicate_percent.to_string(), "0"),
+            ("--topology", name(serde_json::json!(self.topology)), "grid"),
+            ("--consistency-models", self.models.join(","), STRICTEST),
+            ("--availability", self.availability.iter().map(f64::to_string).collect(), ""),
+        ] {
+            if value != default {
+                flag(option, value);
             }
         }
         for (key, value) in &plan.workload_options {

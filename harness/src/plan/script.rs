@@ -23,21 +23,13 @@ pub struct Script {
     pub operations: Vec<TimedOperation>,
 }
 
-/// An operation with its time.
+/// An operation with its time, its thread and its node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TimedOperation {
     /// Nanoseconds since the main phase began.
     pub at_ns: u64,
     /// The client thread.
     pub thread: usize,
-    /// The operation.
-    #[serde(flatten)]
-    pub operation: ScriptOperation,
-}
-
-/// An operation and the node that it is sent to.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ScriptOperation {
     /// The operation's name.
     pub f: String,
     /// The key.
@@ -51,17 +43,7 @@ pub struct ScriptOperation {
     pub at: Vec<NodeId>,
 }
 
-impl ScriptOperation {
-    fn of(event: &Event) -> ScriptOperation {
-        let node = event.node.as_deref().and_then(|name| name.strip_prefix('n')?.parse().ok());
-        ScriptOperation {
-            f: event.f.to_string(),
-            key: event.key.as_ref().map(serde_json::Value::from),
-            value: serde_json::Value::from(&event.value),
-            at: node.map(NodeId).into_iter().collect(),
-        }
-    }
-
+impl TimedOperation {
     fn invocation(&self) -> Invocation {
         Invocation {
             f: self.f.as_str().into(),
@@ -80,9 +62,15 @@ impl Script {
         let is_main = |event: &&Event| end.is_none_or(|end| event.index < end);
         let operation = |event: &Event| {
             let Process::Client(process) = event.process else { return None };
-            let at_ns = event.time.0.saturating_sub(begin.0);
-            let thread = (process % concurrency.max(1) as u64) as usize;
-            Some(TimedOperation { at_ns, thread, operation: ScriptOperation::of(event) })
+            let node = event.node.as_deref().and_then(|name| name.strip_prefix('n')?.parse().ok());
+            Some(TimedOperation {
+                at_ns: event.time.0.saturating_sub(begin.0),
+                thread: (process % concurrency.max(1) as u64) as usize,
+                f: event.f.to_string(),
+                key: event.key.as_ref().map(serde_json::Value::from),
+                value: serde_json::Value::from(&event.value),
+                at: node.map(NodeId).into_iter().collect(),
+            })
         };
         let invoked = history.events().iter().filter(|event| event.kind == EventType::Invoke);
         Script { operations: invoked.take_while(is_main).filter_map(operation).collect() }
@@ -117,7 +105,7 @@ impl Generator for ScriptGenerator {
             .position(|next| next.at_ns > passed || allowed.binary_search(&next.thread).is_ok());
         let due = place.map_or(end, |place| self.rest[place].at_ns);
         match place.filter(|_| due <= passed).and_then(|place| self.rest.remove(place)) {
-            Some(next) => Next::Op { thread: next.thread, invocation: next.operation.invocation() },
+            Some(next) => Next::Op { thread: next.thread, invocation: next.invocation() },
             None => Next::Pending(Some(Nanos(begin.0 + due.min(end)))),
         }
     }

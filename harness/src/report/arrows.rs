@@ -173,7 +173,7 @@ fn arrow(
     let lost = (end.0.max(x + 14.0).min(x + 34.0), from + (to - from) * 0.42);
     let (x2, y2) = if arrives { end } else { lost };
     let hue = scene.kinds.class(request_kind(&message.kind));
-    let class = format!("msg {hue} {}", message.fate.as_str());
+    let class = format!("msg {hue} {}", message.fate.name());
     let label = label_place(&message.kind, (x + (x2 - x) * 0.5, from + (y2 - from) * 0.5), taken);
     html! {
         g class=(class) {

@@ -18,34 +18,25 @@ use std::path::Path;
 /// The maximum number of messages in the file.
 pub const WRITTEN_MAX: usize = 20_000;
 
-/// The fate of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Fate {
-    /// It was delivered to its receiver, or to the receiver's socket.
-    Delivered,
-    /// It was lost at random.
-    Lost,
-    /// A partition stopped it.
-    Cut,
-    /// It was dropped because its receiver was down or a buffer was full.
-    Dropped,
-    /// It was still in transit when the run ended.
-    Open,
+quorate_checkers::named_enum! {
+    /// The fate of a message.
+    #[derive(Serialize, Deserialize)]
+    #[serde(rename_all = "kebab-case")]
+    pub enum Fate {
+        /// It was delivered to its receiver, or to the receiver's socket.
+        Delivered = "delivered",
+        /// It was lost at random.
+        Lost = "lost",
+        /// A partition stopped it.
+        Cut = "cut",
+        /// It was dropped because its receiver was down or a buffer was full.
+        Dropped = "dropped",
+        /// It was still in transit when the run ended.
+        Open = "open",
+    }
 }
 
 impl Fate {
-    /// Returns its name in the file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Fate::Delivered => "delivered",
-            Fate::Lost => "lost",
-            Fate::Cut => "cut",
-            Fate::Dropped => "dropped",
-            Fate::Open => "open",
-        }
-    }
-
     /// Describes a fate for people.
     pub fn describe(self) -> &'static str {
         match self {

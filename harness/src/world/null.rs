@@ -1,6 +1,7 @@
 //! A world without a cluster: a map in this process, with the same channels and tasks as real
 //! clients. It measures the speed of the harness itself, without sockets, nodes or faults.
 
+use crate::sync::locked;
 use crate::world::client_threads::Caller;
 use crate::world::processes::{Processes, StartError};
 use crate::world::{Answer, Operation};
@@ -8,7 +9,7 @@ use quorate_targets::api::kv::{self, Op};
 use quorate_targets::api::{Outcome, Request, Response};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 /// All registers. They are linearizable because each operation holds the lock.
@@ -27,7 +28,7 @@ impl Caller for Registers {
         let Request::Kv(request) = operation.request else {
             return Answer::Outcome(Outcome::Refused("the null target has only registers".into()));
         };
-        let mut registers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut registers = locked(&self.0);
         Answer::Outcome(Outcome::Answered(Response::Kv(apply(&mut registers, request.op))))
     }
 }

@@ -1,5 +1,6 @@
 //! Asks the nodes for their statuses at regular intervals.
 
+use crate::sync::locked;
 use crate::world;
 use crate::world::external::builtin;
 use crate::world::external::deployment::Deployment;
@@ -8,7 +9,7 @@ use quorate_targets::client::Client;
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::{NodeId, Status};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -92,7 +93,7 @@ impl Statuses {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Status>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.0)
     }
 }
 

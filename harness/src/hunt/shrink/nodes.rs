@@ -11,7 +11,7 @@ pub(super) fn reduced(plan: &Plan, size: u16) -> Plan {
     let place = |node: NodeId| NodeId((node.0.max(1) - 1) % size + 1);
     if let Some(script) = &mut plan.script {
         for next in &mut script.operations {
-            next.operation.at.iter_mut().for_each(|node| *node = place(*node));
+            next.at.iter_mut().for_each(|node| *node = place(*node));
         }
     }
     plan.schedule.retain_mut(|scheduled| match &mut scheduled.action {

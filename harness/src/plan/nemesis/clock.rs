@@ -9,6 +9,7 @@ use quorate_targets::node::NodeId;
 use rand::{Rng, RngExt};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
+use std::iter;
 
 /// Wrong clocks on some nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,20 +25,15 @@ impl Kind for Clock {
     const ABOUT: &str =
         "the clocks of one node, a minority or a majority jump (by up to 288 s), drift or strobe";
     const EVENTS: [&str; 2] = ["start-clock", "stop-clock"];
-    type Cards = (Deck<NodeSelection>, Deck<ClockErrorKind>);
 
-    fn cards(n: usize) -> Self::Cards {
+    fn draw(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> impl Iterator<Item = Self> {
         use NodeSelection::{Majority, Minority, One};
-        (NodeSelection::deck(&[One, Minority, Majority], n), Deck::new(ClockErrorKind::ALL))
-    }
-
-    fn draw(
-        (selection, errors): &mut Self::Cards,
-        nodes: &[NodeId],
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Clock> {
-        let aim = selection.deal(rng)?.aim(nodes, rng);
-        Some(Clock { aim, clock: errors.deal(rng)?.fault(rng) })
+        let mut selections = NodeSelection::deck(&[One, Minority, Majority], nodes.len());
+        let mut errors = Deck::new(ClockErrorKind::ALL);
+        iter::from_fn(move || {
+            let aim = selections.deal(rng)?.aim(nodes, rng);
+            Some(Clock { aim, clock: errors.deal(rng)?.fault(rng) })
+        })
     }
 
     fn aim(&mut self) -> Option<&mut Aim> {
@@ -59,7 +55,7 @@ impl Kind for Clock {
 
 /// A kind of clock error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ClockErrorKind {
+enum ClockErrorKind {
     /// The clock jumps by 1.5^6 to 1.5^31 ms (11 ms to 288 s), forwards or backwards.
     Jump,
     /// The clock runs 0.1 % to 50 % too fast or too slow.
@@ -70,7 +66,7 @@ pub enum ClockErrorKind {
 
 impl ClockErrorKind {
     /// All kinds.
-    pub const ALL: [ClockErrorKind; 3] =
+    const ALL: [ClockErrorKind; 3] =
         [ClockErrorKind::Jump, ClockErrorKind::Drift, ClockErrorKind::Strobe];
 
     /// Draws the parameters of the error. Small and large orders of magnitude are equally likely.

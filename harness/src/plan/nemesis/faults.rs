@@ -10,9 +10,6 @@ use serde_json::Value;
 use std::fmt;
 use std::str::FromStr;
 
-/// Draws the next fault of one kind.
-pub(super) type Dealer = Box<dyn FnMut(&[NodeId], &mut ChaCha8Rng) -> Option<Fault>>;
-
 /// Generates `FaultKind` and `Fault` from the list of kinds.
 macro_rules! faults {
     ($($kind:ident: $fault:ty),+ $(,)?) => {
@@ -54,13 +51,10 @@ macro_rules! faults {
                 match self { $(FaultKind::$kind => <$fault>::INACTIVITY),+ }
             }
 
-            /// Returns a function that draws its faults in a cluster of `n` nodes.
-            pub(super) fn dealer(self, n: usize) -> Dealer {
+            /// Draws `n` faults of these nodes, or none if they are too few for any.
+            pub(super) fn draw(self, n: usize, of: &[NodeId], rng: &mut ChaCha8Rng) -> Vec<Fault> {
                 match self { $(FaultKind::$kind => {
-                    let mut cards = <$fault>::cards(n);
-                    Box::new(move |nodes, rng| {
-                        <$fault>::draw(&mut cards, nodes, rng).map(Fault::$kind)
-                    })
+                    <$fault>::draw(of, rng).take(n).map(Fault::$kind).collect()
                 }),+ }
             }
 

@@ -1,11 +1,11 @@
 //! The fault `kill`: nodes are killed, and later restarted with their data.
 
-use crate::plan::nemesis::deck::Deck;
 use crate::plan::nemesis::kind::{FaultActions, Inactivity, Kind};
 use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
+use std::iter;
 
 /// Killed nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,19 +21,11 @@ impl Kind for Kill {
     const EVENTS: [&str; 2] = ["kill", "start"];
     const INACTIVITY: Option<Inactivity> =
         Some(Inactivity { stays_alive: false, words: ["killed", "restart"] });
-    type Cards = Deck<NodeSelection>;
 
-    fn cards(n: usize) -> Deck<NodeSelection> {
+    fn draw(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> impl Iterator<Item = Self> {
         use NodeSelection::{All, Leader, Majority, Minority, One};
-        NodeSelection::deck(&[One, Minority, Majority, All, Leader], n)
-    }
-
-    fn draw(
-        cards: &mut Deck<NodeSelection>,
-        nodes: &[NodeId],
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Kill> {
-        Some(Kill { aim: cards.deal(rng)?.aim(nodes, rng) })
+        let mut deck = NodeSelection::deck(&[One, Minority, Majority, All, Leader], nodes.len());
+        iter::from_fn(move || Some(Kill { aim: deck.deal(rng)?.aim(nodes, rng) }))
     }
 
     fn aim(&mut self) -> Option<&mut Aim> {

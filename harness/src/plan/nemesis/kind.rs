@@ -25,15 +25,9 @@ pub trait Kind: Clone + PartialEq + Serialize + DeserializeOwned {
     /// How nodes are inactive while it is active, if they are.
     const INACTIVITY: Option<Inactivity> = None;
 
-    /// The shapes and aims to draw from, as decks, so that none comes twice before all have come
-    /// once.
-    type Cards;
-
-    /// Returns full decks for a cluster of `n` nodes.
-    fn cards(n: usize) -> Self::Cards;
-
-    /// Draws the next fault; `None` if a cluster of this size is too small for any.
-    fn draw(cards: &mut Self::Cards, nodes: &[NodeId], rng: &mut ChaCha8Rng) -> Option<Self>;
+    /// Draws faults without end, or none if the cluster is too small for any. Shapes and aims come
+    /// from decks, so that none comes twice before all have come once.
+    fn draw(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> impl Iterator<Item = Self>;
 
     /// Returns its aim, unless it hits links instead of nodes.
     fn aim(&mut self) -> Option<&mut Aim>;

@@ -31,15 +31,12 @@ pub(crate) mod list {
 
 /// Serializes a map from nodes to lists of nodes.
 pub(super) mod grudge {
-    use crate::plan::nemesis::Grudge;
-    use quorate_targets::node::NodeId;
-    use serde::{Deserialize, Deserializer, Serializer};
+    use crate::plan::nemesis::{Grudge, grudge_json};
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
     use std::collections::BTreeMap;
 
     pub(crate) fn serialize<S: Serializer>(grudge: &Grudge, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_map(grudge.iter().map(|(node, unheard)| {
-            (node.to_string(), unheard.iter().map(NodeId::to_string).collect::<Vec<_>>())
-        }))
+        grudge_json(grudge).serialize(to)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Grudge, D::Error> {

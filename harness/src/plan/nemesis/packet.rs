@@ -15,6 +15,7 @@ use quorate_targets::sim::{Delay, Link, Nanos, Ppm};
 use rand::{Rng, RngExt};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
+use std::iter;
 
 /// Disturbed messages of some nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,22 +30,16 @@ impl Kind for Disturbance {
     const NAME: &str = "packet";
     const ABOUT: &str = "messages of some or all nodes are delayed (50 ms), lost, duplicated, reordered, corrupted (20 %, in bursts) or throttled (1 Mbit/s)";
     const EVENTS: [&str; 2] = ["start-packet", "stop-packet"];
-    type Cards = (Deck<NodeSelection>, Deck<PacketFault>);
 
-    fn cards(n: usize) -> Self::Cards {
+    fn draw(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> impl Iterator<Item = Self> {
         use NodeSelection::{All, Majority, Minority, One};
+        let mut selections = NodeSelection::deck(&[One, Minority, Majority, All], nodes.len());
         // A single node has no messages.
-        let faults = PacketFault::ALL.into_iter().filter(|_| n > 1);
-        (NodeSelection::deck(&[One, Minority, Majority, All], n), Deck::new(faults))
-    }
-
-    fn draw(
-        (selection, faults): &mut Self::Cards,
-        nodes: &[NodeId],
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Self> {
-        let aim = selection.deal(rng)?.aim(nodes, rng);
-        Some(Disturbance { aim, packet: faults.deal(rng)?.packet(rng) })
+        let mut faults = Deck::new(PacketFault::ALL.into_iter().filter(|_| nodes.len() > 1));
+        iter::from_fn(move || {
+            let aim = selections.deal(rng)?.aim(nodes, rng);
+            Some(Disturbance { aim, packet: faults.deal(rng)?.packet(rng) })
+        })
     }
 
     fn aim(&mut self) -> Option<&mut Aim> {
@@ -125,7 +120,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 /// A kind of disturbance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PacketFault {
+enum PacketFault {
     /// Messages are delayed by 50 ms, normally distributed with a standard deviation of 10 ms.
     Delay,
     /// 20 % of the messages are lost, in bursts.
@@ -144,7 +139,7 @@ pub enum PacketFault {
 
 impl PacketFault {
     /// All kinds.
-    pub const ALL: [PacketFault; 7] = [
+    const ALL: [PacketFault; 7] = [
         PacketFault::Delay,
         PacketFault::Loss,
         PacketFault::Duplicate,

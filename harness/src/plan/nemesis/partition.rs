@@ -11,6 +11,7 @@ use crate::plan::nemesis::{Aim, Cut, FaultOutcome, Grudge, Shape, alone};
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
+use std::iter;
 
 /// A network partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,16 +26,15 @@ impl Kind for Partition {
     const NAME: &str = "partition";
     const ABOUT: &str = "network partitions: two halves, an isolated node or leader, a third, a majority ring, a bridge, or one-way cuts";
     const EVENTS: [&str; 2] = ["start-partition", "stop-partition"];
-    type Cards = Deck<Shape>;
 
     /// Shapes are dealt like cards, so that even a short run has different ones.
-    fn cards(n: usize) -> Deck<Shape> {
-        Deck::new(Shape::ALL.into_iter().filter(|shape| shape.nodes_min() <= n))
-    }
-
-    fn draw(cards: &mut Deck<Shape>, nodes: &[NodeId], rng: &mut ChaCha8Rng) -> Option<Partition> {
-        let shape = cards.deal(rng)?;
-        Some(Partition { shape: shape.name().into(), cut: shape.cut(nodes, rng) })
+    fn draw(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> impl Iterator<Item = Self> {
+        let shapes = Shape::ALL.into_iter().filter(|shape| shape.nodes_min() <= nodes.len());
+        let mut deck = Deck::new(shapes);
+        iter::from_fn(move || {
+            let shape = deck.deal(rng)?;
+            Some(Partition { shape: shape.name().into(), cut: shape.cut(nodes, rng) })
+        })
     }
 
     fn aim(&mut self) -> Option<&mut Aim> {

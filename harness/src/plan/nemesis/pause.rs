@@ -1,12 +1,12 @@
 //! The fault `pause`: nodes are paused for a while, as by a long garbage collection or a stalled
 //! disk.
 
-use crate::plan::nemesis::deck::Deck;
 use crate::plan::nemesis::kind::{FaultActions, Inactivity, Kind};
 use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
+use std::iter;
 
 /// Paused nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,19 +22,11 @@ impl Kind for Pause {
     const EVENTS: [&str; 2] = ["pause", "resume"];
     const INACTIVITY: Option<Inactivity> =
         Some(Inactivity { stays_alive: true, words: ["paused", "resumed"] });
-    type Cards = Deck<NodeSelection>;
 
-    fn cards(n: usize) -> Deck<NodeSelection> {
+    fn draw(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> impl Iterator<Item = Self> {
         use NodeSelection::{Leader, Majority, Minority, One};
-        NodeSelection::deck(&[One, Minority, Majority, Leader], n)
-    }
-
-    fn draw(
-        cards: &mut Deck<NodeSelection>,
-        nodes: &[NodeId],
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Pause> {
-        Some(Pause { aim: cards.deal(rng)?.aim(nodes, rng) })
+        let mut deck = NodeSelection::deck(&[One, Minority, Majority, Leader], nodes.len());
+        iter::from_fn(move || Some(Pause { aim: deck.deal(rng)?.aim(nodes, rng) }))
     }
 
     fn aim(&mut self) -> Option<&mut Aim> {

@@ -1,9 +1,8 @@
 //! The fault `power`: nodes lose power, and with it all data that they wrote but did not sync.
 
-use crate::plan::nemesis::deck::Deck;
 use crate::plan::nemesis::kill::Kill;
 use crate::plan::nemesis::kind::{FaultActions, Inactivity, Kind};
-use crate::plan::nemesis::{Aim, FaultOutcome, NodeSelection};
+use crate::plan::nemesis::{Aim, FaultOutcome};
 use quorate_targets::node::NodeId;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
@@ -23,18 +22,9 @@ impl Kind for Power {
     const SAME_DRAWS_AS: &str = Kill::NAME;
     const INACTIVITY: Option<Inactivity> =
         Some(Inactivity { stays_alive: false, words: ["power off", "power on"] });
-    type Cards = Deck<NodeSelection>;
 
-    fn cards(n: usize) -> Deck<NodeSelection> {
-        Kill::cards(n)
-    }
-
-    fn draw(
-        cards: &mut Deck<NodeSelection>,
-        nodes: &[NodeId],
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Power> {
-        Some(Power { aim: cards.deal(rng)?.aim(nodes, rng) })
+    fn draw(nodes: &[NodeId], rng: &mut ChaCha8Rng) -> impl Iterator<Item = Self> {
+        Kill::draw(nodes, rng).map(|Kill { aim }| Power { aim })
     }
 
     fn aim(&mut self) -> Option<&mut Aim> {

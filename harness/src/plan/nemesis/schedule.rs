@@ -38,10 +38,8 @@ pub fn schedule(
         let name = if is_repeated { kind.same_draws_as() } else { kind.name() };
         let mut rng = seed.stream(&format!("nemesis/{name}"));
         let times = times_ms(interval, duration, &mut rng);
-        let mut deal = kind.dealer(nodes.len());
-        for pair in times.chunks(2) {
-            // The cluster may be too small for this kind.
-            let Some(fault) = deal(nodes, &mut rng) else { break };
+        let drawn = kind.draw(times.len().div_ceil(2), nodes, &mut rng);
+        for (pair, fault) in times.chunks(2).zip(drawn) {
             let actions = [Action::Begin(fault), Action::End(kind)];
             let pair = pair.iter().zip(actions);
             merged.extend(pair.map(|(at_ms, action)| Scheduled { at_ms: *at_ms, action }));
