@@ -14,12 +14,6 @@ pub(super) struct Demand {
     pub(super) reader: Node,
 }
 
-/// All demands, in the order in which they were found.
-#[derive(Debug, Default)]
-pub(super) struct DerivedOrder {
-    pub(super) demands: Vec<Demand>,
-}
-
 /// A contradiction that makes a view impossible.
 #[derive(Debug)]
 pub(super) enum Contradiction {
@@ -32,57 +26,53 @@ pub(super) enum Contradiction {
     Cycle(Vec<Node>),
 }
 
-impl DerivedOrder {
-    /// Returns the operations that a contradiction depends on.
-    pub(super) fn causes(
-        &self,
-        views: &Views<'_, '_>,
-        session: u32,
-        contradiction: &Contradiction,
-    ) -> BTreeSet<Node> {
-        let mut nodes = BTreeSet::new();
-        let mut done = BTreeSet::new();
-        // Pairs whose order has to be proven, each with the number of demands that the proof may
-        // use. A demand follows only from those found before it.
-        let mut open: Vec<(Node, Node, usize)> = Vec::new();
-        let all = self.demands.len();
-        match contradiction {
-            Contradiction::Initial { from, reader } => open.push((*from, *reader, all)),
-            Contradiction::Before { from, to } => {
-                open.extend([(*from, *to, all), (*to, *from, all)]);
-            }
-            Contradiction::Cycle(cycle) => {
-                let next = cycle.iter().skip(1).chain(cycle.first());
-                open.extend(cycle.iter().zip(next).map(|(a, b)| (*a, *b, all)));
-            }
+/// Returns the operations that a contradiction depends on. `demands` are in the order in which
+/// they were found.
+pub(super) fn causes(
+    demands: &[Demand],
+    views: &Views<'_, '_>,
+    session: u32,
+    contradiction: &Contradiction,
+) -> BTreeSet<Node> {
+    let mut nodes = BTreeSet::new();
+    let mut done = BTreeSet::new();
+    // Pairs whose order has to be proven, each with the number of demands that the proof may
+    // use. A demand follows only from those found before it.
+    let mut open: Vec<(Node, Node, usize)> = Vec::new();
+    let all = demands.len();
+    match contradiction {
+        Contradiction::Initial { from, reader } => open.push((*from, *reader, all)),
+        Contradiction::Before { from, to } => {
+            open.extend([(*from, *to, all), (*to, *from, all)]);
         }
-        let registers = views.registers;
-        let into =
-            Grouped::new(registers.len(), || self.demands.iter().map(|one| one.to).zip(0..all));
-        let mut paths = Paths::new(registers.len());
-        while let Some((from, to, limit)) = open.pop() {
-            nodes.extend([from, to]);
-            // The label of a step is its first operation, or the number of its demand after those.
-            let before = |node: Node| {
-                let is_causal = views.causal() || registers.session(node) == session;
-                let reads = registers.reads(node).iter().filter(move |_| is_causal);
-                let kept = reads.filter_map(|read| read.writer()).chain(registers.before(node));
-                let demands = into.of(node).iter().filter(move |number| **number < limit);
-                let step = |at: &usize| (self.demands[*at].from, (registers.len() + at) as u32);
-                kept.filter(|node| *node != INITIAL)
-                    .map(|node| (node, node))
-                    .chain(demands.map(step))
-            };
-            for label in paths.shortest((to, from), usize::MAX, before).unwrap_or_default() {
-                let demand = (label as usize).checked_sub(registers.len());
-                nodes.extend(demand.is_none().then_some(label));
-                let Some(number) = demand.filter(|number| done.insert(*number)) else { continue };
-                let Demand { from, to, reader } = self.demands[number];
-                nodes.extend([from, to, reader]);
-                open.push((from, reader, number));
-            }
+        Contradiction::Cycle(cycle) => {
+            let next = cycle.iter().skip(1).chain(cycle.first());
+            open.extend(cycle.iter().zip(next).map(|(a, b)| (*a, *b, all)));
         }
-        nodes.remove(&INITIAL);
-        nodes
     }
+    let registers = views.registers;
+    let into = Grouped::new(registers.len(), || demands.iter().map(|one| one.to).zip(0..all));
+    let mut paths = Paths::new(registers.len());
+    while let Some((from, to, limit)) = open.pop() {
+        nodes.extend([from, to]);
+        // The label of a step is its first operation, or the number of its demand after those.
+        let before = |node: Node| {
+            let is_causal = views.causal() || registers.session(node) == session;
+            let reads = registers.reads(node).iter().filter(move |_| is_causal);
+            let kept = reads.filter_map(|read| read.writer()).chain(registers.before(node));
+            let earlier = into.of(node).iter().filter(move |number| **number < limit);
+            let step = |at: &usize| (demands[*at].from, (registers.len() + at) as u32);
+            kept.filter(|node| *node != INITIAL).map(|node| (node, node)).chain(earlier.map(step))
+        };
+        for label in paths.shortest((to, from), usize::MAX, before).unwrap_or_default() {
+            let demand = (label as usize).checked_sub(registers.len());
+            nodes.extend(demand.is_none().then_some(label));
+            let Some(number) = demand.filter(|number| done.insert(*number)) else { continue };
+            let Demand { from, to, reader } = demands[number];
+            nodes.extend([from, to, reader]);
+            open.push((from, reader, number));
+        }
+    }
+    nodes.remove(&INITIAL);
+    nodes
 }

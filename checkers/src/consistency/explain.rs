@@ -51,22 +51,19 @@ pub(super) fn explain(
 ) -> Option<String> {
     let mut explainer = Explainer { registers, model, edges: Vec::new() };
     explainer.add_preserved_order(session);
-    let end = match explainer.cycle() {
+    let mut end = match explainer.cycle() {
         Some(path) => explainer.describe_cycle(&path),
         None => explainer.contradiction(session).map(|found| explainer.describe(&found))?,
     };
-    let mut parts = vec![explainer.list_operations()];
+    let operations = explainer.list_operations();
     if let Some(session) = session {
         let process = explainer.process(registers.session_nodes(session).start);
-        parts.push(format!("In the view of client {process}, {end}"));
-    } else {
-        let mut end = end;
-        if let Some(first) = end.get_mut(..1) {
-            first.make_ascii_uppercase();
-        }
-        parts.push(end);
+        return Some(format!("{operations} In the view of client {process}, {end}"));
     }
-    Some(parts.join(" "))
+    if let Some(first) = end.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    Some(format!("{operations} {end}"))
 }
 
 impl Explainer<'_, '_> {

@@ -3,7 +3,7 @@
 
 mod cycles;
 
-use super::derived::{Contradiction, Demand, DerivedOrder};
+use super::derived::{self, Contradiction, Demand};
 use super::views::Views;
 use crate::transactions::registers::{INITIAL, Node};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,8 @@ pub(super) struct View<'v, 'r, 't> {
     rows: Vec<u32>,
     /// For each write, the writes that must come before it.
     sources: BTreeMap<Node, Vec<Node>>,
-    pub(super) derived: DerivedOrder,
+    /// All demands, in the order in which they were found.
+    demands: Vec<Demand>,
     /// Operations whose rows have grown since they were last examined.
     dirty: BTreeSet<u32>,
 }
@@ -55,7 +56,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
             own,
             rows,
             sources: BTreeMap::new(),
-            derived: DerivedOrder::default(),
+            demands: Vec::new(),
             dirty: (0..nodes.len() as u32).collect(),
             nodes,
         }
@@ -69,7 +70,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
     /// Returns the operations because of which the process has no valid view.
     pub(super) fn causes(mut self) -> BTreeSet<Node> {
         let Err(contradiction) = self.conclude(&|| false) else { return BTreeSet::new() };
-        self.derived.causes(self.views, self.own as u32 + 1, &contradiction)
+        derived::causes(&self.demands, self.views, self.own as u32 + 1, &contradiction)
     }
 
     /// Derives all demands and checks that they form no cycle. Returns `false` if stopped.
@@ -147,7 +148,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
         if known || self.sources.get(&to).is_some_and(|sources| sources.contains(&from)) {
             return Ok(());
         }
-        self.derived.demands.push(Demand { from, to, reader });
+        self.demands.push(Demand { from, to, reader });
         if views.before(to, from) {
             return Err(Contradiction::Before { from: to, to: from });
         }

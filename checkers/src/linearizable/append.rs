@@ -50,8 +50,8 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
 /// never replaced.
 fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anomaly> {
     let mut appends: HashMap<&Value, OpView<'_>, FxBuildHasher> = HashMap::default();
-    for op in context.group.ops().filter(|op| op.f().as_str() != "read") {
-        if op.f().as_str() != "append" {
+    for op in context.group.ops().filter(|op| op.verb() != "read") {
+        if op.verb() != "append" {
             return None;
         }
         let known = appends.entry(op.input()).or_insert(op);
@@ -60,7 +60,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
         }
     }
     for read in context.group.ops() {
-        let seen = read.output().and_then(items).filter(|_| read.f().as_str() == "read");
+        let seen = read.output().and_then(items).filter(|_| read.verb() == "read");
         let Some(seen) = seen else { continue };
         for element in seen {
             match appends.get(element) {
@@ -82,10 +82,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
                 Some(_) => {}
             }
         }
-        let earlier = |append: &&OpView<'_>| {
-            outcome(append) == EventType::Ok
-                && append.complete.is_some_and(|end| end.index < read.invoke.index)
-        };
+        let earlier = |op: &&OpView<'_>| outcome(op) == EventType::Ok && op.precedes(&read);
         if !named.contains(&read.invoke.index) {
             continue;
         }
@@ -110,7 +107,7 @@ fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendList<Value>>>, Unknown> {
         let output = op.output().map(|_| ListOutput::Done);
         let list = |value| items(value).map(<[Value]>::to_vec);
-        Ok(match (op.f().as_str(), outcome(op)) {
+        Ok(match (op.verb(), outcome(op)) {
             (_, EventType::Fail) | ("read", EventType::Info | EventType::Invoke) => None,
             ("append", _) => Some((ListInput::Append(op.input().clone()), output)),
             ("write", _) => {
@@ -167,14 +164,14 @@ impl<'a> Lists<'a> {
     fn read(&mut self, context: &KeyContext<'a, '_>) -> Result<Option<(u32, u32)>, Unknown> {
         let mut clash = None;
         for (at, op) in context.group.ops().enumerate() {
-            let list = match (op.f().as_str(), op.outcome) {
+            let list = match (op.verb(), outcome(&op)) {
                 ("read", EventType::Ok) => op.output(),
                 ("write", EventType::Ok | EventType::Info) => Some(op.input()),
                 ("read" | "write" | "append", _) => None,
                 _ => return Err(unsupported(&op, "a list")),
             };
             let Some(list) = list else { continue };
-            let elements = items(list).ok_or_else(|| match op.f().as_str() {
+            let elements = items(list).ok_or_else(|| match op.verb() {
                 "read" => malformed_output(&op, "a list"),
                 _ => malformed_input(&op, "a list"),
             })?;
@@ -190,38 +187,18 @@ impl<'a> Lists<'a> {
                 before = id;
             }
         }
-        Ok(clash.filter(|_| self.is_unique(context)))
-    }
-
-    /// Returns whether each element is added by at most one operation.
-    fn is_unique(&mut self, context: &KeyContext<'a, '_>) -> bool {
-        let mut added = vec![false; self.numbers.values.len()];
-        for op in context.group.ops().filter(|op| outcome(op) != EventType::Fail) {
-            let elements = match op.f().as_str() {
-                "append" => std::slice::from_ref(op.input()),
-                "write" => items(op.input()).unwrap_or_default(),
-                _ => continue,
-            };
-            for element in elements {
-                let id = self.id(element) as usize;
-                added.resize(added.len().max(id + 1), false);
-                if std::mem::replace(&mut added[id], true) {
-                    return false;
-                }
-            }
-        }
-        true
+        Ok(clash.filter(|_| is_unique(context)))
     }
 
     /// Builds the register that holds the last element of the list, if elements are unique.
     fn into_register(mut self, context: &KeyContext<'a, '_>) -> Option<RegisterCalls<'a>> {
-        if !self.is_unique(context) {
+        if !is_unique(context) {
             return None;
         }
         let mut calls = Vec::with_capacity(context.group.positions.len());
         for (at, op) in context.group.ops().enumerate() {
             let happened = matches!(outcome(&op), EventType::Ok | EventType::Info);
-            let action = match (op.f().as_str(), op.outcome) {
+            let action = match (op.verb(), op.outcome) {
                 ("read", EventType::Ok) => op.output().map(|list| Action::Read(self.last(list))),
                 ("write", _) if happened => Some(Action::Write(self.last(op.input()))),
                 ("append", _) if happened => {
@@ -246,6 +223,18 @@ impl<'a> Lists<'a> {
             None => INITIAL,
         }
     }
+}
+
+/// Returns whether each element is added by at most one operation.
+fn is_unique(context: &KeyContext<'_, '_>) -> bool {
+    let mut added: HashSet<&Value, FxBuildHasher> = HashSet::default();
+    let happened = context.group.ops().filter(|op| outcome(op) != EventType::Fail);
+    let mut elements = happened.flat_map(|op| match op.verb() {
+        "append" => std::slice::from_ref(op.input()),
+        "write" => items(op.input()).unwrap_or_default(),
+        _ => &[],
+    });
+    elements.all(|element| added.insert(element))
 }
 
 /// Returns the elements of a list; `null` is the empty list.

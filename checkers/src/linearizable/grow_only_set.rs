@@ -1,5 +1,5 @@
 //! Linearizability of grow-only sets that are read as a whole, in time linear in the size of the
-//! sets read.
+//! sets read, plus O(n log n) for n operations.
 //!
 //! The sets that reads returned must form a chain, in which each set contains the one before. The
 //! chain gives calls an order of levels: the additions of the elements in the first set, the
@@ -27,20 +27,13 @@ use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
 
 /// The level of an element that was never seen.
 const UNSEEN: u32 = u32::MAX;
 
-/// No operation.
-const NONE: u32 = u32::MAX;
-
 struct Element {
-    /// The first operation to begin among those that add the element.
-    begins: u32,
-    /// The first operation to end among those that add the element; [`NONE`] if none is known to
-    /// have succeeded.
-    ends: u32,
+    /// The operations that may have added the element, in the order of their starts.
+    adds: Vec<u32>,
     /// The level of the first set in the chain that contains the element.
     level: u32,
     /// The position of the last read that contains the element.
@@ -89,14 +82,8 @@ fn decide(context: &KeyContext<'_, '_>) -> Result<Option<Violation>, Unknown> {
     for (at, op) in context.group.ops().enumerate() {
         match (op.f().as_str(), op.outcome) {
             ("add", EventType::Ok | EventType::Info) => {
-                let at = at as u32;
-                let new = || Element { begins: at, ends: NONE, level: UNSEEN, read: usize::MAX };
-                let known = elements.entry(op.input()).or_insert_with(new);
-                if op.outcome == EventType::Ok
-                    && (known.ends == NONE || end(context, at) < end(context, known.ends))
-                {
-                    known.ends = at;
-                }
+                let new = || Element { adds: Vec::new(), level: UNSEEN, read: usize::MAX };
+                elements.entry(op.input()).or_insert_with(new).adds.push(at as u32);
             }
             ("read", EventType::Ok) => {
                 let set = op.output().and_then(Value::as_items);
@@ -167,72 +154,30 @@ fn in_order(
     level_of_read: &[u32],
 ) -> Option<Violation> {
     // Additions of elements of level l are at position 2l, reads of that level at 2l + 1.
-    let last = level_of_read.last().copied().unwrap_or(0) * 2 + 2;
-    let mut first_end: Vec<Option<(u32, u32)>> = vec![None; last as usize + 1];
-    let mut last_begin: Vec<Option<(u32, u32)>> = vec![None; last as usize + 1];
-    let mut add = |place: u32, begins: u32, ends: u32| {
-        if begins != NONE {
-            let known = &mut last_begin[place as usize];
-            *known = (*known).max(Some((begin(context, begins), begins)));
-        }
-        if ends != NONE {
-            let end = (end(context, ends), ends);
-            let known = &mut first_end[place as usize];
-            *known = Some(known.map_or(end, |known| known.min(end)));
-        }
-    };
-    for element in elements.values() {
-        match element.level {
-            UNSEEN if element.ends == NONE => {}
-            UNSEEN => add(last, element.begins, element.ends),
-            level if context.deadlines.is_some() => add(level * 2, NONE, element.ends),
-            level => add(level * 2, element.begins, element.ends),
-        }
-    }
-    for ((_, op), level) in reads.iter().zip(level_of_read) {
-        add(level * 2 + 1, *op, *op);
-    }
-    let mut additions_by_level = additions_by_level(context, elements).into_iter().peekable();
-    let mut earlier: Option<(u32, u32)> = None;
-    for place in 0..=last {
-        if let (Some((end, early)), Some((begin, late))) = (first_end[place as usize], earlier)
-            && end < begin
+    let adds = elements.values().map(|one| (one.level.saturating_mul(2), one.adds.as_slice()));
+    let reads = reads.iter().zip(level_of_read);
+    let reads = reads.map(|((_, op), level)| (level * 2 + 1, std::slice::from_ref(op)));
+    let mut places: Vec<(u32, &[u32])> = adds.chain(reads).collect();
+    places.sort_unstable();
+    // The operation that began last, among those that must take effect at earlier positions.
+    let mut latest: Option<u32> = None;
+    for here in places.chunk_by(|a, b| a.0 == b.0) {
+        let (earlier, is_unseen) = (latest, here[0].0 == UNSEEN);
+        let in_time = |op: &u32| earlier.is_none_or(|at| end(context, *op) >= begin(context, at));
+        let ops = here.iter().flat_map(|(_, ops)| ops.iter().copied());
+        let completed = ops.filter(|op| interval(&context.group, *op).1.is_some());
+        if let Some(early) = completed.filter(|op| !in_time(op)).min_by_key(|op| end(context, *op))
         {
-            return Some(disorder(context, early, late, place == last));
+            return Some(disorder(context, early, earlier?, is_unseen));
         }
-        let mut latest = last_begin[place as usize];
-        while let Some((_, adds)) = additions_by_level.next_if(|(level, _)| level * 2 == place) {
-            let in_time = |op: &&u32| earlier.is_none_or(|(begin, _)| end(context, **op) >= begin);
-            match (adds.iter().find(in_time), earlier) {
-                (None, Some((_, late))) => return Some(disorder(context, adds[0], late, false)),
-                (add, _) => latest = latest.max(add.map(|op| (begin(context, *op), *op))),
+        for (_, ops) in here.iter().filter(|_| !is_unseen) {
+            match ops.iter().copied().find(in_time) {
+                None => return Some(disorder(context, ops[0], earlier?, false)),
+                first => latest = latest.max(first),
             }
         }
-        earlier = earlier.max(latest);
     }
     None
-}
-
-/// Returns the additions of each element that was seen, by start, together with the level of the
-/// element. Empty unless crashed operations have deadlines.
-fn additions_by_level(
-    context: &KeyContext<'_, '_>,
-    elements: &HashMap<&Value, Element, FxBuildHasher>,
-) -> Vec<(u32, Vec<u32>)> {
-    if context.deadlines.is_none() {
-        return Vec::new();
-    }
-    // Keyed by the level and the first addition of the element.
-    let mut adds: BTreeMap<(u32, u32), Vec<u32>> = BTreeMap::new();
-    for (at, op) in context.group.ops().enumerate() {
-        let element = elements.get(op.input()).filter(|_| op.f().as_str() == "add");
-        if let Some(element) = element.filter(|element| element.level != UNSEEN)
-            && op.outcome != EventType::Fail
-        {
-            adds.entry((element.level, element.begins)).or_default().push(at as u32);
-        }
-    }
-    adds.into_iter().map(|((level, _), adds)| (level, adds)).collect()
 }
 
 /// Returns the event at which an operation began.

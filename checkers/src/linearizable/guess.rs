@@ -9,6 +9,7 @@
 
 use super::objects::lock_client;
 use super::report::check;
+use super::variant::crash;
 use super::{ModelKind, Options};
 use crate::history::{EventType, History, OpView, Process};
 use crate::value::Value;
@@ -154,16 +155,11 @@ fn locks(history: &History) -> Vec<ModelKind> {
     if history.initial().as_int().is_some_and(|permits| permits > 0) {
         return vec![ModelKind::Semaphore];
     }
-    let mut crashed: BTreeMap<u64, &crate::history::Event> = BTreeMap::new();
-    for op in history.ops().filter(|op| op.outcome == EventType::Info) {
-        if let (Process::Client(process), Some(end)) = (op.process(), op.complete) {
-            crashed.insert(process, end);
-        }
-    }
+    let crashed: BTreeMap<u64, u32> = history.ops().filter_map(crash).collect();
     let own = |op: OpView<'_>| match op.input() {
         Value::Null => true,
         Value::Int(client) => u64::try_from(*client).is_ok_and(|client| {
-            let went_on = crashed.get(&client).is_some_and(|end| end.index < op.invoke.index);
+            let went_on = crashed.get(&client).is_some_and(|end| *end < op.invoke.index.0);
             op.process() == Process::Client(client) || went_on
         }),
         _ => false,

@@ -5,9 +5,11 @@
 
 use super::{ModelKind, Options, check};
 use crate::evidence::Evidence;
+use crate::final_phase::key_text;
 use crate::history::{Event, EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
+use std::collections::BTreeSet;
 
 /// Returns the operation that fills an object, and its arguments; none if the object starts empty.
 pub(crate) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Value]) {
@@ -27,6 +29,14 @@ pub(crate) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Va
     }
 }
 
+/// Returns whether the initial value is a map that names a key of the history. It is then meant as
+/// a value for each key, and not as the value of every register.
+pub(crate) fn is_initial_by_key(history: &History) -> bool {
+    let Some(map) = history.initial().as_map() else { return false };
+    let names: BTreeSet<String> = map.iter().map(|(name, _)| key_text(name)).collect();
+    history.ops().filter_map(|op| op.key()).any(|key| names.contains(&key_text(key)))
+}
+
 /// Checks a history after the operations that fill its objects; `None` if they start empty.
 pub(super) fn check_filled(
     history: &History,
@@ -37,6 +47,14 @@ pub(super) fn check_filled(
     // Other checkers take a map for the items of each key, so it must not count as one item here.
     if !values.is_empty() && history.initial().as_map().is_some() {
         let why = "linearizability needs the same initial items for all keys, as a list";
+        return Some(CheckerReport::unknown(why.into()));
+    }
+    let is_by_key = match kind {
+        ModelKind::Register => is_initial_by_key(history),
+        _ => kind == ModelKind::MultiRegister && history.initial().as_map().is_some(),
+    };
+    if is_by_key {
+        let why = "linearizability needs the same initial value for all registers";
         return Some(CheckerReport::unknown(why.into()));
     }
     let first = history.ops().next().filter(|_| !values.is_empty())?.invoke;

@@ -8,39 +8,25 @@ use super::variant::Deadlines;
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup, OpView};
 use crate::verdict::Anomaly;
-use std::fmt;
 
-/// How a key was decided. All algorithms are exact.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Algorithm {
-    /// Zones: for registers with unique values.
-    Zones,
-    /// Zones, after repeated values were given distinct names.
-    Renaming,
-    /// Zones in each segment, after the history was cut where the value of the register is
-    /// certain.
-    Segments,
-    /// Levels, in an order that the reads determine: for grow-only sets and counters.
-    Levels,
-    /// Intervals in which items were present: for containers with unique items.
-    Intervals,
-    /// The search over configurations, for those segments that no other algorithm decided.
-    SegmentSearch,
-    /// The search over configurations.
-    Search,
-}
-
-impl fmt::Display for Algorithm {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Algorithm::Zones => "zones",
-            Algorithm::Renaming => "renaming",
-            Algorithm::Segments => "segments",
-            Algorithm::Levels => "levels",
-            Algorithm::Intervals => "intervals",
-            Algorithm::SegmentSearch => "segment search",
-            Algorithm::Search => "search",
-        })
+crate::named_enum! {
+    /// How a key was decided. All algorithms are exact.
+    pub enum Algorithm {
+        /// Zones: for registers with unique values.
+        Zones = "zones",
+        /// Zones, after repeated values were given distinct names.
+        Renaming = "renaming",
+        /// Zones in each segment, after the history was cut where the value of the register is
+        /// certain.
+        Segments = "segments",
+        /// Levels, in an order that the reads determine: for grow-only sets and counters.
+        Levels = "levels",
+        /// Intervals in which items were present: for containers with unique items.
+        Intervals = "intervals",
+        /// The search over configurations, for those segments that no other algorithm decided.
+        SegmentSearch = "segment search",
+        /// The search over configurations.
+        Search = "search",
     }
 }
 

@@ -8,7 +8,7 @@
 
 use super::Outcome;
 use super::key::{KeyContext, KeyReport, decided, undecided};
-use super::objects::{falling_tokens, lock_client, lock_input, owned_lock};
+use super::objects::{falling_tokens, lock_client, lock_input, owned_lock, unclear_tokens};
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
 use crate::model::MutexInput;
@@ -19,19 +19,12 @@ use rustc_hash::FxBuildHasher;
 
 /// Adds to the report on a lock whether its fencing tokens rise, if it returns any.
 pub(crate) fn with_tokens(context: &KeyContext<'_, '_>, report: KeyReport) -> KeyReport {
-    let Some((ops, explanation)) = falling_tokens(&context.group) else { return report };
-    // `SETNX` and `GET_LOCK` return 1 for success and 0 for failure.
-    let acquires = || context.group.ops().filter(|op| op.verb() == "acquire");
-    let numbers = || acquires().filter_map(|op| op.output()?.as_int());
-    let may_be_status = numbers().all(|number| matches!(number, 0 | 1));
-    if report.outcome == Outcome::Violation && !(may_be_status && numbers().any(|n| n == 0)) {
-        return report;
+    let is_violation = report.outcome == Outcome::Violation;
+    if let Some(why) = unclear_tokens(&context.group, is_violation) {
+        return undecided(report.algorithm, Unknown::Input(why));
     }
-    if may_be_status {
-        let why = "acquires return only 0 or 1, which may be a status or a fencing token that does \
-                   not rise; record a status as true or false";
-        return undecided(report.algorithm, Unknown::Input(why.into()));
-    }
+    let falling = falling_tokens(&context.group).filter(|_| !is_violation);
+    let Some((ops, explanation)) = falling else { return report };
     let anomaly = Anomaly { explanation, ..context.anomaly("falling-token", &ops, "") };
     decided(report.algorithm, Some(anomaly))
 }

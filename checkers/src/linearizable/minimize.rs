@@ -213,13 +213,9 @@ impl<'a, 'b> Minimizer<'a, 'b> {
     /// fail on their own.
     fn keep_evidence(&mut self, ops: &[OpIndex]) {
         let groups = clusters(&self.best, self.kind);
-        let named = |op: &OpView<'_>| {
-            let events = [Some(op.invoke), op.complete];
-            events.into_iter().flatten().any(|event| {
-                let index = original_index(event);
-                ops.iter().any(|named| i64::from(named.0) == index)
-            })
-        };
+        let is_named =
+            |event: &Event| ops.iter().any(|at| i64::from(at.0) == original_index(event));
+        let named = |op: &OpView<'_>| is_named(op.invoke) || op.complete.is_some_and(is_named);
         let keep: Vec<Option<u32>> =
             self.best.ops().filter(named).map(|op| groups[op.position]).collect();
         let is_kept =

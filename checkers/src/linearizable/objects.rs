@@ -113,6 +113,21 @@ pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, 
     check_as(context, &OwnedLock, read, |holder| json!(holder))
 }
 
+/// Returns why a lock is undecided, if its verdict depends on whether 0 and 1 are fencing tokens:
+/// `SETNX` and `GET_LOCK` return 1 for success and 0 for failure. `is_violation` is the verdict if
+/// these numbers are ignored.
+pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option<String> {
+    let acquires = || group.ops().filter(|op| op.verb() == "acquire");
+    let numbers = || acquires().filter_map(|op| op.output()?.as_int());
+    let may_be_status = numbers().all(|number| matches!(number, 0 | 1))
+        && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
+    let has_both = || [0, 1].iter().all(|status| numbers().any(|number| number == *status));
+    let matters = || if is_violation { has_both() } else { falling_tokens(group).is_some() };
+    let why = "acquires return only 0 or 1, which may be a status or a fencing token; record a \
+               status as true or false";
+    (may_be_status && matters()).then(|| why.to_owned())
+}
+
 /// Returns two acquires whose fencing tokens, the numbers that they returned, do not rise, with an
 /// explanation: the second began after the first had ended, but its token is not greater.
 pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<([OpView<'a>; 2], String)> {
@@ -133,10 +148,7 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<([OpView<'a>; 2
     let mut ended = ended.into_iter().peekable();
     let mut greatest: Option<(&Value, OpView<'_>)> = None;
     for (token, op) in acquires {
-        let is_before = |(_, other): &(&Value, OpView<'_>)| {
-            other.complete.is_some_and(|event| event.index < op.invoke.index)
-        };
-        while let Some(other) = ended.next_if(is_before) {
+        while let Some(other) = ended.next_if(|(_, other)| other.precedes(&op)) {
             greatest = greatest.filter(|(known, _)| *known >= other.0).or(Some(other));
         }
         if let Some((_, before)) = greatest.filter(|(known, _)| token <= *known) {
@@ -205,7 +217,7 @@ pub(crate) fn set_operation<'a>(
 
 /// Returns the result of an operation that completed with `true`, `[argument, true]`, or the same
 /// with `false`.
-pub(super) fn success(op: &OpView<'_>) -> Option<bool> {
+pub(crate) fn success(op: &OpView<'_>) -> Option<bool> {
     let output = op.output()?;
     match (output, output.as_list()) {
         (_, Some([element, Value::Bool(result)])) if element == op.input() => Some(*result),
@@ -214,9 +226,9 @@ pub(super) fn success(op: &OpView<'_>) -> Option<bool> {
     }
 }
 
-/// Returns the outcome of an operation on a list or a string. An append that returns false failed.
+/// Returns the outcome of an operation on a list or a string. An update that returns false failed.
 pub(crate) fn outcome(op: &OpView<'_>) -> EventType {
-    if op.f().as_str() == "append" && success(op) == Some(false) {
+    if matches!(op.verb(), "append" | "write") && success(op) == Some(false) {
         EventType::Fail
     } else {
         op.outcome

@@ -176,8 +176,8 @@ fn assemble(
     let (mut bad, mut open): (Vec<Option<&Value>>, Vec<String>) = (Vec::new(), Vec::new());
     let mut anomalies: Vec<Anomaly> = Vec::new();
     for (key, report) in keys.iter().zip(reports) {
-        *algorithms.entry(report.algorithm.to_string()).or_default() += 1;
-        let by = decided.entry(report.algorithm.to_string()).or_default();
+        *algorithms.entry(report.algorithm.name().into()).or_default() += 1;
+        let by = decided.entry(report.algorithm.name().into()).or_default();
         if by.len() < NAMED_MAX {
             by.push(shown(*key));
         }

@@ -7,7 +7,7 @@
 //! as possible. If they can meet, every such call has its moment; otherwise the time between them
 //! is as short as it can be. For all other elements, a search over their few calls decides.
 
-use super::by_model::{InputOutput, ModelCalls};
+use super::by_model::ModelCalls;
 use super::call::Call;
 use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use super::objects::set_operation;
@@ -44,8 +44,7 @@ fn used_once(calls: &[ElementCall]) -> Option<bool> {
     // The lower and upper bounds of the two moments.
     let (mut added, mut removed) = ((0, u64::MAX), (0, u64::MAX));
     for call in calls {
-        let said: InputOutput<Membership> = (call.input, call.output);
-        match said {
+        match (call.input, call.output) {
             (Add, Some(Absent | Done)) if add.is_none() => add = Some(call),
             (Remove, Some(Present)) if remove.is_none() => remove = Some(call),
             (_, None) | (Add, Some(Absent | Done)) | (Remove, Some(Present | Done)) => return None,
@@ -71,10 +70,6 @@ fn used_once(calls: &[ElementCall]) -> Option<bool> {
         return Some(fits);
     }
     let found_absent = |call: &&ElementCall| call.output == Some(Absent) && call.input != Add;
-    let absent = calls.iter().filter(found_absent);
-    let mut fine = true;
-    for call in absent {
-        fine &= call.invoke < added.1 || call.complete? > removed.0;
-    }
-    Some(fine)
+    let is_outside = |call: &ElementCall| call.invoke < added.1 || call.complete > Some(removed.0);
+    Some(calls.iter().filter(found_absent).all(is_outside))
 }

@@ -25,15 +25,10 @@ pub(super) fn as_lists(history: &History) -> Option<History> {
     let names: [Name; 3] = ["append", "read", "write"].map(Name::from);
     for group in partition.groups() {
         // Without appends, each string is a single piece.
-        let appends = group.ops().any(|op| op.f().as_str() == "append");
+        let appends = group.ops().any(|op| op.verb() == "append");
         let pieces = if appends { Some(Pieces::of(&group)?) } else { None };
         for op in group.ops() {
-            let name = match op.f().as_str() {
-                "append" => &names[0],
-                "get" | "read" => &names[1],
-                "put" | "write" => &names[2],
-                _ => return None,
-            };
+            let name = names.iter().find(|name| name.as_str() == op.verb())?;
             let split = |value: &Value| match &pieces {
                 Some(pieces) => pieces.split(value),
                 None => text(value).map(|text| Value::from(Vec::from_iter(non_empty(text)))),
@@ -44,6 +39,7 @@ pub(super) fn as_lists(history: &History) -> Option<History> {
                 copy.value = match (name.as_str(), event.kind) {
                     ("append", _) => continue,
                     ("read", EventType::Ok) | ("write", EventType::Invoke) => split(&event.value)?,
+                    ("write", _) if outcome(&op) != op.outcome => Value::Bool(false),
                     _ => Value::Null,
                 };
             }
@@ -59,10 +55,10 @@ impl<'a> Pieces<'a> {
     fn of(group: &KeyGroup<'a>) -> Option<Pieces<'a>> {
         let mut pieces = BTreeSet::new();
         for op in group.ops() {
-            if matches!(op.f().as_str(), "append" | "put" | "write") {
+            if matches!(op.verb(), "append" | "write") {
                 let piece = text(op.input())?;
                 let nothing = piece.is_empty();
-                if nothing && op.f().as_str() == "append" {
+                if nothing && op.verb() == "append" {
                     return None;
                 }
                 pieces.extend((!nothing).then_some(piece));
@@ -103,9 +99,9 @@ fn text(value: &Value) -> Option<&str> {
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendString>>, Unknown> {
         let owned = |value| text(value).map(str::to_owned);
-        Ok(match (op.f().as_str(), outcome(op)) {
-            (_, EventType::Fail) | ("get" | "read", EventType::Info | EventType::Invoke) => None,
-            ("get" | "read", EventType::Ok) => {
+        Ok(match (op.verb(), outcome(op)) {
+            (_, EventType::Fail) | ("read", EventType::Info | EventType::Invoke) => None,
+            ("read", EventType::Ok) => {
                 let seen = op.output().and_then(owned);
                 let seen = seen.ok_or_else(|| malformed_output(op, "a string"))?;
                 Some((StringInput::Get, Some(Some(seen))))
@@ -114,7 +110,7 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
                 let piece = owned(op.input()).ok_or_else(|| malformed_input(op, "a string"))?;
                 Some((StringInput::Append(piece), Some(None)))
             }
-            ("put" | "write", _) => {
+            ("write", _) => {
                 let text = owned(op.input()).ok_or_else(|| malformed_input(op, "a string"))?;
                 Some((StringInput::Put(text), Some(None)))
             }

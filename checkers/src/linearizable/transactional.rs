@@ -9,10 +9,11 @@ use super::by_model::{ModelCalls, unsupported};
 use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use super::options::Unknown;
 use super::values::ValueGroups;
+use crate::final_phase::key_text;
 use crate::history::{EventType, OpView};
 use crate::model::{Access, Registers};
 use crate::value::Value;
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
 type Model = Registers<Value, Value>;
@@ -22,11 +23,7 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     let (groups, initial) = groups(context)?;
     let model = Model::of(initial);
     let state = |registers: &BTreeMap<Value, Value>| {
-        let fields = registers.iter().map(|(key, value)| {
-            let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
-            (key, Json::from(value))
-        });
-        Json::Object(fields.collect::<Map<_, _>>())
+        Json::Object(registers.iter().map(|(key, value)| (key_text(key), value.into())).collect())
     };
     let reports = groups.iter().map(|calls| calls.search(context, &model, state));
     Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Search, None)))

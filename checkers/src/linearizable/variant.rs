@@ -125,7 +125,7 @@ impl Deadlines {
 }
 
 /// Returns the process and the event, if the operation completed with `info`.
-fn crash(op: OpView<'_>) -> Option<(u64, u32)> {
+pub(super) fn crash(op: OpView<'_>) -> Option<(u64, u32)> {
     let Process::Client(process) = op.process() else { return None };
     Some((process, op.complete.filter(|_| op.outcome == EventType::Info)?.index.0))
 }

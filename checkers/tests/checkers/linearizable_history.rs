@@ -330,6 +330,14 @@ fn initial_values_and_unusual_results_count() {
         - null Unknown 0 lock null 1; 0 unlock null 1; 1 lock null 1
         - null Unknown 0 lock null 1; 1 lock null 0
         - null nonlinearizable 0 lock null 1; 1 lock null 1
+        - null Unknown 2 lock null 0; 3 lock null 1
+        - null True 0 write [1] false; 0 append 2 2; 0 read null [2]
+        - null True 0 put "a" false; 0 append "b" "b"; 0 get null "b"
+        - null True 0 put [] []; 0 get null []
+        - null True 0 w "a" "a"; 0 w "" ""; 0 r null ""
+        register {"a":1} Unknown 0 read a/null a/1
+        register {"b":1} True 0 read a/null a/{"b":1}
+        multi-register {"a":1} Unknown 0 txn [["r","a",null]] [["r","a",1]]
         - null True 0 add 5 5; 0 add 3 8; 0 add 3 11
         - null Unknown 0 add 5 5; 0 add 3 8; 0 add 3 8
         - null True 0 add 5 1; 0 add 5 0

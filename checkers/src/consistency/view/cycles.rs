@@ -13,8 +13,8 @@ use crate::transactions::registers::Node;
 
 /// Returns a cycle among the demands of a view.
 pub(super) fn among(view: &View<'_, '_, '_>) -> Option<Contradiction> {
-    let mut entries: Vec<(usize, Node)> = Vec::with_capacity(2 * view.derived.demands.len());
-    for demand in &view.derived.demands {
+    let mut entries: Vec<(usize, Node)> = Vec::with_capacity(2 * view.demands.len());
+    for demand in &view.demands {
         let (from, to) = (view.entry(demand.from), view.entry(demand.to));
         if from == to {
             entries.extend([(from, demand.from), (to, demand.to)]);

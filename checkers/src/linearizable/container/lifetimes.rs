@@ -160,31 +160,17 @@ fn lifetime(
     let call = |index: u32| &container.calls[index as usize];
     let took = (take != NONE).then_some(take);
     let saw = || peeks.iter().map(|(_, peek)| *peek);
-    let Some(first) = saw().chain(took).min_by_key(|got| call(*got).complete) else {
+    let first = saw().chain(took).min_by_key(|got| call(*got).complete);
+    match first {
         // Nobody saw the item, so it matters only if it was certainly added.
-        if add == NONE || call(add).complete == OPEN {
-            return Ok(None);
+        None if add == NONE || call(add).complete == OPEN => return Ok(None),
+        Some(got) if add == NONE => return Err(Contradiction::Phantom(got)),
+        Some(got) if call(got).complete < call(add).invoke => {
+            return Err(Contradiction::Early { got, add });
         }
-        return Ok(Some(Lifetime {
-            item,
-            add,
-            take,
-            add_after: call(add).invoke,
-            add_before: call(add).complete,
-            take_after: container.ranks,
-            seen_after: 0,
-            take_before: OPEN,
-            next_before: OPEN,
-            found: (NONE, NONE),
-        }));
-    };
-    if add == NONE {
-        return Err(Contradiction::Phantom(first));
+        _ => {}
     }
-    let (add_after, next_before) = (call(add).invoke, call(first).complete);
-    if next_before < add_after {
-        return Err(Contradiction::Early { got: first, add });
-    }
+    let (add_after, next_before) = (call(add).invoke, first.map_or(OPEN, |got| call(got).complete));
     let last = saw().max_by_key(|peek| call(*peek).invoke);
     let seen_after = last.map_or(0, |peek| call(peek).invoke);
     let (take_after, take_before) =
@@ -192,6 +178,7 @@ fn lifetime(
     if let Some(peek) = last.filter(|_| take_before < seen_after) {
         return Err(Contradiction::Gone { peek, take });
     }
+    let found_last = took.filter(|take| call(*take).invoke >= seen_after).or(last);
     Ok(Some(Lifetime {
         item,
         add,
@@ -202,10 +189,7 @@ fn lifetime(
         seen_after,
         take_before,
         next_before,
-        found: (
-            first,
-            took.filter(|take| call(*take).invoke >= seen_after).or(last).unwrap_or(first),
-        ),
+        found: (first.unwrap_or(NONE), found_last.unwrap_or(NONE)),
     }))
 }
 

@@ -18,7 +18,7 @@
 //! segments, which is 10 to 100 times faster.
 
 use super::calls::{Action, OPEN, RegisterCall, RegisterCalls, ValueId};
-use super::versions::{installs, observes};
+use super::versions::{installs, leaves, observes};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
@@ -54,10 +54,11 @@ pub(super) fn cut(register: &RegisterCalls<'_>) -> Vec<Segment> {
     let mut cuts: Vec<usize> = (0..stretches.len())
         .filter(|at| at + 1 < stretches.len() && stretches[*at].pivot.is_some())
         .collect();
+    let first = Segment { start: super::INITIAL, pivot: None, calls: Vec::new() };
     let Some(home) = crashed_homes(calls, &crashed, &stretches, &mut cuts) else {
-        return vec![whole(calls)];
+        return vec![Segment { calls: (0..calls.len() as u32).collect(), ..first }];
     };
-    let mut segments = vec![Segment { start: super::INITIAL, pivot: None, calls: Vec::new() }];
+    let mut segments = vec![first];
     for cut in &cuts {
         let pivot = stretches[*cut].pivot;
         let start = pivot.and_then(|index| leaves(calls[index as usize].action));
@@ -78,16 +79,6 @@ pub(super) fn cut(register: &RegisterCalls<'_>) -> Vec<Segment> {
         segments[at].calls.push(index);
     }
     segments
-}
-
-fn whole(calls: &[RegisterCall]) -> Segment {
-    let calls = (0..calls.len() as u32).collect();
-    Segment { start: super::INITIAL, pivot: None, calls }
-}
-
-/// Returns the value after a call that completed.
-fn leaves(action: Action) -> Option<ValueId> {
-    installs(action).or(observes(action))
 }
 
 /// Returns whether a call was refused without reporting the value that it found.

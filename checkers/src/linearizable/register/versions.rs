@@ -95,12 +95,8 @@ struct Renaming<'a, 'b> {
 impl<'a, 'b> Renaming<'a, 'b> {
     fn new(register: &'b RegisterCalls<'a>) -> Renaming<'a, 'b> {
         let mut versions: Vec<Vec<Version>> = vec![Vec::new(); register.values.len()];
-        versions[INITIAL as usize].push(Version {
-            call: NONE,
-            invoke: 0,
-            end: 0,
-            took_effect: true,
-        });
+        let initial = Version { call: NONE, invoke: 0, end: 0, took_effect: true };
+        versions[INITIAL as usize].push(initial);
         let certain_calls = CertainCalls::new(&register.calls);
         let mut observers = Vec::new();
         let mut place = vec![0; register.calls.len()];
@@ -147,9 +143,8 @@ impl<'a, 'b> Renaming<'a, 'b> {
         let of_value = |list: &Vec<Version>| {
             let mut known = Latest { place: NONE, end: 0, other_end: 0 };
             let with = |(at, version): (usize, &Version)| {
-                if known.place == NONE || version.end >= known.end {
-                    let other_end = if known.place == NONE { 0 } else { known.end };
-                    known = Latest { place: at as u32, end: version.end, other_end };
+                if version.end >= known.end {
+                    known = Latest { place: at as u32, end: version.end, other_end: known.end };
                 } else {
                     known.other_end = known.other_end.max(version.end);
                 }
@@ -269,6 +264,11 @@ pub(super) fn observes(action: Action) -> Option<ValueId> {
     }
 }
 
+/// Returns the value after a call that completed.
+pub(super) fn leaves(action: Action) -> Option<ValueId> {
+    installs(action).or(observes(action))
+}
+
 /// For the calls that certainly happened, sorted by end: the latest start of an installation, and
 /// the latest starts of reads of two different values, among this call and all before it.
 struct CertainCalls {
@@ -278,13 +278,11 @@ struct CertainCalls {
 
 impl CertainCalls {
     fn new(calls: &[RegisterCall]) -> CertainCalls {
-        let mut ended: Vec<u32> = (0..calls.len() as u32)
-            .filter(|index| {
-                let call = &calls[*index as usize];
-                let says = installs(call.action).or(observes(call.action)).is_some();
-                says && call.complete != OPEN
-            })
-            .collect();
+        let is_certain = |index: &u32| {
+            let call = &calls[*index as usize];
+            call.complete != OPEN && leaves(call.action).is_some()
+        };
+        let mut ended: Vec<u32> = (0..calls.len() as u32).filter(is_certain).collect();
         ended.sort_unstable_by_key(|index| calls[*index as usize].complete);
         let mut known = [NEVER; 3];
         let bounds = ended.iter().map(|index| {

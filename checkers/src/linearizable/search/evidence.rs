@@ -4,6 +4,7 @@ use super::timeline::EventKind;
 use super::{ReachedConfig, Search};
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
+use std::iter::successors;
 
 /// The reason why there is no linearization: the first completion that no configuration survives.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,13 +121,9 @@ impl Trail {
         (self.nodes.capacity() + self.trunk.capacity()) * size_of::<Node>()
     }
 
-    fn path(&self, mut node: u32) -> Vec<Node> {
-        let mut path = Vec::new();
-        while node != Trail::START {
-            let step = self.nodes[node as usize];
-            path.push(step);
-            node = step.parent;
-        }
+    fn path(&self, node: u32) -> Vec<Node> {
+        let get = |node: u32| self.nodes.get(node as usize).copied();
+        let mut path: Vec<Node> = successors(get(node), |step| get(step.parent)).collect();
         path.reverse();
         path
     }
@@ -155,13 +152,8 @@ impl<const N: usize> Search<'_, '_, N> {
 
     fn alternative(&mut self, reached: &ReachedConfig<N>) -> Alternative<u32> {
         let config = reached.config;
-        let mut open: Vec<u32> = self
-            .slots
-            .all
-            .minus(&config.done)
-            .iter()
-            .map(|slot| self.slots.call_in(slot))
-            .collect();
+        let waiting = self.slots.all.minus(&config.done);
+        let mut open: Vec<u32> = waiting.iter().map(|slot| self.slots.call_in(slot)).collect();
         for at in 0..self.slots.crashed.len() {
             let taken = self.used.count(config.used, at as u32) as usize;
             open.extend(self.slots.crashed[at].get(taken));

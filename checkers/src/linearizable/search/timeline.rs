@@ -45,6 +45,7 @@ impl Timeline {
         let mut effects: Vec<Effect> = Vec::new();
         let mut crashed: Vec<(u32, &M::Input)> = Vec::new();
         let mut class_of = Vec::with_capacity(calls.len());
+        let mut last: Vec<Option<u64>> = Vec::with_capacity(calls.len());
         let mut ends: Vec<(u64, EventKind, u32)> = Vec::with_capacity(calls.len() * 2);
         for (index, call) in calls.iter().enumerate() {
             let index = index as u32;
@@ -58,18 +59,12 @@ impl Timeline {
                 class
             });
             class_of.push(class);
-            match call.complete {
-                // It observed nothing and changes nothing.
-                None if effects[class as usize] == Effect::Observes => {}
-                None => {
-                    ends.push((call.invoke, EventKind::Invoke, index));
-                    let deadline = deadlines.get(index as usize).copied().flatten();
-                    ends.extend(deadline.map(|last| (last, EventKind::Expire, index)));
-                }
-                Some(complete) => {
-                    ends.push((call.invoke, EventKind::Invoke, index));
-                    ends.push((complete, EventKind::Return, index));
-                }
+            last.push(call.complete.or(deadlines.get(index as usize).copied().flatten()));
+            // A crashed observer observed nothing and changes nothing.
+            if !call.is_crashed() || effects[class as usize] != Effect::Observes {
+                let end = if call.is_crashed() { EventKind::Expire } else { EventKind::Return };
+                ends.push((call.invoke, EventKind::Invoke, index));
+                ends.extend(last[index as usize].map(|at| (at, end, index)));
             }
         }
         let mut replacements = vec![None; effects.len()];
@@ -81,11 +76,6 @@ impl Timeline {
         ends.sort_unstable_by_key(|(position, end, index)| (*position, *end as u8, *index));
         let events: Vec<(EventKind, u32)> =
             ends.into_iter().map(|(_, end, call)| (end, call)).collect();
-        let last: Vec<Option<u64>> = calls
-            .iter()
-            .enumerate()
-            .map(|(index, call)| call.complete.or(deadlines.get(index).copied().flatten()))
-            .collect();
         let most_open = most_open(&events, &last);
         Timeline { events, class_of, effects, replacements, last, most_open }
     }
