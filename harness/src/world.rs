@@ -31,7 +31,7 @@ use crate::terminal::interrupt::{self, AtExit};
 use crate::usage::usage_error;
 use anyhow::Result;
 use external::deployment::Deployment;
-use processes::Processes;
+use processes::{Processes, StartError};
 use quorate_checkers::history::Nanos;
 use quorate_checkers::value::Value;
 use quorate_targets::api::{Outcome, Request};
@@ -188,8 +188,11 @@ pub fn open(
             let (file, options) = (*file.clone(), options.clone());
             let deployment = match file.site.clone() {
                 None => Deployment::new(file, options, &plan.members(), folder, plan.seed)?,
-                Some(site) => Deployment::remote(&site, file, options, plan, folder)
-                    .map_err(|error| usage_error(format!("{error:#}")))?,
+                Some(site) => {
+                    Deployment::remote(&site, file, options, plan, folder).map_err(|it| {
+                        if it.is::<StartError>() { it } else { usage_error(format!("{it:#}")) }
+                    })?
+                }
             };
             Box::new(target_file::open(&deployment, plan, workload)?)
         }

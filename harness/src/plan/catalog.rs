@@ -127,7 +127,8 @@ pub fn remote(argument: &str, remote: &Remote, workload: Option<&str>) -> Result
     };
     let nodes = world::remote::size(&remote.site).map_err(|why| usage_error(format!("{why:#}")))?;
     let nodes = cluster_size(argument, Some(nodes.try_into().unwrap_or(u16::MAX)), 1)?;
-    target.file.move_to(remote.site.clone(), nodes);
+    let unfit = |why| usage_error(format!("{argument}: cannot use this target: {why}"));
+    target.file.move_to(remote.site.clone(), nodes).map_err(unfit)?;
     let remote = Some(Remote { site: remote.site.clone(), description });
     Ok(ExternalTarget { argument: argument.to_owned(), remote, ..*target })
 }

@@ -2,10 +2,10 @@
 //! or in the pods of a `StatefulSet`. The user guide is `docs/clusters.md`.
 //!
 //! An [`agent`] runs beside each node. It is this binary, and speaks JSON lines (`protocol`) on
-//! stdin and stdout, so any program that can start a process elsewhere is a way in: `ssh`, `compose`
-//! and `kubernetes` contain the commands, and nothing else knows them. The [`Fleet`] of a run has a
-//! `connection` to each agent. Clients stay in the harness, which times all operations with one
-//! clock, and reach their nodes through a `tunnel` in the same connection.
+//! stdin and stdout, so any program that can start a process elsewhere is a way in: `ssh`,
+//! `compose` and `kubernetes` contain the commands, and nothing else knows them. The [`Fleet`] of a
+//! run has a `connection` to each agent. Clients stay in the harness, which times all operations
+//! with one clock, and reach their nodes through a `tunnel` in the same connection.
 //!
 //! On other people's machines, a fault can silently do nothing. So `faults` checks each change of
 //! the network with datagrams, and a run ends as "unknown" if it cannot prove a fault.

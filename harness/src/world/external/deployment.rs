@@ -138,12 +138,11 @@ impl Inner {
     /// Arranges for `cleanup` to run at the end.
     fn finish(mut self) -> Result<Deployment> {
         let first = self.members[0];
-        match (&self.file.cleanup, self.hosts()) {
-            (Some(it), Some(fleet)) => {
-                fleet.at_exit(first, self.render_on_host(first, it), self.shell)?
+        if let Some(template) = &self.file.cleanup {
+            match self.hosts() {
+                Some(it) => it.at_exit(first, &self.render_on_host(first, template), self.shell)?,
+                None => self.scratch.set_cleanup(&self.render(first, template))?,
             }
-            (Some(template), None) => self.scratch.set_cleanup(&self.render(first, template))?,
-            (None, _) => {}
         }
         Ok(Deployment(Arc::new(self)))
     }
@@ -342,9 +341,11 @@ impl Deployment {
         self.0.has_stale_clients.store(true, Ordering::Relaxed);
     }
 
-    /// Returns whether that has happened. The others may then have useless connections, too.
+    /// Returns whether that has happened. The others may then have useless connections, too. After
+    /// the faults, so may all clients of containers, whose addresses change when they restart.
     pub(super) fn has_stale_clients(&self) -> bool {
-        self.0.has_stale_clients.load(Ordering::Relaxed)
+        let has_containers = self.0.file.site.as_ref().is_some_and(Site::has_containers);
+        self.0.has_stale_clients.load(Ordering::Relaxed) || (has_containers && self.is_healed())
     }
 
     fn commands(&self, node: NodeId) -> Commands {
@@ -423,7 +424,8 @@ impl Deployment {
         let log = logs::append(&path).map_err(failed)?;
         log.set_len(0).map_err(failed)?;
         let status = if let Some(fleet) = self.0.hosts() {
-            fleet.run(node, self.0.render_on_host(node, template), self.0.shell, log).await?
+            let script = self.0.render_on_host(node, template);
+            fleet.run(node, &script, flags, self.0.shell, log).await?
         } else {
             let mut command = self.command(node, template, flags).map_err(failed)?;
             command.stdout(log.try_clone().map_err(failed)?).stderr(log);
@@ -534,7 +536,7 @@ impl Deployment {
         match (self.fleet(), self.commands(node).start) {
             (Some(fleet), None) => fleet.adopt(node, incarnation > 1).await,
             (Some(fleet), Some(it)) => {
-                fleet.start(node, self.0.render_on_host(node, &it), self.0.shell)
+                fleet.start(node, &self.0.render_on_host(node, &it), self.0.shell)
             }
             (None, start) => {
                 let command = self.command(node, &start.unwrap_or_default(), &["--namespace"]);
@@ -549,9 +551,11 @@ impl Deployment {
     /// listens on all addresses.
     async fn expect_free_port(&self, node: NodeId) -> Result<(), ClusterError> {
         let Some(address) = self.client_address(node) else { return Ok(()) };
-        if !accepts(address).await {
-            return Ok(());
-        }
+        let taken = match self.fleet() {
+            Some(fleet) => fleet.listener(node, address).await,
+            None => accepts(address).await.then_some(address),
+        };
+        let Some(address) = taken else { return Ok(()) };
         let port = address.port();
         let why = format!(
             "port {port} is taken: another program answers at {address}, probably because it \

@@ -6,7 +6,7 @@
 use crate::checking;
 use crate::plan::remote::Site;
 use crate::world::external::template::{self, Place, Scope};
-use crate::world::external::{schemes, sql};
+use crate::world::external::{addresses, schemes, sql};
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry;
 use std::collections::BTreeMap;
@@ -153,15 +153,26 @@ impl TargetFile {
     }
 
     /// Makes the file describe the nodes at a site. If their engine starts them, the commands that
-    /// would start them here no longer apply.
-    pub fn move_to(&mut self, site: Site, nodes: u16) {
+    /// would start them here no longer apply. Fails if the file does not fit the site.
+    pub fn move_to(&mut self, site: Site, nodes: u16) -> Result<(), &'static str> {
         if site.has_containers() && self.starts_nodes() {
             for commands in self.own.values_mut().chain([&mut self.commands]) {
                 (commands.setup, commands.start, commands.ready) = (None, None, None);
             }
             (self.bootstrap, self.cleanup) = (None, None);
         }
+        if self.starts_nodes() && self.nodes == 1 && nodes > 1 {
+            return Err("it starts a single server; name one host, or set `nodes` in the file");
+        }
+        for commands in self.own.values_mut().chain([&mut self.commands]) {
+            commands.client = commands.client.as_deref().map(addresses::with_ports);
+        }
+        let all = |node| self.node_commands(node) + &self.commands(node).client.unwrap_or_default();
+        if site.has_containers() && (1..=nodes).any(|node| all(node).contains("{data}")) {
+            return Err("its commands run on this machine, where containers have no {data}");
+        }
         (self.site, self.nodes) = (Some(site), nodes);
+        Ok(())
     }
 
     /// Returns whether Quorate starts the nodes of the database.

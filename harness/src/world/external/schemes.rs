@@ -12,6 +12,8 @@ pub struct Scheme {
     pub name: &'static str,
     /// Alternative schemes.
     also: &'static [&'static str],
+    /// The port of URLs that have none.
+    pub port: u16,
     /// The servers that it supports, in one line.
     pub about: &'static str,
     /// Returns whether it supports a workload.
@@ -46,6 +48,7 @@ pub const SCHEMES: [Scheme; 7] = [
     Scheme {
         name: http::SCHEME,
         also: &[],
+        port: 80,
         about: "any server that implements the HTTP API in docs/targets.md",
         runs: |entry| ["kv", "txn"].contains(&entry.api),
         options: None,
@@ -53,6 +56,7 @@ pub const SCHEMES: [Scheme; 7] = [
     Scheme {
         name: etcd::SCHEME,
         also: &[],
+        port: 2379,
         about: "etcd, through its JSON gateway",
         runs: |entry| etcd::WORKLOADS.contains(&entry.name),
         options: Some(etcd::OPTIONS),
@@ -60,6 +64,7 @@ pub const SCHEMES: [Scheme; 7] = [
     Scheme {
         name: REDIS,
         also: &[],
+        port: 6379,
         about: "Redis or Valkey",
         runs: |entry| REDIS_WORKLOADS.contains(&entry.name),
         options: Some(&[
@@ -73,6 +78,7 @@ pub const SCHEMES: [Scheme; 7] = [
     Scheme {
         name: NATS,
         also: &[],
+        port: 4222,
         about: "NATS with JetStream",
         runs: |entry| ["queue", "log"].contains(&entry.name),
         options: Some(&[("replicas", "the number of servers that store each message, 1 to 5")]),
@@ -80,6 +86,7 @@ pub const SCHEMES: [Scheme; 7] = [
     Scheme {
         name: RABBITMQ,
         also: &[],
+        port: 5672,
         about: "RabbitMQ",
         runs: |entry| entry.name == "queue",
         options: Some(&[("type", "quorum (default): queues are replicated with Raft; or classic")]),
@@ -87,6 +94,7 @@ pub const SCHEMES: [Scheme; 7] = [
     Scheme {
         name: sql::POSTGRES,
         also: &["postgresql://"],
+        port: 5432,
         about: "PostgreSQL",
         runs: |entry| sql::WORKLOADS.contains(&entry.name),
         options: Some(sql::OPTIONS),
@@ -94,6 +102,7 @@ pub const SCHEMES: [Scheme; 7] = [
     Scheme {
         name: sql::MYSQL,
         also: &["mariadb://"],
+        port: 3306,
         about: "MySQL or MariaDB",
         runs: |entry| sql::WORKLOADS.contains(&entry.name),
         options: Some(sql::OPTIONS),

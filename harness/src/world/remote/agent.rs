@@ -1,33 +1,37 @@
 //! `quorate agent`: runs beside a node on another machine or in another container. It starts the
 //! node's commands, applies faults, and carries the connections of clients.
 //!
-//! It undoes everything when its stdin closes, when it receives a signal, and when the harness falls
-//! silent. Even SIGKILL leaves next to nothing: the kernel then ends its commands, and removes the
-//! devices of [`links`] and the disk. Only a wrong [`clock`] stays, until the next agent starts.
+//! It undoes everything when its stdin closes, when it receives a signal, and when the harness
+//! falls silent. Even SIGKILL leaves next to nothing: the kernel then ends its commands, and
+//! removes the devices of [`links`] and the disk. Only a wrong [`clock`] stays, until the next
+//! agent starts.
 
 mod clock;
 mod links;
 
-use super::protocol::{self, Bytes, Facts, Reply, Request, SILENCE_MAX, pump};
+use super::protocol::{self, Bytes, Facts, HEARTBEAT, Reply, Request, pump};
 use crate::terminal::interrupt;
 use crate::world::cluster::tree;
 use crate::world::external::power::{self, Disk};
-use crate::world::external::shell::Shell;
+use crate::world::external::shell::{Shell, nobody};
 use crate::world::external::supervise::Supervised;
 use anyhow::{Context, Result, bail};
 use clock::MachineClock;
+use futures_util::future::join_all;
 use links::Links;
 use nix::sys::signal::Signal;
-use nix::unistd::Pid;
+use nix::unistd::{Pid, geteuid};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::fs::Permissions;
 use std::io::{self, Write};
 use std::net::Ipv4Addr;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{ExitCode, Stdio};
 use std::rc::Rc;
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -35,6 +39,11 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::{JoinHandle, LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 
+/// An agent that hears nothing for this long undoes everything and exits. It would not see the end
+/// of its input if the machine of the harness were gone.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// How long the output of a command may take to end. A daemon that it has started keeps it open.
+const OUTPUT_MAX: Duration = Duration::from_millis(500);
 /// The time limit of each step of the cleanup.
 const CLEANUP_MAX: Duration = Duration::from_secs(20);
 
@@ -42,8 +51,8 @@ const CLEANUP_MAX: Duration = Duration::from_secs(20);
 #[derive(clap::Args, Debug)]
 pub struct Args {
     /// The value of the variable of the same name, which has the address of the node
-    #[arg(long, value_name = "TEXT", default_value = "")]
-    ssh_connection: String,
+    #[arg(long, value_name = "TEXT")]
+    ssh_connection: Option<String>,
     /// The address of the node [default: the one that SSH used, or else all]
     #[arg(long, value_name = "IP")]
     address: Option<Ipv4Addr>,
@@ -84,13 +93,18 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 impl Agent {
     fn new(args: &Args) -> Result<Agent> {
         let links = Links::new()?;
-        let ssh = |field: usize| args.ssh_connection.split(' ').nth(field)?.parse().ok();
+        let ssh = |field: usize| args.ssh_connection.as_ref()?.split(' ').nth(field)?.parse().ok();
         let address = args.address.or(ssh(2).filter(|ip: &Ipv4Addr| !ip.is_loopback()));
         let data = std::env::current_dir()?.join("data");
         let disk = args.disk.then(|| Disk::new(&data)).transpose()?;
         // Nothing runs here unless the agent came through SSH.
-        if !args.ssh_connection.is_empty() {
+        if args.ssh_connection.is_some() {
             Shell { unprivileged: true }.create_folder(&data)?;
+            if geteuid().is_root() {
+                // Many databases call `access(2)`, which ignores the capability of `nobody`.
+                chown(".", None, Some(nobody().1.as_raw()))?;
+                std::fs::set_permissions(".", Permissions::from_mode(0o750))?;
+            }
         }
         let facts = Facts {
             addresses: links::addresses(address)?,
@@ -100,8 +114,14 @@ impl Agent {
             data: data.display().to_string(),
         };
         // A thread of its own, so that a harness that does not read cannot delay the cleanup.
-        let (output, lines) = std::sync::mpsc::channel::<Vec<u8>>();
-        std::thread::spawn(move || lines.iter().try_for_each(|line| io::stdout().write_all(&line)));
+        let (output, lines) = std::sync::mpsc::channel();
+        let next = move || match lines.recv_timeout(HEARTBEAT) {
+            Err(RecvTimeoutError::Timeout) => Some(b"\n".to_vec()),
+            line => line.ok(),
+        };
+        std::thread::spawn(move || {
+            std::iter::from_fn(next).try_for_each(|line| io::stdout().write_all(&line))
+        });
         let (commands, at_exit) = Default::default();
         Ok(Agent { facts, links, clock: MachineClock::new()?, disk, commands, at_exit, output })
     }
@@ -206,10 +226,14 @@ impl Agent {
         };
         self.commands.borrow_mut().insert(call, Pid::from_raw(pid.cast_signed()));
         let _running = scopeguard::guard((), |()| _ = self.commands.borrow_mut().remove(&call));
-        let out = pump(out, |bytes| self.print(&(call, Reply::Output(bytes))));
-        let errors = pump(errors, |bytes| self.print(&(call, Reply::ErrorOutput(bytes))));
-        let (_, _, status) = tokio::join!(out, errors, process.0.wait());
-        let status = status?;
+        let send = |reply: fn(Bytes) -> Reply| {
+            let output = self.output.clone();
+            move |bytes: Bytes| drop(output.send(protocol::line(&(call, reply(bytes)))))
+        };
+        let out = spawn_local(pump(out, send(Reply::Output)));
+        let errors = spawn_local(pump(errors, send(Reply::ErrorOutput)));
+        let status = process.0.wait().await?;
+        let _ = timeout(OUTPUT_MAX, join_all([out, errors])).await;
         Ok(status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(1) as u64)
     }
 

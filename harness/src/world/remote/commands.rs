@@ -56,10 +56,11 @@ pub(super) fn bootstrap(arguments: &str) -> Result<String> {
     Ok(format!(
         "set -e; sudo=; [ $(id -u) = 0 ] || {{ sudo -n true 2>/dev/null && sudo=\"sudo -n\"; }} || true; \
          folder=$(mktemp -d \"${{TMPDIR:-/var/tmp}}/quorate.XXXXXX\"); \
-         trap \"cd /; $sudo rm -rf $folder\" EXIT; trap exit HUP PIPE TERM; cd $folder; agent=quorate; \
+         remove() {{ cd /; $sudo rm -rf \"$folder\"; }}; trap remove EXIT; trap exit HUP PIPE TERM; \
+         cd \"$folder\"; echo; \
          if [ \"$(quorate --version 2>/dev/null)\" = \"quorate {version}\" ]; then agent=$(command -v quorate); \
-         else echo; echo {UPLOAD}; agent=./.quorate; head -c {size} >$agent; chmod +x $agent; fi; \
-         $sudo $agent agent {arguments}"
+         else echo {UPLOAD}; agent=./.quorate; head -c {size} >$agent; chmod +x $agent; fi; \
+         $sudo \"$agent\" agent {arguments}"
     ))
 }
 

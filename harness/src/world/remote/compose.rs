@@ -3,8 +3,8 @@
 //! The agent runs in a container of its own that shares the network of the node. Its image is made
 //! on the spot from the binary and its libraries, so nothing is downloaded.
 //!
-//! A project that had no containers is taken down afterwards, but its named volumes are kept. In any
-//! other project, all nodes are left running.
+//! A project that had no containers is taken down afterwards, but its named volumes are kept. In
+//! any other project, all nodes are left running.
 
 use super::commands::{Access, AtEnd, Container, ENGINE_FAILED, agent_binary, output};
 use crate::plan::command::quote;

@@ -1,7 +1,7 @@
 //! The harness's end of the connection to one agent.
 
 use super::commands::{self, Access, UPLOAD};
-use super::protocol::{self, Facts, Reply, Request};
+use super::protocol::{self, Facts, HEARTBEAT, Reply, Request};
 use crate::sync::locked;
 use crate::world::cluster::logs;
 use anyhow::{Context, Result, bail};
@@ -18,8 +18,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// The maximum pause between two lines to an agent.
-const HEARTBEAT: Duration = Duration::from_secs(2);
+/// An agent that is silent for this long is lost. Clients cannot reach its node meanwhile, so this
+/// must be shorter than the time that a database gets to recover.
+const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// How long an agent may take to start. This includes the upload of its binary.
 const START_MAX: Duration = Duration::from_mins(5);
 /// How long an agent may take to carry out a fault, or to clean up.
@@ -47,7 +48,7 @@ impl Connection {
     pub(super) async fn open(access: &Access, log: &Path) -> Result<Connection> {
         let mut command = Command::from(commands::shell(&access.agent));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(logs::append(log)?);
-        let mut process = command.spawn().context("cannot start a shell")?;
+        let mut process = command.kill_on_drop(true).spawn().context("cannot start a shell")?;
         let (mut stdin, stdout) =
             process.stdin.take().zip(process.stdout.take()).context("pipe")?;
         let mut lines = BufReader::new(stdout).lines();
@@ -64,7 +65,7 @@ impl Connection {
         let calls: Calls = Arc::new(Mutex::new(Some(BTreeMap::new())));
         let ((ended, has_ended), waiting) = (watch::channel(false), Arc::clone(&calls));
         tokio::spawn(async move {
-            while let Ok(Some(line)) = lines.next_line().await {
+            while let Ok(Ok(Some(line))) = timeout(SILENCE_MAX, lines.next_line()).await {
                 let Ok((call, reply)) = serde_json::from_str::<(u64, Reply)>(&line) else {
                     continue;
                 };
@@ -72,7 +73,8 @@ impl Connection {
                 let _ = locked(&waiting).as_ref().and_then(|all| all.get(&call)?.send(reply).ok());
             }
             *locked(&waiting) = None;
-            let _ = process.wait().await;
+            // Its last words may still be on their way. After that, it is killed.
+            let _ = timeout(HEARTBEAT, process.wait()).await;
             ended.send_replace(true);
         });
         let (name, log) = (access.name.clone(), log.to_owned());

@@ -1,9 +1,9 @@
 //! Faults of the network and the clocks in a cluster that runs elsewhere, and their proofs.
 //!
 //! A fault can do nothing there without an error: a restarted container has another address, and a
-//! firewall or a routing rule may come first. So after each change all agents send datagrams to each
-//! other, and exactly those on the links that are not cut must arrive. Before the load, and again
-//! after a restart, each link is cut once for this.
+//! firewall or a routing rule may come first. So after each change all agents send datagrams to
+//! each other, and exactly those on the links that are not cut must arrive. Before the load, and
+//! again after a restart, each link is cut once for this.
 
 use super::connection::Connection;
 use super::fleet::Fleet;

@@ -1,14 +1,18 @@
-//! The nodes of a cluster that runs elsewhere, each with its agent: runs their commands, and starts,
-//! kills and pauses them.
+//! The nodes of a cluster that runs elsewhere, each with its agent: runs their commands, and
+//! starts, kills and pauses them.
 
 use super::commands::{self, Access, AtEnd, Container, ENGINE_FAILED};
 use super::connection::{Call, Connection};
 use super::protocol::{Reply, Request};
 use super::{compose, files, kubernetes, ssh, tunnel};
+use crate::plan::command::quote;
 use crate::plan::remote::Site;
+use crate::secret;
+use crate::terminal::interrupt;
 use crate::world::cluster::{Child, logs, node_folder};
 use crate::world::external::shell::Shell;
 use crate::world::external::supervise::Supervised;
+use crate::world::processes::StartError;
 use anyhow::{Context, Result, bail};
 use futures_util::future::{join_all, try_join_all};
 use nix::sys::signal::Signal;
@@ -28,6 +32,8 @@ use tokio::task::JoinSet;
 
 /// How long an engine may take to start, kill or pause a container.
 const ENGINE_MAX: Duration = Duration::from_mins(3);
+/// How long an agent may take to connect to its node.
+const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 /// The nodes of a cluster that runs elsewhere. Dropping it undoes everything there.
 #[derive(Debug)]
@@ -68,8 +74,8 @@ fn wait<T: Send>(task: impl Future<Output = Result<T>> + Send) -> Result<T> {
 }
 
 impl Fleet {
-    /// Starts an agent beside each node, and tunnels to these `ports` of each. With `has_disks`, the
-    /// disks of the nodes can lose power.
+    /// Starts an agent beside each node, and tunnels to these `ports` of each. With `has_disks`,
+    /// the disks of the nodes can lose power.
     pub fn open(
         site: &Site,
         members: &[NodeId],
@@ -103,7 +109,12 @@ impl Fleet {
         }
         let (folder, failure) = (folder.to_owned(), watch::Sender::default());
         let fleet = Arc::new(Fleet { nodes, folder, failure, _tunnels: tasks, _at_end: at_end });
-        wait(try_join_all(members.iter().map(|node| fleet.attach(*node))))?;
+        wait(async {
+            tokio::select! {
+                all = try_join_all(members.iter().map(|node| fleet.attach(*node))) => all,
+                () = interrupt::requested() => Err(StartError::Interrupted.into()),
+            }
+        })?;
         fleet.check_addresses()?;
         Ok(fleet)
     }
@@ -176,6 +187,15 @@ impl Fleet {
         &self.nodes[&node].tunnels
     }
 
+    /// Returns the address behind a tunnel to a node, if it accepts connections now. The tunnel
+    /// itself notices that only later.
+    pub async fn listener(&self, node: NodeId, tunnel: SocketAddr) -> Option<SocketAddr> {
+        let (port, _) = self.tunnels(node).iter().find(|(_, address)| **address == tunnel)?;
+        let agent = self.nodes[&node].agent.subscribe();
+        tokio::time::timeout(CONNECT_MAX, tunnel::connect(&agent, *port)).await.ok()??;
+        Some(SocketAddr::new(self.place(node).0.parse().ok()?, *port))
+    }
+
     /// Waits until the harness has lost control of a node, and returns why.
     pub fn failure(&self) -> impl Future<Output = String> + use<> {
         let mut failure = self.failure.subscribe();
@@ -194,8 +214,9 @@ impl Fleet {
     }
 
     /// Sets the command that the agent of a node runs when it exits.
-    pub fn at_exit(&self, node: NodeId, script: String, shell: Shell) -> Result<()> {
-        let request = Request::AtExit { script, unprivileged: shell.unprivileged };
+    pub fn at_exit(&self, node: NodeId, script: &str, shell: Shell) -> Result<()> {
+        let request =
+            Request::AtExit { script: with_password(script), unprivileged: shell.unprivileged };
         wait(self.agent(node)?.ask(request)).map(drop)
     }
 
@@ -209,28 +230,26 @@ impl Fleet {
         self.agent(node)?.ask(Request::LoseUnsynced).await.map(drop)
     }
 
-    fn call(&self, node: NodeId, script: String, flags: &[&str], shell: Shell) -> Result<Call> {
+    fn call(&self, node: NodeId, script: &str, flags: &[&str], shell: Shell) -> Result<Call> {
+        let (script, Shell { unprivileged }) = (with_password(script), shell);
         let flags = flags.iter().map(ToString::to_string).collect();
-        Ok(self.agent(node)?.call(&Request::Run {
-            script,
-            flags,
-            unprivileged: shell.unprivileged,
-        }))
+        Ok(self.agent(node)?.call(&Request::Run { script, flags, unprivileged }))
     }
 
     /// Runs a command on the host of a node until it exits. Its output goes to `log`.
     pub async fn run(
         &self,
         node: NodeId,
-        script: String,
+        script: &str,
+        flags: &[&str],
         shell: Shell,
         log: File,
     ) -> Result<ExitStatus> {
-        exit_status(self.call(node, script, &[], shell)?, [log.try_clone()?, log]).await
+        exit_status(self.call(node, script, flags, shell)?, [log.try_clone()?, log]).await
     }
 
     /// Starts the process of a node on its host.
-    pub fn start(&self, node: NodeId, script: String, shell: Shell) -> Result<Child> {
+    pub fn start(&self, node: NodeId, script: &str, shell: Shell) -> Result<Child> {
         let (agent, call) = (self.agent(node)?, self.call(node, script, &["--namespace"], shell)?);
         let (number, logs) = (call.input.number, self.logs(node)?);
         let send = move |signal: Signal| {
@@ -327,6 +346,12 @@ impl Drop for Fleet {
         // Agents also clean up when the harness ends.
         let _ = wait(async { Ok(closed.await) });
     }
+}
+
+/// Returns a script that has the variable with the password on another machine, too.
+fn with_password(script: &str) -> String {
+    let Ok(password) = std::env::var(secret::VARIABLE) else { return script.to_owned() };
+    format!("export {}={}; {script}", secret::VARIABLE, quote(&password))
 }
 
 /// Writes the output of a command to these logs, and returns how it ended.

@@ -39,13 +39,16 @@ pub(super) fn access(namespace: &str, set: &str, ordinal: usize) -> Result<Acces
     let exec = format!("{kubectl} exec {pod} --container $name");
     let agent = format!(
         "name=quorate-$$-$(date +%s); \
-         {kubectl} debug {pod} --container $name --profile netadmin --image {image} -- sh -c {} >&2; \
-         tries=0; until {exec} -- true 2>/dev/null || [ $((tries += 1)) = 120 ]; do sleep 0.5; done; \
+         {kubectl} debug {pod} --container $name --profile netadmin --image {image} \
+         -- sh -c {} >&2; \
+         tries=0; until {exec} -- true 2>/dev/null || [ $((tries += 1)) = 120 ]; \
+         do sleep 0.5; done; \
          exec {exec} --stdin -- sh -c {}",
         quote(WAIT),
         quote(&bootstrap("")?),
     );
-    // The exit code of a container that restarts is not the pod's to report, so both count as kills.
+    // The exit code of a container that restarts is not the pod's to report, so both count as
+    // kills.
     let life = get("{.metadata.uid} {.status.containerStatuses[*].restartCount}");
     let container = Container {
         watch: format!(

@@ -2,7 +2,7 @@
 //!
 //! The agent first prints its [`Facts`]. After that, each line is a pair: the number of a call, and
 //! a [`Request`] or a [`Reply`]. Calls run at the same time. Each has any number of outputs, and
-//! ends with `done` or `failed`. An empty line from the harness means that it is still there.
+//! ends with `done` or `failed`. An empty line means that its sender is still there.
 
 use crate::plan::nemesis::Packet;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -11,9 +11,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-/// An agent that hears nothing for this long undoes everything and exits. It would not see the end
-/// of its input if the machine of the harness were gone.
-pub(super) const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// The maximum pause between two lines, in each direction.
+pub(super) const HEARTBEAT: Duration = Duration::from_secs(2);
 /// The maximum number of bytes in one message.
 pub(super) const CHUNK: usize = 64 << 10;
 

@@ -6,6 +6,9 @@ use anyhow::Result;
 
 /// Nobody can type a password for several connections at once, and a dead connection must end.
 const OPTIONS: &str = "-T -o BatchMode=yes -o ConnectTimeout=20 -o ServerAliveInterval=10";
+/// The options do not reach the connection to a jump host. Its questions must fail too, because
+/// reading the terminal would stop a process in the background.
+const NO_QUESTIONS: &str = "export SSH_ASKPASS=false SSH_ASKPASS_REQUIRE=force";
 
 /// Returns the commands for a host, `NAME` or `NAME=ADDRESS`. With `has_disk`, its disk can lose
 /// power.
@@ -16,6 +19,6 @@ pub(super) fn access(host: &str, has_disk: bool) -> Result<Access> {
     let agent = bootstrap(&format!("--ssh-connection \"$SSH_CONNECTION\"{address}{disk}"))?;
     // The login shell of the user may have another syntax.
     let command = quote(&format!("sh -c {}", quote(&agent)));
-    let agent = format!("exec ssh {OPTIONS} {} {command}", quote(name));
+    let agent = format!("{NO_QUESTIONS}; exec ssh {OPTIONS} {} {command}", quote(name));
     Ok(Access { name: name.to_owned(), agent, container: None })
 }

@@ -55,6 +55,8 @@ async fn listen(
     port: u16,
     connections: &mut JoinSet<bool>,
 ) -> io::Result<()> {
+    // Connections that the node refused before it came back must not end this listener.
+    while connections.try_join_next().is_some() {}
     let listener = bind(address)?.listen(1024)?;
     loop {
         tokio::select! {
@@ -72,7 +74,7 @@ async fn listen(
 }
 
 /// Connects to the port, if the node accepts that.
-async fn connect(agent: &Current, port: u16) -> Option<Call> {
+pub(super) async fn connect(agent: &Current, port: u16) -> Option<Call> {
     let mut call = agent.borrow().as_ref()?.call(&Request::Connect { port });
     matches!(call.replies.recv().await?, Reply::Output(_)).then_some(call)
 }
@@ -86,7 +88,7 @@ async fn carry(mut socket: TcpStream, mut call: Call) {
     let requests = async {
         pump(from_client, send).await;
         send(Bytes::default());
-        std::future::pending().await
+        std::future::pending::<()>().await;
     };
     let answers = async {
         while let Some(Reply::Output(Bytes(bytes))) = call.replies.recv().await

@@ -80,3 +80,27 @@ fn errors_name_the_place_and_the_fix() {
         }
     }
 }
+
+#[test]
+fn urls_of_nodes_elsewhere_have_ports() {
+    for (client, expected) in [
+        ("postgres://u@{ip}/db?writes={first}", "postgres://u@{ip}:5432/db?writes={first}:5432"),
+        ("mysql://{ip}:7/db?writes={first}", "mysql://{ip}:7/db?writes={first}:7"),
+        ("redis://{ip}", "redis://{ip}:6379"),
+        ("./client {ip} redis://{first}", "./client {ip} redis://{first}"),
+    ] {
+        let mut file = parse(&format!("client = '{client}'")).unwrap();
+        file.move_to(Site::Ssh { hosts: Vec::new() }, 2).unwrap();
+        assert_eq!(file.commands(2).client.unwrap(), expected);
+    }
+}
+
+#[test]
+fn files_that_do_not_fit_a_site_are_refused() {
+    let mut single = parse("start = 'server'\nclient = 'client'").unwrap();
+    assert!(single.move_to(Site::Ssh { hosts: Vec::new() }, 3).is_err());
+    let mut cleans = parse("cleanup = 'rm -r {data}/*'\nclient = 'client'").unwrap();
+    assert!(
+        cleans.move_to(Site::Compose { file: String::new(), services: Vec::new() }, 1).is_err()
+    );
+}

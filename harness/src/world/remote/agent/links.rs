@@ -6,8 +6,8 @@
 //! links are not touched.
 //!
 //! The kernel removes such a device and its route when the agent ends, however it ends. Tables of
-//! `nft` can do that too, but they cannot delay packets; `tc netem` can, but its rules stay, and many
-//! kernels lack it. Both would also have to be installed on every machine and in every image.
+//! `nft` can do that too, but they cannot delay packets; `tc netem` can, but its rules stay, and
+//! many kernels lack it. Both would also have to be installed on every machine and in every image.
 
 use crate::world::network::Shaping;
 use crate::world::network::delay_line::DelayLine;
@@ -41,9 +41,12 @@ const BYTES_MAX: usize = 1_500_000;
 /// The pause between two datagrams of a probe.
 const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The current fault of a link, and the task that applies it.
+type FaultyLink = (watch::Sender<LinkFault>, JoinHandle<()>);
+
 /// The links from this machine to the other nodes.
 pub(super) struct Links {
-    faulty: Mutex<BTreeMap<Ipv4Addr, (watch::Sender<LinkFault>, JoinHandle<()>)>>,
+    faulty: Mutex<BTreeMap<Ipv4Addr, FaultyLink>>,
     /// The number of packets that faults have affected, without those of probes.
     affected: Rc<Cell<u64>>,
     probes: UdpSocket,
@@ -173,7 +176,7 @@ impl Diversion {
             let due = due.map(|due| epoch + Duration::from_nanos(due.0));
             let length = tokio::select! {
                 changed = faults.changed() => if changed.is_ok() { 0 } else { return },
-                length = self.device.recv(&mut buffer) => if let Ok(length) = length { length } else { return },
+                read = self.device.recv(&mut buffer) => if let Ok(n) = read { n } else { return },
                 () = sleep_until(due.unwrap_or(epoch)), if due.is_some() => 0,
             };
             let packet = &buffer[..length];
