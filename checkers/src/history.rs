@@ -102,6 +102,12 @@ pub struct Event {
 }
 
 impl Event {
+    /// Returns an event without optional fields, whose index and time are 0.
+    pub fn new(process: Process, kind: EventType, f: Name, value: Value) -> Event {
+        let (index, time, key, error, node, extra) = Default::default();
+        Event { index, time, process, kind, f, key, value, error, node, extra }
+    }
+
     /// Returns the value of an extra field.
     pub fn field(&self, field: &str) -> Option<&Value> {
         let mut extra = self.extra.iter().flatten();

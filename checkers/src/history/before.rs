@@ -4,9 +4,10 @@
 //! history. Then the first reads return values that nobody wrote. They prove nothing, as long as
 //! the history would be right if these values had been written before.
 
+mod attempts;
 mod contents;
 
-use super::{Event, EventType, History, Nanos, OpIndex, OpView, Process};
+use super::{Event, EventType, History, OpIndex, OpView, Process};
 use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
@@ -111,31 +112,19 @@ impl History {
     /// Returns this history after concurrent writes of these values, with the first of them.
     fn after(&self, earlier: &[(Object<'_>, Value)]) -> Option<(History, Value)> {
         let (_, example) = earlier.first()?;
-        let event = |(((key, register), value), process): (&(Object<'_>, Value), _)| Event {
-            index: OpIndex(0),
-            time: Nanos(0),
-            process,
-            kind: EventType::Invoke,
-            f: if register.is_some() { "txn" } else { "write" }.into(),
-            key: key.cloned(),
-            value: match register {
-                Some(key) => {
-                    let step = |name, value: &Value| {
-                        Value::list([Value::str(name), (*key).clone(), value.clone()])
-                    };
-                    match value.as_list() {
-                        Some(elements) => {
-                            let steps = elements.iter().map(|element| step("append", element));
-                            Value::list(steps.collect::<Vec<_>>())
-                        }
-                        None => Value::list([step("w", value)]),
-                    }
+        let step = |name: &str, key: &Value, value: &Value| {
+            Value::list([Value::str(name), key.clone(), value.clone()])
+        };
+        let event = |(((key, register), value), process): (&(Object<'_>, Value), _)| {
+            let (f, value) = match (*register, value.as_list()) {
+                (None, _) => ("write", value.clone()),
+                (Some(register), None) => ("txn", [step("w", register, value)].into()),
+                (Some(list), Some(elements)) => {
+                    let steps = elements.iter().map(|element| step("append", list, element));
+                    ("txn", Value::List(steps.collect()))
                 }
-                None => value.clone(),
-            },
-            error: None,
-            node: None,
-            extra: None,
+            };
+            Event { key: key.cloned(), ..Event::new(process, EventType::Invoke, f.into(), value) }
         };
         let writes = earlier.iter().zip(self.unused_processes()).map(event).collect();
         Some((self.after_invocations(writes, false), example.clone()))
@@ -241,13 +230,15 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
                 let [name, key, rest @ ..] = step.as_list()? else { return None };
                 let value = rest.first().unwrap_or(&Value::Null);
                 match name.as_str() {
-                    Some("w" | "insert" | "delete") => add(Some(key), value, true),
+                    Some("w" | "write" | "insert" | "delete") => add(Some(key), value, true),
                     Some("rp") => {
                         for (row, value) in value.as_map().unwrap_or_default() {
                             add(Some(row), value, false);
                         }
                     }
-                    Some("r") if value.as_items().is_none() => add(Some(key), value, false),
+                    Some("r" | "read") if value.as_items().is_none() => {
+                        add(Some(key), value, false);
+                    }
                     _ => return None,
                 }
             }

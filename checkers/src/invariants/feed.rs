@@ -16,7 +16,7 @@
 //! |---|---|
 //! | `feed-skip` | a poll passed the position of an event without returning it |
 //! | `lost` | the same after its acknowledgement, and no later poll has it; or the feed ends without it |
-//! | `duplicate` | an event has two positions, or a poll returned it twice |
+//! | `duplicate` | an event has two positions, or a poll returned it twice or went back to it |
 //! | `unexpected` | a poll returned an event whose append had failed or had not begun |
 //! | `version-twice` | two events of a stream have the same version |
 //! | `version-gap` | a stream does not read 1, 2, 3, ..., or an append ignored its expected version |

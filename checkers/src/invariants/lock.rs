@@ -10,7 +10,8 @@
 //! number, so an operation of a process that does not hold the lock belongs to the only process
 //! that acquired it with the same value, if there is one.
 //!
-//! If a lock returns numbers, these are fencing tokens, which must rise.
+//! If a lock returns numbers, these are fencing tokens, which must rise. Only 0 and 1 may also be
+//! a status; if that matters, the verdict is unknown.
 //!
 //! Sections are sorted by their start, and each is compared with the earlier one of another
 //! process that ended last.
@@ -18,7 +19,7 @@
 use super::{EventType, Findings};
 use crate::findings::moment;
 use crate::history::{Event, History, OpView, Process};
-use crate::linearizable::falling_tokens;
+use crate::linearizable::{falling_tokens, unclear_tokens};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::BTreeMap;
@@ -82,8 +83,13 @@ pub fn check(history: &History) -> CheckerReport {
             latest = [Some(0), other].into_iter().flatten().map(|at| latest[at]).collect();
         }
     }
+    let has_two_holders = !findings.figures.found.is_empty();
     for group in history.by_key().groups() {
-        if let Some((ops, explanation)) = falling_tokens(&group) {
+        if let Some(why) = unclear_tokens(&group, has_two_holders) {
+            findings.give_up(why);
+        } else if let Some((ops, explanation)) = falling_tokens(&group)
+            && unclear_tokens(&group, false).is_none()
+        {
             findings.add("falling-token", ops, || explanation);
         }
     }

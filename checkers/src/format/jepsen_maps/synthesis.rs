@@ -11,6 +11,10 @@ use crate::history::{EventType, Process};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
+/// The operations whose result may be a sum, a token or a status, and not their argument.
+const ANSWERED: [&str; 8] =
+    ["inc", "increment", "dec", "decrement", "acquire", "release", "lock", "unlock"];
+
 /// Adds an invocation for each completion that has none.
 pub(super) fn complete(drafts: Vec<Draft>, notes: &mut Notes) -> Vec<Draft> {
     // For each process the earliest possible position of its next event, and whether it is busy.
@@ -71,9 +75,7 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>) -> Value {
         ("read" | "get" | "dequeue" | "pop" | "poll" | "peek" | "drain" | "generate", _) => {
             Value::Null
         }
-        ("inc" | "increment" | "dec" | "decrement", _) if has_argument == Some(false) => {
-            Value::Null
-        }
+        _ if has_argument == Some(false) && ANSWERED.contains(&f) => Value::Null,
         ("add" | "remove" | "contains", [item, Value::Bool(_)]) => item.clone(),
         _ => value.clone(),
     }

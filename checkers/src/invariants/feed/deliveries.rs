@@ -120,6 +120,7 @@ fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
         }
         let other = *first.entry(event).or_insert(&entry[0]);
         let repeated = entry.windows(2).find(|pair| pair[0].op.position == pair[1].op.position);
+        let is_behind = |seen: &&Sighting<'_>| Some(position) <= seen.op.input().as_int();
         if other.position != position {
             findings.add("duplicate", append.into_iter().chain([other.op, op]), || {
                 format!(
@@ -131,6 +132,13 @@ fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
         } else if let Some(pair) = repeated {
             findings.add("duplicate", [pair[0].op], || {
                 format!("A poll returned event {event} at position {position} twice.")
+            });
+        } else if let Some(seen) = entry.iter().find(is_behind) {
+            findings.add("duplicate", [seen.op], || {
+                let after = seen.op.input();
+                format!(
+                    "A poll after position {after} returned event {event} at position {position}."
+                )
             });
         }
     }

@@ -124,7 +124,8 @@ fn feed_by_definition(history: &History) -> Valid {
         for poll in &polls {
             let copies = entries(poll).iter().filter(|entry| entry[..2] == [at, placed]).count();
             let has_cause = appends.iter().any(|op| event(op) == placed && !is_before(poll, op));
-            is_violated |= copies > usize::from(has_cause) || copies == 0 && passes(poll, at);
+            let allowed = usize::from(has_cause && after(poll) < at);
+            is_violated |= copies > allowed || copies == 0 && passes(poll, at);
         }
         let count = |end| feed.iter().filter(|it| it.1 % 2 == placed % 2 && it.0 <= end).count();
         for version in versions.iter().filter(|it| it.1 == placed).map(|it| it.0 as usize) {
@@ -244,6 +245,7 @@ fn each_anomaly_has_its_name() {
         ("+7@1; poll 0 [[1,7]]; final; poll 0 []", "False lost"),
         ("+7@1; final; view 0 [0,0]; poll 0 [[1,7]]", "Unknown"),
         ("+7@1; poll 0 [[1,7],[2,7]]", "False duplicate"),
+        ("+7@1; poll 0 [[1,7]]; poll 1 [[1,7]]", "False duplicate"),
         ("poll 0 [[1,7]]; +7@1", "False unexpected"),
         ("+7@1; +8@2; poll 0 [[1,7,1],[2,8,3]]", "False version-gap"),
         ("+7@1; +8@1; poll 0 [[1,7,1],[1,8,1]]", "False version-twice"),

@@ -1,0 +1,82 @@
+//! What operations before an excerpt may have done to locks, sets, queues and logs.
+//!
+//! Such an operation becomes one that never completes, so it may take effect at any time or never.
+
+use super::Object;
+use crate::final_phase::has_flag;
+use crate::history::{Event, EventType, History, OpIndex, OpView, Process};
+use crate::linearizable::success;
+use crate::value::Value;
+use std::collections::BTreeMap;
+
+/// Operations of locks, sets and queues, which counters and tables lack.
+const TAKES: [&str; 8] =
+    ["contains", "delete", "dequeue", "drain", "poll", "pop", "release", "remove"];
+
+impl History {
+    /// Returns this excerpt after attempts to acquire the locks that it first releases, and to add
+    /// the elements that it first finds. Adds and releases that began before it become attempts
+    /// too, because others may have undone them by then. Returns `None` if nothing changes.
+    pub fn with_earlier_attempts(&self) -> Option<History> {
+        let is_log = crate::invariants::is_log(self);
+        let has_takes = is_log || self.ops().any(|op| TAKES.contains(&op.verb()));
+        if !has_takes || !self.lacks_beginning() {
+            return None;
+        }
+        let is_cut = |op: &OpView<'_>| {
+            let gives = matches!(op.verb(), "add" | "enqueue" | "insert" | "push" | "release");
+            (gives || is_log) && has_flag(op.invoke, "synthetic")
+        };
+        let mut unused = self.unused_processes();
+        let mut events = attempts(self.ops().filter(|op| !is_cut(op)), &mut unused);
+        if events.is_empty() && !self.ops().any(|op| is_cut(&op)) {
+            return None;
+        }
+        for event in &self.events {
+            match self.op_at(event.index).filter(is_cut) {
+                None => events.push(event.clone()),
+                Some(op) if event.kind == EventType::Invoke && op.outcome != EventType::Fail => {
+                    events.push(Event { process: unused.next()?, ..event.clone() });
+                }
+                Some(_) => {}
+            }
+        }
+        Some(self.with_events(events.into_iter()))
+    }
+}
+
+/// Returns an acquire for each lock that was released before any acquire had ended, and an add for
+/// each element that was found before any add of it had ended.
+fn attempts<'a>(
+    ops: impl Iterator<Item = OpView<'a>>,
+    unused: impl Iterator<Item = Process>,
+) -> Vec<Event> {
+    let mut ends: BTreeMap<Object<'a>, OpIndex> = BTreeMap::new();
+    let mut needed: BTreeMap<Object<'a>, OpView<'a>> = BTreeMap::new();
+    for op in ops {
+        let Some(end) = op.output().and(op.complete) else { continue };
+        let (element, needs) = match (op.verb(), success(&op)) {
+            (f @ ("acquire" | "release"), None | Some(true)) => (None, f == "release"),
+            ("add" | "insert", is_new) => (Some(op.input()), is_new == Some(false)),
+            ("contains" | "remove" | "delete", Some(true)) => (Some(op.input()), true),
+            _ => continue,
+        };
+        let object = (op.key(), element);
+        if !needs {
+            let first = ends.entry(object).or_insert(end.index);
+            *first = end.index.min(*first);
+        } else if ends.get(&object).is_none_or(|first| op.invoke.index < *first) {
+            needed.entry(object).or_insert(op);
+        }
+    }
+    let attempt = |(((key, element), op), process): ((Object<'a>, OpView<'a>), Process)| {
+        let (f, value) = match (element, op.input(), op.process()) {
+            (Some(element), ..) => ("add", element.clone()),
+            // The value names the holder in place of the process.
+            (None, Value::Null, Process::Client(holder)) => ("acquire", holder.into()),
+            (None, holder, _) => ("acquire", holder.clone()),
+        };
+        Event { key: key.cloned(), ..Event::new(process, EventType::Invoke, f.into(), value) }
+    };
+    needed.into_iter().zip(unused).map(attempt).collect()
+}
