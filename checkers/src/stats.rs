@@ -73,9 +73,8 @@ pub fn check(history: &History) -> CheckerReport {
         }
     };
     let mut details = serde_json::Map::new();
-    for (name, value) in [("total", serde_json::json!(total)), ("by-f", serde_json::json!(by_f))] {
-        details.insert(name.to_string(), value);
-    }
+    details.insert("total".into(), serde_json::json!(total));
+    details.insert("by-f".into(), serde_json::json!(by_f));
     let valid = if why.is_some() { Valid::Unknown } else { Valid::True };
     CheckerReport { details, ..CheckerReport::new(valid, why) }
 }

@@ -122,18 +122,11 @@ fn history(calls: &[Call]) -> Result<History, (usize, ReadErrorKind)> {
         } else {
             free.push(clients[index]);
         }
-        let event = Event {
-            index: builder.next_index(),
-            time: Nanos(time),
-            process: Process::Client(clients[index]),
-            kind: if begins { EventType::Invoke } else { EventType::Ok },
-            f: names.get(call.f),
-            key: None,
-            value: if begins { &call.input } else { &call.output }.clone(),
-            error: None,
-            node: None,
-            extra: None,
-        };
+        let (kind, value) =
+            if begins { (EventType::Invoke, &call.input) } else { (EventType::Ok, &call.output) };
+        let event =
+            Event::new(Process::Client(clients[index]), kind, names.get(call.f), value.clone());
+        let event = Event { index: builder.next_index(), time: Nanos(time), ..event };
         builder.push(event).map_err(|error| (call.at, ReadErrorKind::History(error)))?;
     }
     Ok(builder.finish())

@@ -16,7 +16,7 @@ pub(super) mod dbcop;
 pub(super) mod text;
 
 use crate::history::{
-    Builder, Event, EventType, HistoryError, Names, Nanos, ParsedHistory, Process, REAL_TIME,
+    Builder, Event, EventType, HistoryError, Names, ParsedHistory, Process, REAL_TIME,
     ReadErrorKind,
 };
 use crate::value::Value;
@@ -106,29 +106,15 @@ impl Recording {
         let mut builder = Builder::default();
         let f = Names::default().get("txn");
         for (session, outcome, value) in self.txns {
-            let first = builder.next_index().0 == 0;
-            let mark = || [(REAL_TIME.into(), Value::Bool(false))].into();
-            let mut event = Event {
-                index: builder.next_index(),
-                time: Nanos(0),
-                process: Process::Client(session),
-                kind: EventType::Invoke,
-                f: f.clone(),
-                key: None,
-                value: Value::Null,
-                error: None,
-                node: None,
-                extra: first.then(mark),
-            };
             // If a transaction did not succeed, its micro-operations are also in the invocation,
             // because checkers use them from there.
-            if outcome != EventType::Ok {
-                event.value = value.clone();
+            let input = if outcome == EventType::Ok { Value::Null } else { value.clone() };
+            for (kind, value) in [(EventType::Invoke, input), (outcome, value)] {
+                let index = builder.next_index();
+                let extra = (index.0 == 0).then(|| [(REAL_TIME.into(), Value::Bool(false))].into());
+                let event = Event::new(Process::Client(session), kind, f.clone(), value);
+                builder.push(Event { index, extra, ..event })?;
             }
-            builder.push(event.clone())?;
-            event.index = builder.next_index();
-            (event.kind, event.value, event.extra) = (outcome, value, None);
-            builder.push(event)?;
         }
         if !self.zeros.is_empty() && self.zero_is_initial {
             let count = self.zeros.len();

@@ -38,13 +38,8 @@ pub(crate) fn kind(value: &Value) -> Result<EventType, ReadErrorKind> {
 }
 
 pub(crate) fn kind_of(text: &str) -> Result<EventType, ReadErrorKind> {
-    match text {
-        "invoke" => Ok(EventType::Invoke),
-        "ok" => Ok(EventType::Ok),
-        "fail" => Ok(EventType::Fail),
-        "info" => Ok(EventType::Info),
-        other => Err(wrong("type", TYPE, &Value::str(other))),
-    }
+    let kind = EventType::ALL.into_iter().find(|kind| kind.as_str() == text);
+    kind.ok_or_else(|| wrong("type", TYPE, &Value::str(text)))
 }
 
 fn number(value: &Value) -> Option<u64> {

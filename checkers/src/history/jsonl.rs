@@ -79,7 +79,7 @@ pub fn read_with(
     loop {
         let next = batches.next();
         let pieces = match &next {
-            Ok(Some(batch)) => batch.pieces(),
+            Ok(Some(batch)) => split(batch),
             Ok(None) | Err(_) => Vec::new(),
         };
         // Waking other threads takes longer than parsing a short history.
@@ -122,7 +122,7 @@ impl<R: Read> Batches<R> {
     }
 
     /// Returns the next lines. All of them except the last line of the input end with a newline.
-    fn next(&mut self) -> Result<Option<Batch<'_>>, ReadErrorKind> {
+    fn next(&mut self) -> Result<Option<&[u8]>, ReadErrorKind> {
         self.buffer.drain(..self.taken);
         self.taken = 0;
         let mut searched = 0;
@@ -152,26 +152,21 @@ impl<R: Read> Batches<R> {
         if self.state == InputState::End {
             self.taken = self.buffer.len();
         }
-        Ok((self.taken > 0).then(|| Batch(&self.buffer[..self.taken])))
+        Ok((self.taken > 0).then(|| &self.buffer[..self.taken]))
     }
 }
 
-struct Batch<'a>(&'a [u8]);
-
-impl<'a> Batch<'a> {
-    /// Splits the batch into pieces of whole lines.
-    fn pieces(&self) -> Vec<&'a [u8]> {
-        let mut pieces = Vec::new();
-        let mut rest = self.0;
-        while rest.len() > PIECE {
-            let Some(newline) = rest[PIECE..].iter().position(|byte| *byte == b'\n') else { break };
-            let (piece, more) = rest.split_at(PIECE + newline + 1);
-            pieces.push(piece);
-            rest = more;
-        }
-        pieces.push(rest);
-        pieces
+/// Splits a batch into pieces of whole lines.
+fn split(mut rest: &[u8]) -> Vec<&[u8]> {
+    let mut pieces = Vec::new();
+    while rest.len() > PIECE {
+        let Some(newline) = rest[PIECE..].iter().position(|byte| *byte == b'\n') else { break };
+        let (piece, more) = rest.split_at(PIECE + newline + 1);
+        pieces.push(piece);
+        rest = more;
     }
+    pieces.push(rest);
+    pieces
 }
 
 /// The result of parsing one piece of a batch.

@@ -92,15 +92,12 @@ impl<'a> KeyGroup<'a> {
 
     /// Returns the operations with their events, in the order of their invocations.
     pub fn ops(&self) -> impl ExactSizeIterator<Item = OpView<'a>> + Clone + use<'a> {
-        let history = self.history;
-        self.positions.iter().enumerate().map({
-            let positions = self.positions;
-            move |(at, position)| {
-                if at % PREFETCH == 0 {
-                    prefetch(history, &positions[at..positions.len().min(at + PREFETCH)]);
-                }
-                history.op(*position as usize)
+        let KeyGroup { history, positions, .. } = *self;
+        positions.iter().enumerate().map(move |(at, position)| {
+            if at % PREFETCH == 0 {
+                prefetch(history, &positions[at..positions.len().min(at + PREFETCH)]);
             }
+            history.op(*position as usize)
         })
     }
 }

@@ -105,18 +105,12 @@ pub fn check(history: &History) -> CheckerReport {
             _ => queue.check_missing(history, group.key, &missing, &mut findings),
         }
     }
-    let Counts { attempts, acknowledged, taken, duplicated, recovered } = counts;
-    let named = [
-        ("attempts", attempts),
-        ("acknowledged", acknowledged),
-        ("taken", taken),
-        ("duplicated", duplicated),
-        ("recovered", recovered),
-    ];
-    for (name, count) in named {
-        findings.detail(name, count);
-    }
-    findings.report(attempts + taken, "no message was sent or received")
+    findings.detail("attempts", counts.attempts);
+    findings.detail("acknowledged", counts.acknowledged);
+    findings.detail("taken", counts.taken);
+    findings.detail("duplicated", counts.duplicated);
+    findings.detail("recovered", counts.recovered);
+    findings.report(counts.attempts + counts.taken, "no message was sent or received")
 }
 
 impl<'a> Queue<'a> {

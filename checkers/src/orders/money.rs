@@ -28,7 +28,9 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     for kind in [MONEY, GOODS] {
         let Some(audit) = facts.audits.get(kind.service) else { continue };
         found.extend(by_ledger(audit));
-        found.extend(by_book(facts, audit, &kind));
+        if facts.book.is_some() {
+            found.extend(by_book(facts, audit, &kind));
+        }
     }
     found.extend(parcels(facts));
     found
@@ -118,9 +120,6 @@ fn field<'h>(order: &Order<'h>, name: &str) -> Option<&'h Value> {
 }
 
 fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> Vec<Violation> {
-    if facts.book.is_none() {
-        return Vec::new();
-    }
     let mut found = Vec::new();
     for (account, taken) in taken(facts, kind) {
         let Some(taken) = taken else { continue };

@@ -1,6 +1,6 @@
 //! Turns the calls of clients into events: assigns process numbers, and converts results.
 
-use crate::history::{Event, EventType, Names, Nanos, OpIndex, Process};
+use crate::history::{Event, EventType, Names, OpIndex, Process};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
@@ -40,19 +40,9 @@ impl Record {
             self.processes += 1;
             self.processes - 1
         });
-        let f = self.names.get(f);
-        self.push(Event {
-            index: OpIndex(0),
-            time: Nanos(0), // Only the order matters.
-            process: Process::Client(process),
-            kind: EventType::Invoke,
-            f,
-            key,
-            value,
-            error: None,
-            node: None,
-            extra: None,
-        })
+        let (process, f) = (Process::Client(process), self.names.get(f));
+        // Only the order matters, so all times are 0.
+        self.push(Event { key, ..Event::new(process, EventType::Invoke, f, value) })
     }
 
     pub(super) fn complete(

@@ -89,12 +89,8 @@ pub(super) fn all(sessions: &Sessions<'_>) -> Vec<Demand> {
     for newer in versions {
         // Every guarantee requires that the initial value is the oldest.
         for reason in [Reason::OwnOrder, Reason::ReadBefore] {
-            demands.push(Demand {
-                older: sessions.key_of(newer),
-                newer,
-                reason,
-                causes: [None; 4],
-            });
+            let older = sessions.key_of(newer);
+            demands.push(Demand { older, newer, reason, causes: [None; 4] });
         }
     }
     demands

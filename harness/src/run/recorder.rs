@@ -15,18 +15,7 @@ use std::path::PathBuf;
 
 /// Creates an event of the nemesis.
 pub fn nemesis(time: Nanos, f: &str, value: Value) -> Event {
-    Event {
-        index: OpIndex(0),
-        time,
-        process: Process::Nemesis,
-        kind: EventType::Info,
-        f: f.into(),
-        key: None,
-        value,
-        error: None,
-        node: None,
-        extra: None,
-    }
+    Event { time, ..Event::new(Process::Nemesis, EventType::Info, f.into(), value) }
 }
 
 /// Counts of the operations of a run so far.
