@@ -19,8 +19,8 @@ const TIES: &str = "Several clients end one operation and begin the next at the 
 
 const ATTEMPTS: &str = "The history lacks its beginning, and may be right if earlier operations \
                         acquired a lock, or added or removed items. Check the whole history";
-const PERMITS: &str = "The history lacks its beginning, so the number of permits is unknown. Check \
-                       the whole history, or give this number with --initial";
+const NUMBER: &str = "The history lacks its beginning, so the initial count is unknown. Check the \
+                      whole history, or give this count with --initial";
 
 /// The types of anomaly that mean an effect without a cause.
 const UNCAUSED: [&str; 14] = [
@@ -56,8 +56,9 @@ pub(super) fn doubt(
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
     }
-    if claims.objects.contains(&ModelKind::Semaphore) && history.lacks_beginning() {
-        return Some(PERMITS.to_owned());
+    let counts = |kind: &ModelKind| matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
+    if claims.objects.iter().any(counts) && history.lacks_beginning() {
+        return Some(NUMBER.to_owned());
     }
     of_excerpt(history, &verdict.anomaly_types, &kinds)
 }

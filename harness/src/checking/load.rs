@@ -10,6 +10,7 @@ use anyhow::{Context, Result};
 use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::{self, History, HistoryError, OpView, ReadError, ReadErrorKind};
+use quorate_checkers::invariants::feed;
 use quorate_checkers::verdict::Verdict;
 use std::fs;
 use std::io::{self, BufRead, Read};
@@ -380,12 +381,17 @@ fn leniently(
         Err(next) if !lacks_invocations => return leniently(source, origin, format, next),
         Err(_) => return Err(error),
     };
+    let is_feed = feed::is_feed(&loaded.history);
+    let is_plain_lock =
+        loaded.history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
     // Without its invocation, the argument of an operation is known only from its completion.
     let is_known = |op: OpView<'_>| {
         let extra = op.invoke.extra.as_deref().unwrap_or_default();
         let is_synthetic = extra.iter().any(|(name, _)| name.as_str() == "synthetic");
         let needs_none = match op.verb() {
             "add" => op.output().is_some_and(|sum| !sum.is_null()),
+            "acquire" | "release" => is_plain_lock,
+            "poll" => !is_feed,
             verb => matches!(verb, "read" | "dequeue" | "pop" | "peek" | "drain" | "generate"),
         };
         !is_synthetic || !op.input().is_null() || needs_none

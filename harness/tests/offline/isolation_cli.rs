@@ -382,6 +382,8 @@ fn an_excerpt_may_begin_within_an_operation() {
         (["-w", "monotonic"], "inc nil 101; inc nil 102"),
         (["-m", "set"], "add 1 [1,true]; contains 1 [1,true]"),
         (["-m", "queue"], "dequeue nil nil; enqueue 1 1"),
+        (["-m", "priority-queue"], "poll nil nil; insert 1 1"),
+        (["-m", "mutex"], "acquire nil true; release nil nil; acquire nil true"),
         (
             ["-w", "log"],
             "txn [[:send,1,7]] [[:send,1,[0,7]]]; poll [[:poll]] [[:poll,{1,[[0,7]]}]]",
@@ -426,6 +428,7 @@ fn an_excerpt_may_begin_with_locks_held_and_items_present() {
         ("mutex", 0, 2, "release nil nil; acquire nil nil"),
         ("mutex", 0, 1, "release nil nil; acquire nil nil; acquire nil nil"),
         ("semaphore", 0, 2, "acquire nil true"),
+        ("counter", 0, 2, "add 5 5; add -1 -1; read nil 5"),
         ("queue", 1, 2, "enqueue 1 1; dequeue nil nil"),
         ("queue", 0, 1, "enqueue 1 1; dequeue nil nil"),
     ] {
