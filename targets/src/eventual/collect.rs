@@ -5,17 +5,21 @@
 //! still has the value. If the others had already dropped their tombstones, they would take the old
 //! value for a new one, and it would return. The same happens if a hint still has the value. So the
 //! first home of a key asks all nodes: homes must have exactly the same cell, and no node may have
-//! a hint or an open operation for the key. When all have confirmed this, it lets the homes purge
-//! the tombstones. The grace period covers messages in transit.
+//! a hint or an open operation for the key. Even then, a message with the value may be in transit,
+//! however old the tombstones are. So the homes purge them only when all nodes confirm the same
+//! cell again a while later. A key that changes all the time keeps its tombstones.
 
 use super::Eventual;
 use super::message::{Key, Message, Record, Timer};
 use crate::bugs::Bug;
 use crate::node::{Context, NodeId};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The maximum number of keys that are checked at once.
 const CHECKS_MAX: usize = 64;
+/// The time that messages in transit get to arrive. It is counted in sweeps, because clocks jump.
+const TRANSIT_MAX: Duration = Duration::from_secs(2);
 
 /// A pending check whether all nodes agree to a purge.
 #[derive(Clone, Debug)]
@@ -23,13 +27,15 @@ pub(super) struct PurgeCheck {
     hash: u64,
     before: u64,
     agreed: BTreeSet<NodeId>,
+    /// The time since all nodes first agreed on this cell, if they have.
+    waited: Option<Duration>,
 }
 
 impl Eventual {
     pub(super) fn on_sweep(&mut self, cx: &mut Context<'_, Eventual>) {
         self.rearm(Timer::Sweep, cx);
         // Checks that are still pending are repeated.
-        self.collecting.clear();
+        let mut earlier = std::mem::take(&mut self.collecting);
         let now = self.now(cx).0;
         // The bug: no grace period, and no check with the other nodes.
         let is_unchecked = self.config.has(Bug::ResurrectDeleted);
@@ -41,14 +47,22 @@ impl Eventual {
             if is_unchecked {
                 self.purge_tombstones(key, before, cx);
             } else if self.homes(&key).first() == Some(&self.config.id) {
-                self.ask_all_nodes(&key, before, cx);
+                self.ask_all_nodes(&key, before, earlier.remove(&key), cx);
             }
         }
     }
 
-    fn ask_all_nodes(&mut self, key: &Key, before: u64, cx: &mut Context<'_, Eventual>) {
+    fn ask_all_nodes(
+        &mut self,
+        key: &Key,
+        before: u64,
+        earlier: Option<PurgeCheck>,
+        cx: &mut Context<'_, Eventual>,
+    ) {
         let hash = self.store.digest(key);
-        let check = PurgeCheck { hash, before, agreed: BTreeSet::new() };
+        let waited = earlier.filter(|check| check.hash == hash).and_then(|check| check.waited);
+        let waited = waited.map(|time| time + self.options.sweep);
+        let check = PurgeCheck { hash, before, agreed: BTreeSet::new(), waited };
         self.collecting.insert(key.clone(), check);
         for node in self.ring.walk(key) {
             self.send(node, Message::Collect { key: key.clone(), hash }, cx);
@@ -80,7 +94,9 @@ impl Eventual {
             return;
         };
         check.agreed.insert(from);
-        if check.agreed.len() == self.config.members.len() {
+        if check.agreed.len() == self.config.members.len()
+            && *check.waited.get_or_insert(Duration::ZERO) >= TRANSIT_MAX
+        {
             let before = check.before;
             self.collecting.remove(key);
             for home in self.homes(key) {

@@ -43,8 +43,7 @@ pub struct Options {
     pub handoff: Duration,
     /// `anti-entropy-ms` (1000): the interval between two comparisons with other nodes.
     pub anti_entropy: Duration,
-    /// `grace-ms` (3600000): the minimum age of a tombstone before it is purged. A message that
-    /// is in transit for longer may bring a deleted value back.
+    /// `grace-ms` (3600000): the minimum age of a tombstone before it is purged.
     pub grace_ns: u64,
     /// `sweep-ms` (1000): the interval at which a node looks for old tombstones.
     pub sweep: Duration,

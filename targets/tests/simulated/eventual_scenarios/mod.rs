@@ -34,6 +34,7 @@ scenarios! {
     siblings_delete,
     hint_delays_purge,
     late_hint_ack,
+    late_put_after_remove,
     bug_drop_hints,
     bug_no_read_repair_no_anti_entropy,
     bug_lww_drops_concurrent,
