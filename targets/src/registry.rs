@@ -327,6 +327,7 @@ mod tests {
             ("queue", "lease-beats=200 heartbeat-ms=250", false),
             ("events", "gap-beats=400 positions=begin", true),
             ("events", "gap-beats=1000 positions=begin", false),
+            ("raft-kv", "election-timeout-ms=60000", false),
             ("shards", "patience-ms=10000", false),
             ("eventual", "handoff-ms=100000", false),
         ] {

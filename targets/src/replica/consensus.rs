@@ -110,7 +110,9 @@ pub struct Timing {
 
 impl Timing {
     pub(super) fn read(options: &mut Reader<'_>) -> Result<Timing, String> {
-        let election_timeout = Duration::from_millis(options.positive("election-timeout-ms", 300));
+        // An election takes up to two timeouts, and must fit into the final phase of a run.
+        let election_timeout =
+            Duration::from_millis(options.number("election-timeout-ms", 300, 1..=12_000));
         let heartbeat = Duration::from_millis(options.positive("heartbeat-ms", 50));
         if heartbeat >= election_timeout {
             return Err("option `heartbeat-ms` must be below `election-timeout-ms`".to_owned());
