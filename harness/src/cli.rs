@@ -20,12 +20,12 @@ pub mod sim;
 
 pub use crate::usage::{UsageError, file_error, usage_error, usage_error_from};
 
-use crate::errln;
 use crate::terminal::out;
 use crate::world::external::{scratch, supervise};
 use crate::world::processes::StartError;
 use crate::world::remote::agent;
 use crate::world::switch::namespace;
+use crate::{errln, secret};
 use anyhow::Result;
 use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorate_checkers::verdict::Valid;
@@ -103,18 +103,12 @@ pub fn main() -> ExitCode {
     let matches = with_negative_values(Cli::command()).try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => {
-            return match error.print() {
-                _ if error.use_stderr() => ExitCode::from(EXIT_USAGE),
-                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => cannot_print(&error),
-                _ => ExitCode::SUCCESS,
-            };
-        }
+        Err(error) => return print_usage(&error),
     };
     // A panic has printed its message already.
     let ended = catch_unwind(AssertUnwindSafe(|| dispatch(cli.command)));
     let code = ended.unwrap_or(Ok(ExitCode::from(EXIT_FAILURE))).unwrap_or_else(|error| {
-        errln!("quorate: {error:#}");
+        errln!("quorate: {}", secret::hide_words(&format!("{error:#}")));
         if matches!(error.downcast_ref(), Some(StartError::Interrupted)) {
             return exit_code(Valid::Unknown);
         }
@@ -124,6 +118,21 @@ pub fn main() -> ExitCode {
     match out::finish() {
         Ok(()) => code,
         Err(error) => cannot_print(&error),
+    }
+}
+
+/// Prints the help, the version or a mistake in the arguments.
+fn print_usage(error: &clap::Error) -> ExitCode {
+    let text = error.to_string();
+    let shown = secret::hide_words(&text);
+    if error.use_stderr() && shown != text {
+        errln!("{}", shown.trim_end());
+        return ExitCode::from(EXIT_USAGE);
+    }
+    match error.print() {
+        _ if error.use_stderr() => ExitCode::from(EXIT_USAGE),
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => cannot_print(&error),
+        _ => ExitCode::SUCCESS,
     }
 }
 

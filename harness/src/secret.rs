@@ -45,6 +45,12 @@ pub fn hide(text: &str) -> String {
     shown
 }
 
+/// Replaces the passwords in a message, which may quote any argument. Each word is searched by
+/// itself, so that prose such as `using password: YES` stays as it is.
+pub fn hide_words(message: &str) -> String {
+    message.split_inclusive(char::is_whitespace).map(hide).collect()
+}
+
 /// Replaces the known passwords in the output of a node or a client, whatever surrounds them.
 pub fn mask(output: &str) -> String {
     let mut passwords: Vec<String> = locked(&PASSWORDS).iter().cloned().collect();
@@ -224,6 +230,14 @@ mod tests {
         ] {
             assert_eq!(hide(text), text);
         }
+    }
+
+    #[test]
+    fn messages_lose_only_their_passwords() {
+        let message = "'mysql://u:~1@h' 'token=~2' (using password: YES)\nset QUORATE_PASSWORD: x";
+        let expected = message.replace("~1", MARK).replace("~2", MARK);
+        assert_eq!(hide_words(message), expected);
+        assert_eq!(hide_words(&expected), expected);
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! Loads a history from a run folder or a history file.
 
 use super::Request;
+use crate::errln;
 use crate::plan::Plan;
 use crate::run::remarks;
 use crate::run::results::{self, file};
 use crate::usage::{file_error, usage_error, usage_error_from};
-use crate::{errln, secret};
 use anyhow::{Context, Result};
 use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
@@ -69,9 +69,7 @@ pub fn load(
         && !path.is_dir()
     {
         if !path.exists() && path != Path::new(STDIN) {
-            // People give `quorate compare` the URLs of servers without `--targets`.
-            let name = secret::hide(&path.to_string_lossy());
-            return Err(usage_error(format!("{name}: no such file or folder")));
+            return Err(usage_error(format!("{}: no such file or folder", path.display())));
         }
         return load_file(path, format);
     }

@@ -57,7 +57,7 @@ pub fn report<T>(
     }
     let ended = command(&mut results);
     if let Err(error) = &ended {
-        let error = format!("{error:#}");
+        let error = crate::secret::hide_words(&format!("{error:#}"));
         results
             .summary
             .push(format!("### Quorate could not run the test\n\n{}", block("", &error)));

@@ -253,4 +253,9 @@ fn mistakes_are_named_without_passwords() {
     assert_eq!(stderr("new --example mine"), "");
     let twice = stderr("run redis --target-opt password=hunter1 --target-opt password=hunter2");
     assert!(twice.contains("twice") && !twice.contains("hunter"), "{twice}");
+    for command in ["node --id n1 --data d", "regress --junit r.xml", "new x --like", "list bugs"] {
+        let said = stderr(&format!("{command} postgres://me:hunter2@host/db"));
+        assert!(said.contains("me:$QUORATE_PASSWORD@host") && !said.contains("hunter"), "{said}");
+    }
+    assert!(!std::fs::read_to_string(bench.path().join("r.xml")).unwrap().contains("hunter"));
 }
