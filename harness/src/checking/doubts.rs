@@ -56,22 +56,22 @@ pub(super) fn doubt(
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
     }
-    let counts = |kind: &ModelKind| matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
-    if claims.objects.iter().any(counts) && history.lacks_beginning() {
-        return Some(NUMBER.to_owned());
-    }
-    of_excerpt(history, &verdict.anomaly_types, &kinds)
+    of_excerpt(history, &claims.objects, &verdict.anomaly_types, &kinds)
 }
 
 /// Returns why operations from before an excerpt may explain its violations. `found` are their
 /// types, and `certain` those that remain in every reading.
 pub(super) fn of_excerpt(
     history: &History,
+    objects: &[ModelKind],
     found: &[String],
     certain: &[String],
 ) -> Option<String> {
     if !history.lacks_beginning() {
         return None;
+    }
+    if objects.iter().any(|kind| matches!(kind, ModelKind::Counter | ModelKind::Semaphore)) {
+        return Some(NUMBER.to_owned());
     }
     let has = |f: &str| history.nemesis().any(|event| event.f.as_str() == f);
     if has(FINAL_PHASE) && !has(RUN_ENDED) {
@@ -86,23 +86,26 @@ pub(super) fn of_excerpt(
     })
 }
 
-/// Checks whether an excerpt writes a value that it has written or read before. If values repeat,
-/// any read may have seen a write that timed out before the excerpt began. Gaps in the indices mean
+/// Checks whether an excerpt writes or appends a value that it has written or read before. If
+/// values repeat, any read may have seen a write from before the excerpt. Gaps in the indices mean
 /// that somebody selected a key, whose operations are all there.
 fn may_repeat_earlier_writes(history: &History) -> bool {
     let indices = history.events().iter().filter_map(|it| it.field("original-index")?.as_int());
-    let mut accesses = history.events().iter().filter_map(|event| {
+    let has_lists = history.ops().any(|op| op.verb() == "append");
+    let accesses = history.events().iter().filter_map(|event| {
         let op = history.op_at(event.index).filter(|op| op.outcome != EventType::Fail)?;
         let value = match (event.kind, op.verb()) {
-            (EventType::Invoke, "write") | (EventType::Ok, "read") => &event.value,
+            (EventType::Invoke, "write" | "append") | (EventType::Ok, "read") => &event.value,
             (EventType::Invoke, "cas") => event.value.as_list()?.get(1)?,
             _ => return None,
         };
-        Some((op.key(), value, event.kind == EventType::Invoke))
+        let elements = value.as_list().filter(|_| has_lists && op.verb() != "append");
+        let values = elements.unwrap_or(std::slice::from_ref(value)).iter();
+        Some(values.map(move |value| (op.key(), value, event.kind == EventType::Invoke)))
     });
     let mut seen = BTreeSet::new();
     indices.is_sorted_by(|a, b| a.abs_diff(*b) == 1)
-        && accesses.any(|(key, value, writes)| !seen.insert((key, value)) && writes)
+        && accesses.flatten().any(|(key, value, writes)| !seen.insert((key, value)) && writes)
 }
 
 /// Returns the other readings, each with the reason why it may be the true one.

@@ -374,6 +374,21 @@ fn sets_queues_and_logs_may_have_initial_items() {
 }
 
 #[test]
+fn an_initial_value_for_each_key_is_no_violation() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("keys.edn");
+    for (model, op) in [
+        ("monotonic-reads", "read nil 7"),
+        ("serializable", "txn [[:r,1,nil]] [[:r,1,7]]"),
+        ("serializable", "txn [[:r,1,nil]] [[:r,1,[7]]]"),
+    ] {
+        let key = if op.starts_with("txn") { "}" } else { " :key 1}" };
+        fs::write(&path, events(op).concat().replace('}', key)).unwrap();
+        expect(&path, &["-m", model, "--initial", r#"{"1":7}"#], 2, "instead");
+    }
+}
+
+#[test]
 fn an_excerpt_may_begin_within_an_operation() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("excerpt.edn");
@@ -425,6 +440,8 @@ fn an_excerpt_may_begin_with_locks_held_and_items_present() {
         ("set", 0, 2, "contains 7 true; remove 7 true; add 7 true"),
         ("set", 0, 1, "add 7 true; remove 7 true; contains 7 true"),
         ("grow-only-set", 0, 2, "read nil [7]; add 7 7"),
+        ("append-list", 0, 2, "read nil [7]; append 7 7; read nil [7,7]"),
+        ("append-list", 0, 1, "append 7 7; append 8 8; read nil [7]"),
         ("mutex", 0, 2, "release nil nil; acquire nil nil"),
         ("mutex", 0, 1, "release nil nil; acquire nil nil; acquire nil nil"),
         ("semaphore", 0, 2, "acquire nil true"),
@@ -437,6 +454,10 @@ fn an_excerpt_may_begin_with_locks_held_and_items_present() {
         let lines = ops.split("; ").flat_map(events).zip(40..).skip(cut).map(numbered);
         fs::write(&path, lines.collect::<String>()).unwrap();
         expect(&path, &["-m", model], code, if code == 2 { "whole" } else { "INVALID" });
+        if model == "counter" {
+            let table = binary::quorate(folder.path(), &["compare", "excerpt.edn"]).stdout;
+            assert!(String::from_utf8_lossy(&table).contains("is undecided"));
+        }
     }
 }
 

@@ -173,7 +173,7 @@ fn add_doubts(
     }
     // Each model has its own name for an effect without a cause, so none of the types is certain.
     let found: Vec<String> = remaining.into_values().map(|anomaly| anomaly.kind).collect();
-    if let Some(why) = doubts::of_excerpt(history, &found, &[]) {
+    if let Some(why) = doubts::of_excerpt(history, &linearizable::guess(history), &found, &[]) {
         undecide(cells, models(cells, Valid::False), why);
     }
     Ok(())
