@@ -203,7 +203,9 @@ fn run_all(args: &Args, runs: Vec<Run>) -> Result<Vec<Column>> {
         run.plan.script.clone_from(&script);
         let (file, replays) = (run.subject.file().cloned(), run.workload.can_be_replayed());
         let (done, mut column, consistent) = carry_out(args, run, name)?;
-        if replays {
+        // In another run, a remove may follow an add that was read but never acknowledged. An
+        // observed-remove set may then keep the element, and only the bundled one says so.
+        if replays && done.history.ops().all(|op| op.f().as_str() != "remove") {
             script.get_or_insert_with(|| Script::record(&done.history, done.plan.concurrency));
         }
         let mut fault_free = Valid::Unknown;
