@@ -109,10 +109,14 @@ pub(super) enum Nodes {
     Services(Vec<String>),
 }
 
-impl From<&str> for Nodes {
-    fn from(text: &str) -> Nodes {
-        let services = |_| Nodes::Services(text.split(',').map(str::to_owned).collect());
-        text.parse().map_or_else(services, Nodes::Count)
+impl std::str::FromStr for Nodes {
+    type Err = std::num::ParseIntError;
+
+    fn from_str(text: &str) -> Result<Nodes, Self::Err> {
+        if text.contains(char::is_alphabetic) {
+            return Ok(Nodes::Services(text.split(',').map(str::to_owned).collect()));
+        }
+        text.parse().map(Nodes::Count)
     }
 }
 
