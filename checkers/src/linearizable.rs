@@ -44,7 +44,7 @@ pub use call::Call;
 pub use describe::CHECKER;
 pub use from_calls::{Request, check_calls, history_of};
 pub use guess::{check_each, guess, has_rows};
-pub(crate) use initial::{filling, is_initial_by_key};
+pub(crate) use initial::{filling, same_initial};
 pub use key::Algorithm;
 pub use kind::{ModelKind, NoSuchModel};
 pub use longest_prefix::longest_prefix;

@@ -42,6 +42,7 @@ mod sessions;
 use crate::consistency::{ConsistencyChecker, ModelResult, Options};
 use crate::figures::Figures;
 use crate::history::History;
+use crate::linearizable::same_initial;
 use crate::models::Model;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use cycle::Graph;
@@ -86,6 +87,9 @@ pub fn check_only(history: &History, guarantees: &[Model]) -> CheckerReport {
 
 /// Checks the session guarantees of a history of reads and writes.
 pub fn check(history: &History) -> CheckerReport {
+    if let Err(why) = same_initial(history) {
+        return CheckerReport::unknown(why);
+    }
     let sessions = match Sessions::of(history) {
         Ok(sessions) => sessions,
         Err(why) => return without_versions(history, why),

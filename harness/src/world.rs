@@ -127,8 +127,8 @@ pub enum WorldEvent {
     Stopped(Value),
     /// The user asked to end the run (Ctrl-C).
     Interrupted,
-    /// The harness has lost control of the nodes, or cannot prove a fault. The run must end, because
-    /// the database would be blamed for what follows.
+    /// The harness has lost control of the nodes, or cannot prove a fault. The run must end,
+    /// because the database would be blamed for what follows.
     Aborted(String),
 }
 

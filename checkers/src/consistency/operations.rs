@@ -8,7 +8,7 @@
 //! the value that it found is a read of that value.
 
 use crate::history::{EventType, History, OpView, Process};
-use crate::linearizable::{is_initial_by_key, no_other_value, old_and_new, refusal};
+use crate::linearizable::{no_other_value, old_and_new, refusal, same_initial};
 use crate::transactions::{Action, KeyId, Outcome, Table, ValueId};
 use crate::value::Value;
 use hashbrown::HashMap;
@@ -47,9 +47,7 @@ struct Row {
 impl Operations {
     /// Converts `read`, `write` and `cas`. An error names any other operation. Takes linear time.
     pub fn of(history: &History) -> Result<Operations, String> {
-        if is_initial_by_key(history) {
-            return Err("the initial value must be the same for all registers".to_owned());
-        }
+        same_initial(history)?;
         let mut operations = Operations {
             table: Table::with_initial(history.initial()),
             refusals_without_value: 0,

@@ -12,10 +12,11 @@
 //! This takes time linear in the total length of the lists, plus O(n log n) for n operations. If
 //! elements repeat, the search decides.
 
+use super::Outcome;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
 use super::describe::describe;
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
-use super::objects::outcome;
+use super::objects::{outcome, success};
 use super::options::Unknown;
 use super::register::{self, Action, INITIAL, RegisterCall, RegisterCalls, ValueId};
 use super::values::Numbers;
@@ -31,6 +32,22 @@ const UNKNOWN: ValueId = u32::MAX;
 
 /// Checks one list.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let report = by_reads(context)?;
+    // It may be the list before or after the append, and then may show a lost update.
+    let returns_list = |op: &OpView<'_>| {
+        let result = op.output().filter(|result| *result != op.input() && success(op).is_none());
+        op.verb() == "append" && matches!(result.and_then(Value::as_list), Some([_, ..]))
+    };
+    match context.group.ops().find(returns_list) {
+        Some(op) if report.outcome == Outcome::Linearizable => {
+            Err(malformed_output(&op, "its element or a status"))
+        }
+        _ => Ok(report),
+    }
+}
+
+/// Checks one list by the results of its reads.
+fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     if context.must_search {
         return search(context);
     }

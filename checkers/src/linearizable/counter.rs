@@ -16,14 +16,15 @@
 //! If steps differ in size, the search decides, because choosing the steps that make up a
 //! difference is a subset-sum problem. It also decides if crashed steps have deadlines.
 
-use super::by_model::ModelCalls;
+use super::by_model::{ModelCalls, malformed_output};
 use super::describe::{counted, describe};
 use super::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
-use super::objects::{counter_by_search, counter_calls};
+use super::objects::{INTEGER, counter_by_search, counter_calls};
 use super::options::Unknown;
 use super::{Call, Outcome};
 use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
+use crate::value::Value;
 use crate::verdict::Anomaly;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -37,7 +38,18 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         Some(found) => decided(Algorithm::Levels, found.map(|why| explain(context, &calls, &why))),
     };
     let is_open = report.outcome == Outcome::Linearizable;
+    if let Some(op) = context.group.ops().find(returns_other_number).filter(|_| is_open) {
+        return Err(malformed_output(&op, INTEGER));
+    }
     Ok(if is_open { with_sums(context, calls).unwrap_or(report) } else { report })
+}
+
+/// Returns whether an operation returned what may be a sum, but as a fraction or as text.
+fn returns_other_number(op: &OpView<'_>) -> bool {
+    op.output().is_some_and(|result| match result {
+        Value::Float(_) | Value::BigInt(_) | Value::Decimal(_) | Value::Ratio(_) => true,
+        _ => result.as_str().is_some_and(|text| text.parse::<f64>().is_ok()),
+    })
 }
 
 /// Checks the numbers that steps returned; `None` if they only repeat the arguments. They must be

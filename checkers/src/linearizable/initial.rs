@@ -29,12 +29,21 @@ pub(crate) fn filling(history: &History, kind: ModelKind) -> (&'static str, &[Va
     }
 }
 
-/// Returns whether the initial value is a map that names a key of the history. It is then meant as
-/// a value for each key, and not as the value of every register.
-pub(crate) fn is_initial_by_key(history: &History) -> bool {
-    let Some(map) = history.initial().as_map() else { return false };
+/// Fails if the initial value is a map that names a key of an operation or a micro-operation. It is
+/// then meant as a value for each key, which checkers of registers do not support.
+pub(crate) fn same_initial(history: &History) -> Result<(), String> {
+    let Some(map) = history.initial().as_map() else { return Ok(()) };
     let names: BTreeSet<String> = map.iter().map(|(name, _)| key_text(name)).collect();
-    history.ops().filter_map(|op| op.key()).any(|key| names.contains(&key_text(key)))
+    let mut keys = history.ops().flat_map(|op| {
+        let steps = op.input().as_list().unwrap_or_default();
+        steps.iter().filter_map(|step| step.as_list()?.get(1)).chain(op.key())
+    });
+    if keys.any(|key| names.contains(&key_text(key))) {
+        return Err("the initial value must be the same for all keys; begin the history with a \
+                    write to each key instead"
+            .to_owned());
+    }
+    Ok(())
 }
 
 /// Checks a history after the operations that fill its objects; `None` if they start empty.
@@ -49,13 +58,10 @@ pub(super) fn check_filled(
         let why = "linearizability needs the same initial items for all keys, as a list";
         return Some(CheckerReport::unknown(why.into()));
     }
-    let is_by_key = match kind {
-        ModelKind::Register => is_initial_by_key(history),
-        _ => kind == ModelKind::MultiRegister && history.initial().as_map().is_some(),
-    };
-    if is_by_key {
-        let why = "linearizability needs the same initial value for all registers";
-        return Some(CheckerReport::unknown(why.into()));
+    if matches!(kind, ModelKind::Register | ModelKind::MultiRegister)
+        && let Err(why) = same_initial(history)
+    {
+        return Some(CheckerReport::unknown(why));
     }
     let first = history.ops().next().filter(|_| !values.is_empty())?.invoke;
     let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.clone() };

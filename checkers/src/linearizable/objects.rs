@@ -39,7 +39,7 @@ pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<C
 }
 
 /// The type of the numbers that counters add and return.
-const INTEGER: &str = "a 64-bit integer";
+pub(super) const INTEGER: &str = "a 64-bit integer";
 
 /// Returns the amount by which an operation changes a counter; 1 if it has no value.
 fn delta(op: &OpView<'_>) -> Result<i64, Unknown> {

@@ -9,6 +9,7 @@ use super::stop::Stop;
 use super::table::{Action, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
 use crate::history::{History, OpIndex};
+use crate::linearizable::same_initial;
 use crate::models::Model;
 use crate::verdict::{CheckerReport, Valid};
 use std::cell::OnceCell;
@@ -203,6 +204,7 @@ pub(super) fn infer<T>(
 
 /// Returns the transactions of a history, or the reason why they are not those of the workload.
 pub(super) fn table_of(history: &History, workload: Workload) -> Result<Table, String> {
+    same_initial(history)?;
     let table = Table::of_workload(history, workload)
         .map_err(|error| format!("A transaction is malformed: {error}."))?;
     fits(&table, workload).map(|()| table)

@@ -11,6 +11,7 @@ use super::weak::{self, Conclusion, Level};
 use super::{Action, AnomalyKind, KindSet, Table, ValueId, Workload, elements, parse};
 use crate::consistency::Operations;
 use crate::history::History;
+use crate::linearizable::same_initial;
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{CheckerReport, Valid};
 use serde_json::json;
@@ -91,6 +92,9 @@ fn table(history: &History) -> Option<Table> {
 /// session into account, as their definitions do. `serializable` and `snapshot-isolation` do not,
 /// but their `strong-session` variants do.
 pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>) -> CheckerReport {
+    if let Err(why) = same_initial(history) {
+        return CheckerReport::unknown(why);
+    }
     let Some(table) = table(history) else {
         return CheckerReport::unknown(
             "not all operations are transactions, reads or writes of registers".into(),

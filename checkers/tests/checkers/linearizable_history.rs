@@ -341,6 +341,9 @@ fn initial_values_and_unusual_results_count() {
         - null True 0 add 5 5; 0 add 3 8; 0 add 3 11
         - null Unknown 0 add 5 5; 0 add 3 8; 0 add 3 8
         - null True 0 add 5 1; 0 add 5 0
+        counter null Unknown 0 add 1 1.5
+        counter null Unknown 0 inc null "1"; 0 inc null "1"; 0 read null 2
+        append-list null Unknown 0 append 1 [1]; 0 append 2 [2]
         - null True 0 append "a" "a"; 0 append "b" "b"; 0 read null "ab"
         queue null True 0 offer 1 false; 0 poll null null
         queue null Unknown 0 enqueue null null; 0 dequeue null null

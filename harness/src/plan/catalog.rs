@@ -8,9 +8,9 @@ use crate::plan::{Plan, known};
 use crate::secret;
 use crate::text;
 use crate::usage::{usage_error, usage_error_from};
-use crate::world;
 use crate::world::external::file::{NODES_MAX, TargetFile};
 use crate::world::external::schemes;
+use crate::world::remote::count_nodes;
 use anyhow::Result;
 use quorate_targets::bugs::{self, Bug};
 use quorate_targets::names::UnknownName;
@@ -125,7 +125,7 @@ pub fn remote(argument: &str, remote: &Remote, workload: Option<&str>) -> Result
     let TargetChoice::External(mut target) = choice else {
         return Err(usage_error("--like needs a target file or a real database, such as etcd"));
     };
-    let nodes = world::remote::size(&remote.site).map_err(|why| usage_error(format!("{why:#}")))?;
+    let nodes = count_nodes(&remote.site).map_err(|why| usage_error(format!("{why:#}")))?;
     let nodes = cluster_size(argument, Some(nodes.try_into().unwrap_or(u16::MAX)), 1)?;
     let unfit = |why| usage_error(format!("{argument}: cannot use this target: {why}"));
     target.file.move_to(remote.site.clone(), nodes).map_err(unfit)?;

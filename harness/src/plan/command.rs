@@ -26,16 +26,8 @@ impl Plan {
             flag("--workload", self.workload.clone());
         }
         let nodes = info.map_or(0, |info| info.nodes);
-        if let Some(Remote { site, description }) =
-            self.external.iter().find_map(|it| it.remote.as_ref())
-        {
-            if let Some(services) = site.services() {
-                flag("--nodes", services.join(","));
-            }
-            match description {
-                Description::Like(target) => flag("--like", target.clone()),
-                Description::Client(client) => flag("--client", client.clone()),
-            }
+        if let Some(remote) = self.external.iter().find_map(|it| it.remote.as_ref()) {
+            remote.add_flags(&mut flag);
         } else if self.nodes != nodes {
             flag("--nodes", self.nodes.to_string());
         }
@@ -85,6 +77,19 @@ impl Plan {
             words.push("--clients-only".into());
         }
         words.join(" ")
+    }
+}
+
+impl Remote {
+    /// Passes the flags that describe this cluster to `flag`.
+    fn add_flags(&self, mut flag: impl FnMut(&str, String)) {
+        if let Some(services) = self.site.services() {
+            flag("--nodes", services.join(","));
+        }
+        match &self.description {
+            Description::Like(target) => flag("--like", target.clone()),
+            Description::Client(client) => flag("--client", client.clone()),
+        }
     }
 }
 

@@ -85,7 +85,10 @@ impl Site {
 /// Refuses names that are repeated, and those that a program would take for an option.
 fn check_names(names: &[String], example: &str) -> Result<(), String> {
     for (at, name) in names.iter().enumerate() {
-        if name.is_empty() || name.starts_with(['-', '/']) || name.contains(char::is_whitespace) {
+        if name.is_empty() {
+            return Err(format!("a name is missing; expected {example}"));
+        }
+        if name.starts_with(['-', '/']) || name.contains(char::is_whitespace) {
             return Err(format!("{name:?} is not a valid name; expected {example}"));
         }
         if names[..at].contains(name) {

@@ -78,6 +78,13 @@ fn print_conclusion(verdict: &Verdict, plan: Option<&Plan>, requested: &[String]
     let why = headline::answer(verdict, requested).unwrap_or_else(|| reason(verdict, plan));
     match headline::finding(verdict) {
         Some(finding) => outln!("{}\n{}", wrap(&why, 0), conclusion(&finding)),
+        // Scripts show only the last line of a run that went wrong, so it has the whole reason.
+        None if verdict.valid == Valid::Unknown => {
+            let mut lines = why.lines();
+            let first = lines.next().unwrap_or_default();
+            lines.for_each(|detail| outln!("{}", text::visible(detail)));
+            outln!("{colored}: {}", text::visible(first));
+        }
         None => outln!("{}", conclusion(&why)),
     }
 }

@@ -29,7 +29,7 @@ pub use fleet::Fleet;
 use crate::plan::remote::Site;
 
 /// Returns the number of nodes at a site. Asks Kubernetes for that of a `StatefulSet`.
-pub fn size(site: &Site) -> anyhow::Result<usize> {
+pub fn count_nodes(site: &Site) -> anyhow::Result<usize> {
     match site {
         Site::Ssh { hosts } => Ok(hosts.len()),
         Site::Compose { file, services } => compose::check(file, services).map(|()| services.len()),

@@ -77,8 +77,8 @@ pub(super) fn open(
     })
 }
 
-/// Proves the faults of a cluster that runs elsewhere. Ends the run if that fails, or if an agent is
-/// lost later.
+/// Proves the faults of a cluster that runs elsewhere. Ends the run if that fails, or if an agent
+/// is lost later.
 fn watch_agents(world: &mut Processes, fleet: &Arc<Fleet>, plan: &Plan) -> Result<(), StartError> {
     let (events, failure) = (world.threads.sender.clone(), fleet.failure());
     let (fleet, plan) = (Arc::clone(fleet), plan.clone());

@@ -206,8 +206,8 @@ fn draw_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) ->
 
 /// Aims all faults at the leader if the user wants that, and none if the leader is unknown.
 fn aim_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) -> Result<()> {
-    const HINT: &str = "To aim at the leader, add a command that succeeds only there, such as: \
-                        leader = \"curl -s http://{ip}:4000/status | grep -q leader\"";
+    const HINT: &str = "To aim at the leader, a target file needs a command that succeeds only \
+                        there: leader = \"curl -s http://{ip}:4000/status | grep -q leader\"";
     let reports_leader = |(scheme, _): (String, _)| schemes::reports_leader(&scheme);
     let has_leader = file.is_none_or(|file| {
         file.commands(1).leader.is_some() || file.client_url().is_some_and(reports_leader)
@@ -216,7 +216,7 @@ fn aim_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) -> 
         (FaultAim::Any, true) => {}
         (FaultAim::Leader, true) => nemesis::aim_at_leaders(&mut plan.schedule),
         (FaultAim::Leader, false) => {
-            let why = "--nemesis-aim leader: the target file does not say which node leads";
+            let why = "--nemesis-aim leader: Quorate does not know which node leads";
             return Err(usage_error(format!("{why}. {HINT}")));
         }
         (FaultAim::Any, false) => {

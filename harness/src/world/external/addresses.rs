@@ -5,7 +5,6 @@
 //! network.
 
 use super::file::TargetFile;
-use super::schemes;
 use super::template::{Place, Scope};
 use crate::world::remote::Fleet;
 use quorate_targets::node::NodeId;
@@ -15,20 +14,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// command can contain it.
 fn mark(number: u16) -> String {
     format!("\u{1}{number}\0")
-}
-
-/// Adds the port to each address of a node in the URL of a built-in client, so that it gets a
-/// tunnel. The client would otherwise keep an address that a container loses when it restarts.
-pub(super) fn with_ports(client: &str) -> String {
-    let scheme = client.split_inclusive("://").next().and_then(schemes::scheme);
-    let Some(usual) = scheme.map(|it| it.port.to_string()) else { return client.to_owned() };
-    let own = client.split_once("{ip}:").and_then(|(_, rest)| rest.split(['/', '?', '&']).next());
-    ["{ip}", "{first}"].iter().fold(client.to_owned(), |url, address| {
-        let whole = format!("{address}:{}", own.unwrap_or(&usual));
-        let with_port = format!("{address}:");
-        let parts: Vec<_> = url.split(&with_port).map(|it| it.replace(address, &whole)).collect();
-        parts.join(&with_port)
-    })
 }
 
 /// Returns the ports that the commands on this machine name with the address of a node.

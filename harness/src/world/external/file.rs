@@ -6,7 +6,7 @@
 use crate::checking;
 use crate::plan::remote::Site;
 use crate::world::external::template::{self, Place, Scope};
-use crate::world::external::{addresses, schemes, sql};
+use crate::world::external::{schemes, sql};
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry;
 use std::collections::BTreeMap;
@@ -165,7 +165,7 @@ impl TargetFile {
             return Err("it starts a single server; name one host, or set `nodes` in the file");
         }
         for commands in self.own.values_mut().chain([&mut self.commands]) {
-            commands.client = commands.client.as_deref().map(addresses::with_ports);
+            commands.client = commands.client.as_deref().map(schemes::with_ports);
         }
         let all = |node| self.node_commands(node) + &self.commands(node).client.unwrap_or_default();
         if site.has_containers() && (1..=nodes).any(|node| all(node).contains("{data}")) {
@@ -183,7 +183,7 @@ impl TargetFile {
     /// Returns whether the database was already running: no command of the file starts it.
     pub fn is_running(&self) -> bool {
         let is_set_up = self.commands(1).setup.is_some() || self.bootstrap.is_some();
-        !self.starts_nodes() && !is_set_up && self.site.is_none()
+        !self.starts_nodes() && !is_set_up && !self.site.as_ref().is_some_and(Site::has_containers)
     }
 
     /// Splits the URL of a built-in client into its scheme and the rest; `None` if `client` is a

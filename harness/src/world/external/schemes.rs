@@ -13,7 +13,7 @@ pub struct Scheme {
     /// Alternative schemes.
     also: &'static [&'static str],
     /// The port of URLs that have none.
-    pub port: u16,
+    port: u16,
     /// The servers that it supports, in one line.
     pub about: &'static str,
     /// Returns whether it supports a workload.
@@ -122,6 +122,20 @@ pub fn is_sql(name: &str) -> bool {
 /// Returns whether the client for a URL scheme can find out which node leads.
 pub fn reports_leader(name: &str) -> bool {
     scheme(name).is_none_or(|scheme| ![NATS, RABBITMQ].contains(&scheme.name))
+}
+
+/// Adds the port to each address of a node in the URL of a built-in client, so that it gets a
+/// tunnel. The client would otherwise keep an address that a container loses when it restarts.
+pub(super) fn with_ports(client: &str) -> String {
+    let known = client.split_inclusive("://").next().and_then(scheme);
+    let Some(usual) = known.map(|it| it.port.to_string()) else { return client.to_owned() };
+    let own = client.split_once("{ip}:").and_then(|(_, rest)| rest.split(['/', '?', '&']).next());
+    ["{ip}", "{first}"].iter().fold(client.to_owned(), |url, address| {
+        let whole = format!("{address}:{}", own.unwrap_or(&usual));
+        let with_port = format!("{address}:");
+        let parts: Vec<_> = url.split(&with_port).map(|it| it.replace(address, &whole)).collect();
+        parts.join(&with_port)
+    })
 }
 
 impl Scheme {

@@ -9,13 +9,13 @@
 mod clock;
 mod links;
 
-use super::protocol::{self, Bytes, Facts, HEARTBEAT, Reply, Request, pump};
+use super::protocol::{self, Bytes, CLEANUP_FAILED, Facts, HEARTBEAT, Reply, Request, pump};
 use crate::terminal::interrupt;
 use crate::world::cluster::tree;
 use crate::world::external::power::{self, Disk};
 use crate::world::external::shell::{Shell, nobody};
 use crate::world::external::supervise::Supervised;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clock::MachineClock;
 use futures_util::future::join_all;
 use links::Links;
@@ -264,7 +264,7 @@ impl Agent {
 
     /// Ends all faults, waits until the commands are gone, and runs the last command.
     async fn clean_up(&self) {
-        // Nobody is left to read errors, and each step must be tried.
+        // Each step must be tried, and the kernel or the next agent repairs these two.
         let _ = self.links.set(&[]).await;
         let _ = self.clock.apply(quorate_targets::clock_fault::ClockFault::Reset);
         let gone = async {
@@ -273,8 +273,22 @@ impl Agent {
             }
         };
         let _ = timeout(CLEANUP_MAX, gone).await;
-        if let Some((script, shell)) = self.at_exit.take() {
-            let _ = timeout(CLEANUP_MAX, self.run(0, &script, &[], shell)).await;
+        if let Some((script, shell)) = self.at_exit.take()
+            && let Err(error) = run_last(&script, shell).await
+        {
+            crate::errln!("{CLEANUP_FAILED}: {error:#}");
         }
     }
+}
+
+/// Runs the last command; the error contains its output. It does not write to the stderr of the
+/// agent, because it would get SIGPIPE if the harness is gone.
+async fn run_last(script: &str, shell: Shell) -> Result<()> {
+    let command = shell.supervised(&format!("exec >&2; {script}"), &[])?;
+    let mut command = tokio::process::Command::from(command);
+    let ended = timeout(CLEANUP_MAX, command.stdin(Stdio::null()).process_group(0).output()).await;
+    let ended = ended.ok().with_context(|| format!("it did not end within {CLEANUP_MAX:?}"))??;
+    let output = String::from_utf8_lossy(&ended.stderr);
+    ensure!(ended.status.success(), "{}\n{}", ended.status, output.trim_end());
+    Ok(())
 }

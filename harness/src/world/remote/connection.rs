@@ -1,7 +1,7 @@
 //! The harness's end of the connection to one agent.
 
 use super::commands::{self, Access, UPLOAD};
-use super::protocol::{self, Facts, HEARTBEAT, Reply, Request};
+use super::protocol::{self, CLEANUP_FAILED, Facts, HEARTBEAT, Reply, Request};
 use crate::sync::locked;
 use crate::world::cluster::logs;
 use anyhow::{Context, Result, bail};
@@ -104,11 +104,16 @@ impl Connection {
         format!("the connection to the agent on {} was lost; {}", self.name, describe(&self.log))
     }
 
-    /// Lets the agent undo everything, and waits for that.
+    /// Lets the agent undo everything, and waits for that. Reports a failure of `cleanup`.
     pub(super) async fn close(&self) {
         // An agent that cannot be reached cleans up when it no longer hears the harness.
         let _ = self.input.send(Vec::new());
         let _ = timeout(ANSWER_MAX, self.ended()).await;
+        logs::mask(&self.log);
+        let log = tokio::fs::read(&self.log).await.unwrap_or_default();
+        if String::from_utf8_lossy(&log).contains(CLEANUP_FAILED) {
+            crate::errln!("{CLEANUP_FAILED} on {}; {}", self.name, describe(&self.log));
+        }
     }
 }
 

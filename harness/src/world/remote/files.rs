@@ -31,7 +31,7 @@ pub(super) fn named(commands: &str, folder: &Path) -> Result<BTreeSet<PathBuf>> 
 }
 
 /// Returns the path that a word names inside `folder`. A word without a slash is not taken for a
-/// folder, because `test` and `data` are also commands and arguments.
+/// folder, because `test` is also a command, and `data` an argument.
 fn inside(word: &str, folder: &Path) -> Option<PathBuf> {
     let parts = Path::new(word).components().filter(|part| *part != Component::CurDir);
     let is_inside = parts.clone().all(|part| matches!(part, Component::Normal(_)));

@@ -16,6 +16,9 @@ pub(super) const HEARTBEAT: Duration = Duration::from_secs(2);
 /// The maximum number of bytes in one message.
 pub(super) const CHUNK: usize = 64 << 10;
 
+/// What an agent writes to stderr if its last command fails. The calls have ended by then.
+pub(super) const CLEANUP_FAILED: &str = "`cleanup` failed";
+
 /// What an agent knows about its machine.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Facts {
