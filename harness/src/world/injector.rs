@@ -247,6 +247,7 @@ fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> 
     match result.error {
         Some(error) => {
             if let ClusterError::Harness(_) = error {
+                crate::errln!("{}", with_sources(&error));
                 let _ = events.send(WorldEvent::Aborted(with_sources(&error)));
             }
             let done = nodes_json(&result.nodes);
