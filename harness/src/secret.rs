@@ -90,6 +90,30 @@ pub fn reveal_option(name: &str, shown: &str) -> String {
     original.or_else(|| std::env::var(VARIABLE).ok()).unwrap_or_default()
 }
 
+/// Replaces the passwords in the arguments of a program.
+pub fn hide_arguments(arguments: &[String]) -> Vec<String> {
+    let is_flag = |name: &str| name.starts_with('-') && !name.contains('=') && is_secret(name);
+    let (mut shown, mut before) = (Vec::<String>::new(), "");
+    for argument in arguments {
+        shown.push(match argument.split_once('=') {
+            Some((name, value)) if is_flag(name) => format!("{name}={}", hide_option(name, value)),
+            _ if is_flag(before) && !argument.starts_with("--") => hide_option(before, argument),
+            _ => hide(argument),
+        });
+        before = argument.as_str();
+    }
+    // As a whole, because two arguments may differ only in their passwords.
+    locked(&HIDDEN).insert(shown.join("\0"), arguments.join("\0"));
+    shown
+}
+
+/// Returns the original arguments of a program, or those with the password of the variable.
+pub fn reveal_arguments(shown: &[String]) -> Vec<String> {
+    let password = std::env::var(VARIABLE).unwrap_or_else(|_| MARK.to_owned());
+    let original = reveal(&shown.join("\0")).replace(MARK, &password);
+    original.split('\0').take(shown.len()).map(str::to_owned).collect()
+}
+
 /// Returns a URL with its password. That of a running server may also be in the variable alone.
 pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     let mut url = reveal(shown);
@@ -238,6 +262,15 @@ mod tests {
         let expected = message.replace("~1", MARK).replace("~2", MARK);
         assert_eq!(hide_words(message), expected);
         assert_eq!(hide_words(&expected), expected);
+    }
+
+    #[test]
+    fn a_program_gets_the_arguments_that_were_hidden() {
+        let given = ["--password", "~3 x", "-v", "--token=~4 x", "--token=~5 x"].map(String::from);
+        let shown = hide_arguments(&given);
+        assert_eq!(shown.join(" "), "--password * -v --token=* --token=*".replace('*', MARK));
+        assert_eq!(reveal_arguments(&shown), given);
+        assert!(reveal_arguments(&[]).is_empty());
     }
 
     #[test]

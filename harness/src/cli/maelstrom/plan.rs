@@ -7,6 +7,7 @@ use crate::plan::maelstrom::{Log, Maelstrom, Network, members_by_default};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::{Limits, Plan, catalog};
 use crate::run::Run;
+use crate::secret;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_targets::names::UnknownName;
@@ -46,7 +47,7 @@ pub(super) fn of(args: &Test) -> Result<Run> {
     let models = args.consistency_models.iter().map(|name| name.trim().trim_start_matches(':'));
     let maelstrom = Maelstrom {
         program,
-        arguments: args.args.clone(),
+        arguments: secret::hide_arguments(&args.args),
         members: members.clone(),
         network: Network {
             latency_ms: args.latency,

@@ -6,6 +6,7 @@ use super::topology;
 use crate::errln;
 use crate::plan::command::quote;
 use crate::plan::maelstrom::Maelstrom;
+use crate::secret;
 use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
 use crate::world::external::shell::Shell;
 use bytes::Bytes;
@@ -66,7 +67,8 @@ impl Nodes {
     }
 
     fn spawn(&self, node: NodeId) -> anyhow::Result<Child> {
-        let arguments = self.plan.arguments.iter().map(String::as_str);
+        let arguments = secret::reveal_arguments(&self.plan.arguments);
+        let arguments = arguments.iter().map(String::as_str);
         let program = self.program.to_string_lossy();
         let words = [&*program].into_iter().chain(arguments).map(quote);
         let script = format!("exec {}", words.collect::<Vec<_>>().join(" "));
