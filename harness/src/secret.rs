@@ -203,7 +203,12 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         // Two quotes are an empty text; three begin a text in TOML.
         let quotes = value.bytes().take_while(|byte| b"\"'".contains(byte)).count();
         let value = &value[if quotes == 2 { 1 } else { quotes }..];
-        let length = value.find(|c| last.map_or_else(|| ends(c), |last| c == last));
+        let mut is_escaped = false;
+        let length = value.find(|c: char| {
+            let is_end = !is_escaped && last.map_or_else(|| ends(c), |last| c == last);
+            is_escaped = !is_escaped && c == '\\' && last == Some('"');
+            is_end
+        });
         let begin = text.len() - value.len();
         at = begin + length.unwrap_or(value.len());
         found.push(begin..at);
@@ -234,6 +239,7 @@ mod tests {
             ),
             ("redis://:a&b,c;'d@h/0?x=@ mysql://u:e#f/g@h", "redis://:*@h/0?x=@ mysql://u:*@h"),
             ("nats://t@h:1 nats://u:p@h mysql://u@h", "nats://*@h:1 nats://u:*@h mysql://u@h"),
+            (r#"password = "a\"b\\" # "c""#, r#"password = "*" # "c""#),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
             ("{\"password\": \"x\"}", "{\"password\": \"*\"}"),
