@@ -1,14 +1,16 @@
 //! `quorate isolation`: shows which anomalies each isolation level of a SQL database allows.
 
 use super::run::pairs;
-use super::{Format, usage_error, usage_error_from};
+use super::{Format, exit_code, usage_error, usage_error_from};
 use crate::levels::{self, Database, Server, Table};
 use crate::plan::catalog::{self, TargetChoice};
 use crate::plan::duration;
 use crate::terminal::{interrupt, out, output};
 use crate::world::external::schemes;
+use crate::world::processes::StartError;
 use crate::{errln, outln, secret};
 use anyhow::Result;
+use quorate_checkers::verdict::Valid;
 use quorate_targets::names::UnknownName;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -85,7 +87,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         (_, Format::Text) => outln!("{}", levels::text(&table).trim_end()),
         (_, Format::Json) => out::json(&table)?,
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(exit_code(if interrupt::is_requested() { Valid::Unknown } else { Valid::True }))
 }
 
 /// Measures a server. One that was just started may need up to `ready_timeout` before it accepts
@@ -104,7 +106,7 @@ async fn measure(args: &Args, url: &str, ready_timeout: Option<Duration>) -> Res
     interrupt::listen()?;
     let table = tokio::select! {
         table = levels::table(&database, report) => table,
-        () = interrupt::requested() => Err(usage_error("interrupted")),
+        () = interrupt::requested() => Err(StartError::Interrupted.into()),
     };
     database.close().await?;
     let mut table = table?;

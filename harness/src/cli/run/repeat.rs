@@ -14,6 +14,7 @@ use crate::terminal::{ci, interrupt};
 use crate::text;
 use crate::usage::usage_error;
 use crate::world::Leftovers;
+use crate::world::processes::StartError;
 use anyhow::{Context, Result};
 use quorate_checkers::verdict::{Valid, Verdict};
 use serde_json::json;
@@ -124,7 +125,7 @@ impl Tally {
     ) -> Result<ExitCode> {
         let description = self.describe();
         results.note(&description);
-        let worst = self.worst.context("there was no run")?;
+        let worst = self.worst.ok_or(StartError::Interrupted)?;
         match format {
             Format::Text => outln!("{description}"),
             Format::Json => {
