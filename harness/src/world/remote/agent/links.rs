@@ -107,6 +107,8 @@ impl Links {
                         // A peer may have addresses in networks that this node is not in.
                         let _ = self.probes.send_to(&own, peer).await;
                     }
+                    // On a slow machine, the next tick would be due already and delay the reading.
+                    ticks.reset();
                     Some(node)
                 }
                 length = self.probes.recv(&mut buffer) => {
