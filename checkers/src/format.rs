@@ -188,7 +188,7 @@ impl fmt::Display for Format {
 /// Reads a whole history; `origin` is the file name in errors. For formats of maps and logs, the
 /// whole text is kept in memory while it is read.
 pub fn read(
-    mut input: impl Read,
+    mut input: impl Read + Send,
     origin: &str,
     format: Format,
     options: Options,

@@ -12,22 +12,30 @@ impl<T: Clone> Grouped<T> {
     /// Groups `items`, each given with the number of its group. Iterates over them twice: once to
     /// count them, and once to place them. O(groups + items).
     pub(crate) fn new<I: Iterator<Item = (u32, T)>>(groups: usize, items: impl Fn() -> I) -> Self {
+        Grouped::counted(groups, items().map(|(group, _)| group), items())
+    }
+
+    /// Like [`Grouped::new`], for items whose `numbers` of groups are cheaper to list by themselves.
+    pub(crate) fn counted(
+        groups: usize,
+        numbers: impl Iterator<Item = u32>,
+        items: impl Iterator<Item = (u32, T)>,
+    ) -> Self {
         // Shifted by one: `starts[group + 1]` is where the group's next item goes, and in the end
         // where the group ends.
         let mut starts = vec![0_u32; groups + 2];
-        for (group, _) in items() {
-            starts[group as usize + 2] += 1;
-        }
+        numbers.for_each(|group| starts[group as usize + 2] += 1);
         for at in 2..starts.len() {
             starts[at] += starts[at - 1];
         }
         let count = starts.pop().unwrap_or(0) as usize;
-        let mut sorted = items().next().map_or_else(Vec::new, |(_, any)| vec![any; count]);
-        for (group, item) in items() {
+        let mut items = items.peekable();
+        let mut sorted = items.peek().map_or_else(Vec::new, |(_, any)| vec![any.clone(); count]);
+        items.for_each(|(group, item)| {
             let next = &mut starts[group as usize + 1];
             sorted[*next as usize] = item;
             *next += 1;
-        }
+        });
         Grouped { starts, items: sorted }
     }
 }

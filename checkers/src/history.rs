@@ -192,7 +192,6 @@ pub struct History {
     nemesis: Vec<OpIndex>,
     /// For each name in the tables, whether an operation has it. May lack the last names.
     is_invoked: Vec<bool>,
-    has_steps: bool,
     /// The times that do not fit into their rows.
     late: Vec<(OpIndex, Nanos)>,
     /// The keys of completions that do not repeat the key of their invocation exactly.
@@ -300,9 +299,18 @@ impl History {
         verbs
     }
 
-    /// Returns whether the argument of any operation begins with a list, as transactions do.
-    pub(crate) fn has_steps(&self) -> bool {
-        self.has_steps
+    /// Returns whether any event may have a step `[name, key, value]` for which `fits` is true. That
+    /// is asked for these names, and for `null`, a list and a number as the value. Needs no pass.
+    pub(crate) fn may_have_step(
+        &self,
+        names: &[&str],
+        fits: impl Fn(&str, &Value) -> bool,
+    ) -> bool {
+        let steps = self.tables.steps();
+        [Value::Null, Value::list([]), Value::Int(0)].iter().any(|value| {
+            let occurs = |name: &str| steps & tables::step_bit(name, Some(value)) != 0;
+            names.iter().any(|name| occurs(name) && fits(name, value))
+        })
     }
 
     /// Groups the client operations by key, in O(n) time and with 4 bytes for each operation.

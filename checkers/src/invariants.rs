@@ -63,7 +63,7 @@ pub fn is_log(history: &History) -> bool {
         let f = step.and_then(|step| step.first()?.as_str());
         matches!(f, Some("send" | "poll"))
     };
-    history.has_steps() && history.ops().any(is_step)
+    history.may_have_step(&["send", "poll"], |_, _| true) && history.ops().any(is_step)
 }
 
 /// Returns the successful operations of this name, with their results.

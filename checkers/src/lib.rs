@@ -90,6 +90,7 @@ pub mod graph;
 mod grouped;
 pub mod history;
 pub mod in_doubt_locks;
+mod in_order;
 pub mod invariants;
 pub mod linearizable;
 mod meanings;

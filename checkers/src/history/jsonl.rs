@@ -2,10 +2,10 @@
 //! them.
 //!
 //! The reader is strict. The histories that it returns are well-formed, and its errors name the
-//! file, the line and the field. It reads the input in batches of whole lines. While the pieces
-//! of one batch are parsed in parallel, the events of the previous batch are paired in order. It
-//! therefore needs at most three batches in memory besides the history itself, however long the
-//! file is. Lines in the layout that Quorate writes take a fast path. The writer streams.
+//! file, the line and the field. It reads the input in pieces of whole lines, which are parsed
+//! in parallel and paired in order. Besides the history itself, it therefore needs about one piece
+//! for each core, however long the file is. Lines in the layout that Quorate writes take a fast
+//! path. The writer streams.
 
 mod fast;
 mod line;
@@ -18,16 +18,17 @@ pub use write::{Writer, write};
 use super::tables::{Entry, Tables};
 use super::{Builder, Event, History, ReadError, ReadErrorKind};
 use crate::format::json::Scanner;
+use crate::in_order;
 use crate::value::Packer;
 use line::ABSENT;
-use rayon::prelude::*;
 use std::io::Read;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The maximum length of a line in bytes, far more than any event needs.
 pub const LINE_MAX: usize = 64 << 20;
 
-/// The size in bytes of the pieces of a batch, each of which is parsed on one thread.
-const PIECE: usize = 512 << 10;
+/// The size in bytes of a piece, which one thread reads and parses while it is in its cache.
+const PIECE: usize = 1 << 20;
 
 /// Options of the reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -65,114 +66,50 @@ pub fn event(line: &str) -> Option<Event> {
 /// assert_eq!(history.operations().len(), 1);
 /// # Ok::<(), quorate_checkers::history::ReadError>(())
 /// ```
-pub fn read(input: impl Read, origin: &str) -> Result<History, ReadError> {
+pub fn read(input: impl Read + Send, origin: &str) -> Result<History, ReadError> {
     read_with(input, origin, Options::default()).map(|loaded| loaded.history)
 }
 
 /// Reads a whole history with `options`.
 pub fn read_with(
-    input: impl Read,
+    mut input: impl Read + Send,
     origin: &str,
     options: Options,
 ) -> Result<ParsedHistory, ReadError> {
-    let mut reader =
+    let reader =
         Reader { origin, options, line: 1, builder: Builder::default(), notes: Vec::new() };
-    let mut batches = Batches::new(input);
-    let mut before = Vec::new();
-    loop {
-        let next = batches.next();
-        let pieces = match &next {
-            Ok(Some(batch)) => split(batch),
-            Ok(None) | Err(_) => Vec::new(),
-        };
-        // Waking other threads takes longer than parsing a short history.
-        let (taken, parsed) = if pieces.len() < 2 {
-            (reader.take(before), pieces.into_iter().map(parse_piece).collect())
-        } else {
-            let parse = || pieces.into_par_iter().map(parse_piece).collect();
-            rayon::join(|| reader.take(before), parse)
-        };
-        taken?;
-        if next.map_err(|fault| fault.at(origin, reader.line))?.is_none() {
-            break;
-        }
-        before = parsed;
-    }
-    Ok(ParsedHistory { history: reader.builder.finish(), notes: reader.notes })
+    reader.read(&mut input)
 }
 
-/// Reads whole lines of the input, in batches of about 1 MiB per thread.
-struct Batches<R> {
-    input: R,
-    buffer: Vec<u8>,
-    /// The length of the last batch, which is still in the buffer.
-    taken: usize,
-    size: usize,
-    state: InputState,
-}
-
-#[derive(PartialEq, Eq)]
-enum InputState {
-    Start,
-    Middle,
-    End,
-}
-
-impl<R: Read> Batches<R> {
-    fn new(input: R) -> Batches<R> {
-        let size = PIECE * 2 * rayon::current_num_threads().max(1);
-        Batches { input, buffer: Vec::new(), taken: 0, size, state: InputState::Start }
-    }
-
-    /// Returns the next lines. All of them except the last line of the input end with a newline.
-    fn next(&mut self) -> Result<Option<&[u8]>, ReadErrorKind> {
-        self.buffer.drain(..self.taken);
-        self.taken = 0;
-        let mut searched = 0;
-        while self.state != InputState::End {
-            let room = self.size.saturating_sub(self.buffer.len()).max(PIECE);
-            let before = self.buffer.len();
-            let mut part = (&mut self.input).take(room as u64);
-            part.read_to_end(&mut self.buffer).map_err(ReadErrorKind::Io)?;
-            let ends = self.buffer.len() - before < room;
-            if self.state == InputState::Start {
-                self.state = InputState::Middle;
-                if self.buffer.starts_with(b"\xef\xbb\xbf") {
-                    self.buffer.drain(..3);
-                }
+/// Reads the input in pieces of whole lines. Only the last line may lack its newline.
+fn pieces(input: &mut (dyn Read + Send)) -> impl Iterator<Item = Result<Vec<u8>, ReadErrorKind>> {
+    // The beginning of the next line; `None` at the end of the input.
+    let mut rest = Some(Vec::new());
+    std::iter::from_fn(move || {
+        let mut piece = rest.take()?;
+        while piece.len() <= LINE_MAX {
+            let before = piece.len();
+            // Pieces of the same size reuse each other's memory.
+            piece.reserve(PIECE + (PIECE / 16).saturating_sub(before));
+            match input.take(PIECE as u64).read_to_end(&mut piece) {
+                Err(error) => return Some(Err(ReadErrorKind::Io(error))),
+                Ok(..PIECE) => return Some(Ok(piece)),
+                Ok(_) => {}
             }
-            if ends {
-                self.state = InputState::End;
-            } else if let Some(newline) = self.buffer[searched..].iter().rposition(|b| *b == b'\n')
-            {
-                self.taken = searched + newline + 1;
-                break;
-            } else if self.buffer.len() > LINE_MAX {
-                return Err(ReadErrorKind::TooLong { limit: LINE_MAX });
+            if let Some(newline) = memchr::memrchr(b'\n', &piece[before..]) {
+                rest = Some(piece.split_off(before + newline + 1));
+                return Some(Ok(piece));
             }
-            searched = self.buffer.len();
         }
-        if self.state == InputState::End {
-            self.taken = self.buffer.len();
-        }
-        Ok((self.taken > 0).then(|| &self.buffer[..self.taken]))
-    }
+        Some(Err(ReadErrorKind::TooLong { limit: LINE_MAX }))
+    })
 }
 
-/// Splits a batch into pieces of whole lines.
-fn split(mut rest: &[u8]) -> Vec<&[u8]> {
-    let mut pieces = Vec::new();
-    while rest.len() > PIECE {
-        let Some(newline) = rest[PIECE..].iter().position(|byte| *byte == b'\n') else { break };
-        let (piece, more) = rest.split_at(PIECE + newline + 1);
-        pieces.push(piece);
-        rest = more;
-    }
-    pieces.push(rest);
-    pieces
-}
+/// How many items of lists the latest piece had at each depth. The next one probably has as many,
+/// so its arrays need not be copied as they grow.
+type Sizes = [AtomicUsize; Packer::DEPTH];
 
-/// The result of parsing one piece of a batch.
+/// The result of parsing one piece.
 struct ParsedPiece {
     /// The events from last to first, each with the number of lines from it to the end.
     entries: Vec<(Entry, u32)>,
@@ -193,24 +130,33 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn take(&mut self, parsed: Vec<ParsedPiece>) -> Result<(), ReadError> {
-        for piece in parsed {
-            let renumber = self.builder.tables().absorb(piece.tables);
-            self.line += piece.length;
-            for (entry, back) in piece.entries.into_iter().rev() {
-                let added = self.add(renumber(entry));
-                added.map_err(|fault| fault.at(self.origin, self.line - u64::from(back)))?;
+    fn read(mut self, input: &mut (dyn Read + Send)) -> Result<ParsedHistory, ReadError> {
+        let sizes = Sizes::default();
+        let parse = |(number, piece): (usize, Result<Vec<u8>, ReadErrorKind>)| {
+            let piece = piece?;
+            let unmarked = piece.strip_prefix(b"\xef\xbb\xbf").filter(|_| number == 0);
+            Ok(parse_piece(unmarked.unwrap_or(&piece), &sizes))
+        };
+        in_order::map(pieces(input).enumerate(), parse, |piece| self.take(piece))?;
+        Ok(ParsedHistory { history: self.builder.finish(), notes: self.notes })
+    }
+
+    fn take(&mut self, piece: Result<ParsedPiece, ReadErrorKind>) -> Result<(), ReadError> {
+        let piece = piece.map_err(|fault| fault.at(self.origin, self.line))?;
+        let renumber = self.builder.tables().absorb(piece.tables);
+        self.line += piece.length;
+        for (entry, back) in piece.entries.into_iter().rev() {
+            let added = self.add(renumber(entry));
+            added.map_err(|fault| fault.at(self.origin, self.line - u64::from(back)))?;
+        }
+        match piece.fault {
+            // Only the last line of the input can be torn, because all others end with a newline.
+            Some(ReadErrorKind::Torn { .. }) if self.options.allow_torn_tail => {
+                let note = format!("the last line ({}) is cut off and was omitted", self.line);
+                self.notes.push(note);
             }
-            match piece.fault {
-                // Only the last line of the input can be torn, because all others end with a
-                // newline.
-                Some(ReadErrorKind::Torn { .. }) if self.options.allow_torn_tail => {
-                    let note = format!("the last line ({}) is cut off and was omitted", self.line);
-                    self.notes.push(note);
-                }
-                Some(fault) => return Err(fault.at(self.origin, self.line)),
-                None => {}
-            }
+            Some(fault) => return Err(fault.at(self.origin, self.line)),
+            None => {}
         }
         Ok(())
     }
@@ -224,7 +170,7 @@ impl Reader<'_> {
 }
 
 /// Parses whole lines. The last one may lack its newline.
-fn parse_piece(bytes: &[u8]) -> ParsedPiece {
+fn parse_piece(bytes: &[u8], sizes: &Sizes) -> ParsedPiece {
     let (text, broken) = match std::str::from_utf8(bytes) {
         Ok(text) => (text, None),
         // Parses the valid lines before the invalid byte; the line with that byte is handled
@@ -236,7 +182,7 @@ fn parse_piece(bytes: &[u8]) -> ParsedPiece {
             (text, Some((error.valid_up_to() - line_begin, error.error_len(), line_begin)))
         }
     };
-    let mut parsed = parse_lines(text);
+    let mut parsed = parse_lines(text, sizes);
     if let (None, Some((column, length, begin))) = (&parsed.fault, broken) {
         // A character that is cut off at the very end means that the line is torn, not invalid.
         let cut = length.is_none() && !bytes[begin..].contains(&b'\n');
@@ -252,16 +198,18 @@ fn parse_piece(bytes: &[u8]) -> ParsedPiece {
 
 /// Parses lines up to the first error. It begins with the last, because lists can share the items
 /// of longer ones only if those are packed first.
-fn parse_lines(text: &str) -> ParsedPiece {
+fn parse_lines(text: &str, sizes: &Sizes) -> ParsedPiece {
+    let room = sizes.each_ref().map(|size| size.load(Relaxed));
     let (mut names, mut scanner) = (Names::default(), Scanner::default());
-    let (mut tables, mut packer) = (Tables::default(), Packer::new());
+    let (mut tables, mut packer) = (Tables::default(), Packer::with_room(room));
     let (mut entries, mut length, mut fault) = (Vec::with_capacity(text.len() / 80), 0, None);
     let (mut rest, mut memo) = (text, fast::Memo::new());
     while let Some((_, inner)) = rest.as_bytes().split_last() {
         let line;
         (rest, line) = rest.split_at(memchr::memrchr(b'\n', inner).map_or(0, |at| at + 1));
         length += 1;
-        if let Some(entry) = fast::parse(line, &mut tables, &mut packer, &mut memo) {
+        let place = rest.len()..rest.len() + line.len();
+        if let Some(entry) = fast::parse(text, place, &mut tables, &mut packer, &mut memo) {
             entries.push((entry, length));
             continue;
         }
@@ -272,6 +220,9 @@ fn parse_lines(text: &str) -> ParsedPiece {
                 (length, fault) = (0, Some(error));
             }
         }
+    }
+    for (depth, size) in sizes.iter().enumerate() {
+        size.store(packer.open(depth), Relaxed);
     }
     tables.pack(packer);
     ParsedPiece { entries, tables, length: length.into(), fault }

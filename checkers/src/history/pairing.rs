@@ -161,9 +161,6 @@ impl Builder {
                     history.is_invoked.resize(f as usize + 1, false);
                 }
                 history.is_invoked[f as usize] = true;
-                let input = history.tables.value(history.tables.details(entry.body).value);
-                let first = || input?.as_list()?.first();
-                history.has_steps = history.has_steps || matches!(first(), Some(Value::List(_)));
                 Ok(entry.key)
             }
             (State::Idle, _) => Err(HistoryError::NotInvoked { at, process, kind }),

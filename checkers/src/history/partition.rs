@@ -36,7 +36,8 @@ impl<'a> Partition<'a> {
         let mut numbers: HashMap<Option<&Value>, u32, FxBuildHasher> = HashMap::default();
         let mut keys = Vec::new();
         let stored = history.tables.keys.items.len();
-        let stored_key = |op: &Operation| stored.min(history.key_number(op.invoke) as usize);
+        let stored_key =
+            |op: &Operation| stored.min(history.rows[op.invoke.0 as usize].link as usize);
         let mut number_of = vec![NONE; stored + 1];
         for (position, operation) in history.operations.iter().enumerate() {
             let number = &mut number_of[stored_key(operation)];
@@ -106,7 +107,7 @@ impl<'a> KeyGroup<'a> {
 }
 
 /// The number of operations whose events are prefetched at a time.
-const PREFETCH: usize = 32;
+const PREFETCH: usize = 128;
 
 /// Prefetches operations that are scattered in memory, then their events, values and items. The
 /// accesses of one round do not depend on each other, so the processor can wait for all of them at

@@ -122,6 +122,8 @@ pub(super) struct Tables {
     recent: Vec<u32>,
     /// The lists among this many values are packed.
     packed: usize,
+    /// The sorts of the steps in those lists; see [`step_bit`].
+    steps: u128,
 }
 
 impl Tables {
@@ -188,6 +190,12 @@ impl Tables {
         if value.is_null() { NONE } else { self.store(value) }
     }
 
+    /// Adds a value without looking for an identical one.
+    #[inline]
+    pub(super) fn add_new_value(&mut self, value: Value) -> u32 {
+        push(&mut self.values, value)
+    }
+
     fn store(&mut self, value: Value) -> u32 {
         let Some(slot) = cache_slot(&value, RECENT) else { return push(&mut self.values, value) };
         if self.recent.is_empty() {
@@ -229,7 +237,15 @@ impl Tables {
     /// Packs the lists of the latest values, some of which may come from this packer.
     pub(super) fn pack(&mut self, packer: Packer) {
         packer.finish(&mut self.values[self.packed..]);
+        self.steps = self.steps();
         self.packed = self.values.len();
+    }
+
+    /// Returns the bits of all steps in the values.
+    pub(super) fn steps(&self) -> u128 {
+        let steps = self.values[self.packed..].iter().filter_map(Value::as_list).flatten();
+        let bit = |step: &[Value]| Some(step_bit(step.first()?.as_str()?, step.get(2)));
+        steps.filter_map(Value::as_list).filter_map(bit).fold(self.steps, |all, bit| all | bit)
     }
 
     /// Adds the content of other tables, whose lists are packed. Returns a function that renumbers
@@ -249,6 +265,7 @@ impl Tables {
             error: shift(values, old.error),
             extra: shift(extras, old.extra),
         }));
+        self.steps = self.steps() | other.steps;
         self.values.append(&mut other.values);
         self.extras.append(&mut other.extras);
         self.packed = self.values.len();
@@ -260,6 +277,16 @@ impl Tables {
             Entry { key: renumber(&keys, entry.key), body: Body { bits, value }, ..entry }
         }
     }
+}
+
+/// Returns the bit for steps such as `["r", key, value]`, by their name and by whether the value is
+/// `null`, a list, or neither. Rare names share their bits with others.
+#[inline]
+pub(super) fn step_bit(name: &str, value: Option<&Value>) -> u128 {
+    let (is_null, is_list) =
+        (value.is_none_or(Value::is_null), matches!(value, Some(Value::List(_))));
+    let name = (name.len() + usize::from(name.bytes().next().unwrap_or(0))) % 32;
+    1 << (4 * name + 2 * usize::from(is_list) + usize::from(is_null))
 }
 
 /// Adds an item, and returns its number.

@@ -31,7 +31,8 @@ impl Accesses {
             (op.key.0, Access { txn, op: at as u32, action: op.action })
         };
         let of = |id| table.op_range(id).map(move |at| access(id.0, at));
-        Accesses(Grouped::new(table.keys(), || table.ids().flat_map(of)))
+        let keys = ops.iter().map(|op| op.key.0);
+        Accesses(Grouped::counted(table.keys(), keys, table.ids().flat_map(of)))
     }
 
     /// Returns the accesses to one key.

@@ -6,7 +6,7 @@ use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload
 use super::registers::ReadsFrom;
 use super::report::{Inference, UnknownOrder, conclude};
 use super::stop::Stop;
-use super::table::{Action, Outcome, Table};
+use super::table::{Action, MicroOp, Outcome, Table, ValueId};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
 use crate::history::{EventType, History, OpIndex, OpView};
 use crate::linearizable::same_initial;
@@ -270,23 +270,25 @@ fn one_initial_state(table: &Table) -> Result<(), String> {
 
 /// Checks that every micro-operation belongs to the workload.
 pub(super) fn fits(table: &Table, workload: Workload) -> Result<(), String> {
-    let odd = table.ids().find_map(|id| {
-        let misfit = |action: Action| match (workload, action) {
-            (Workload::Append, Action::Read(value)) => value != super::ValueId::NIL,
-            (Workload::Append, Action::ReadList(_) | Action::Append(_))
-            | (Workload::Register, Action::Read(_) | Action::Write(_))
-            | (_, Action::ReadUnknown) => false,
-            (Workload::ClosedPredicate, action) => {
-                matches!(action, Action::ReadList(_) | Action::Append(_))
-            }
-            _ => true,
-        };
-        table.ops(id).iter().find(|op| misfit(op.action)).map(|op| (id, *op))
-    });
-    let Some((id, op)) = odd else { return Ok(()) };
+    let fits = |op: &MicroOp| match workload {
+        Workload::Append => matches!(
+            op.action,
+            Action::Read(ValueId::NIL)
+                | Action::ReadList(_)
+                | Action::Append(_)
+                | Action::ReadUnknown
+        ),
+        Workload::Register => {
+            matches!(op.action, Action::Read(_) | Action::Write(_) | Action::ReadUnknown)
+        }
+        Workload::ClosedPredicate => !matches!(op.action, Action::ReadList(_) | Action::Append(_)),
+    };
+    let Some(at) = table.all_ops().iter().position(|op| !fits(op)) else { return Ok(()) };
+    let (op, before) =
+        (table.all_ops()[at], table.ids().filter(|id| table.op_range(*id).end <= at));
     Err(format!(
         "The workload {workload} does not support the micro-operation ({}) of {}.",
         table.op_text(op.key, op.action),
-        table.describe(id.0)
+        table.describe(before.count() as u32)
     ))
 }

@@ -53,14 +53,19 @@ impl Committed {
         {
             return false;
         }
-        let mut more = false;
+        let (mut more, mut longest) = (false, &[][..]);
         for access in accesses {
             if !self.contains(access.txn) {
                 continue;
             }
             let one;
             let seen = match access.action {
-                Action::ReadList(list) => table.list(list),
+                // Most lists repeat elements that were looked up already.
+                Action::ReadList(list) if longest.starts_with(table.list(list)) => continue,
+                Action::ReadList(list) => {
+                    let before = std::mem::replace(&mut longest, table.list(list));
+                    longest.strip_prefix(before).unwrap_or(longest)
+                }
                 Action::Read(value) => {
                     one = [value];
                     &one

@@ -70,6 +70,11 @@ pub(super) struct Findings {
 }
 
 impl Findings {
+    /// Returns whether there is no anomaly, and every key could be checked.
+    pub(super) fn is_empty(&self) -> bool {
+        self.counts.is_empty() && self.unchecked_keys == 0
+    }
+
     /// Counts an anomaly. `describe` describes it, and is called only if it is reported.
     pub(super) fn add(&mut self, kind: AnomalyKind, describe: impl FnOnce() -> Finding) {
         self.add_as(kind, KindSet::EMPTY.with(kind), describe);

@@ -231,6 +231,17 @@ impl Edges {
         self.keys.push(self.list.len());
     }
 
+    /// Adds the edges of later keys between the same `transactions`, and renumbers their joints.
+    pub(super) fn append(&mut self, other: &Edges, transactions: u32) {
+        let (joints, before) = (self.nodes - transactions, self.list.len());
+        let node = |node: u32| if node < transactions { node } else { node + joints };
+        let edge =
+            |(from, arc): &(u32, Arc)| (node(*from), Arc::new(node(arc.target()), arc.kind()));
+        self.list.extend(other.list.iter().map(edge));
+        self.keys.extend(other.keys.iter().map(|end| before + end));
+        self.nodes = other.nodes + joints;
+    }
+
     /// Returns the edges between the first `transactions` nodes, without joints, or `None` if
     /// there are more than `limit`.
     pub(super) fn direct(self, transactions: usize, limit: usize) -> Option<Vec<DirectEdge>> {

@@ -20,7 +20,7 @@
 //! outcome counts as committed once a transaction that counts has read one of its elements.
 //! Elements of aborted transactions are skipped. (Kingsbury and Alvaro, *Elle*, VLDB 2020, §4.)
 //!
-//! Keys are processed one by one, in time linear in the number of micro-operations and of
+//! Keys are independent of each other, and take time linear in the number of micro-operations and of
 //! elements read.
 
 mod explain;
@@ -35,10 +35,14 @@ use super::graph::{DependencyKind, Edges, RangeTree};
 use super::scratch::{NONE, Scratch};
 use super::stop::Stop;
 use super::table::{Action, KeyId, ListId, Table, ValueId};
+use rayon::prelude::*;
 use std::collections::BTreeSet;
 
 pub(super) use explain::{UNREAD, explain};
 pub(super) use open::facts;
+
+/// The number of micro-operations that are worth another thread.
+const SHARE_MIN: usize = 1 << 15;
 
 /// The longest read of a key.
 #[derive(Clone, Copy, Debug)]
@@ -72,25 +76,53 @@ pub(super) struct Lists {
 
 /// Infers versions and dependencies of all keys, until `stop`.
 pub(super) fn infer(table: &Table, stop: &Stop<'_>) -> Lists {
+    let shares = (table.all_ops().len() / SHARE_MIN).clamp(1, rayon::current_num_threads().min(8));
+    infer_in_shares(table, shares, stop)
+}
+
+/// Gives each thread a share of the keys. The result does not depend on the number of shares: which
+/// anomalies are reported depends on the earlier ones, so a later share gives up at its first
+/// anomaly, and is repeated in order.
+fn infer_in_shares(table: &Table, shares: usize, stop: &Stop<'_>) -> Lists {
     let accesses = Accesses::of(table);
-    let mut scratch = Scratch::new(table.values());
-    let committed = Committed::of(table, &accesses, &mut scratch);
-    let mut lists = Lists {
-        accesses: Accesses::default(),
-        committed,
-        findings: Findings::default(),
-        edges: Edges::between(table.len()),
-        longest: vec![None; table.keys()],
-        has_unknown_order: false,
-        duplicated: BTreeSet::new(),
+    let committed = Committed::of(table, &accesses, &mut Scratch::new(table.values()));
+    let extend = |lists: &mut Lists, share: usize, may_give_up: bool| {
+        let mut scratch = Scratch::new(table.values());
+        for at in table.keys() * share / shares..table.keys() * (share + 1) / shares {
+            if stop.now() || may_give_up && !lists.findings.is_empty() {
+                break;
+            }
+            let id = KeyId(at as u32);
+            infer_key(table, id, accesses.of_key(id), lists, &mut scratch);
+            lists.edges.end_key();
+        }
     };
-    lists.edges.reserve(2 * table.all_ops().len());
-    for at in (0..table.keys() as u32).take_while(|_| !stop.now()) {
-        infer_key(table, KeyId(at), accesses.of_key(KeyId(at)), &mut lists, &mut scratch);
-        lists.edges.end_key();
+    let of_share = |share: usize| {
+        let mut lists = Lists {
+            accesses: Accesses::default(),
+            committed: committed.clone(),
+            findings: Findings::default(),
+            edges: Edges::between(table.len()),
+            longest: Vec::new(),
+            has_unknown_order: false,
+            duplicated: BTreeSet::new(),
+        };
+        extend(&mut lists, share, share > 0);
+        lists
+    };
+    let mut parts: Vec<Lists> = (0..shares).into_par_iter().map(of_share).collect();
+    let mut lists = parts.remove(0);
+    for (part, share) in parts.into_iter().zip(1..) {
+        if part.findings.is_empty() && !stop.has_stopped() {
+            lists.edges.append(&part.edges, table.len() as u32);
+            lists.longest.extend(part.longest);
+            lists.has_unknown_order |= part.has_unknown_order;
+        } else {
+            extend(&mut lists, share, false);
+        }
     }
-    lists.accesses = accesses;
-    lists
+    lists.longest.resize(table.keys(), None);
+    Lists { accesses, ..lists }
 }
 
 /// A key that is being checked.
@@ -101,6 +133,8 @@ struct Key<'a> {
     accesses: &'a [Access],
     /// The elements in version order, without repetitions.
     order: Vec<ValueId>,
+    /// The address of the longest read, if it is `order`. Most other reads share its elements.
+    shared: *const ValueId,
     /// For each element the index of the access that appended it, or `NONE` if nobody did.
     writers: Vec<u32>,
     /// The transaction with the longest read, and that read.
@@ -125,21 +159,25 @@ fn infer_key(
     scratch.next_key();
     let intermediate = match Accesses::find_writers(table, accesses, scratch) {
         Ok(intermediate) => intermediate,
-        Err(twice) => return lists.findings.record_twice(table, id, twice, "appended"),
+        Err(twice) => {
+            lists.longest.push(None);
+            return lists.findings.record_twice(table, id, twice, "appended");
+        }
     };
     let mut key = Key {
         table,
         id,
         accesses,
-        order: Vec::new(),
-        writers: Vec::new(),
+        order: Vec::with_capacity(accesses.len()),
+        writers: Vec::with_capacity(accesses.len()),
+        shared: std::ptr::null(),
         longest: None,
         intermediate,
         aborted: usize::MAX,
         garbage: None,
     };
     key.find_order(lists, scratch);
-    lists.longest[id.0 as usize] = key.longest.map(|(_, longest)| longest);
+    lists.longest.push(key.longest.map(|(_, longest)| longest));
     let beyond = key.check_reads(lists, scratch);
     key.connect(beyond, lists, scratch);
 }
@@ -168,6 +206,9 @@ impl Key<'_> {
                 self.order.push(*element);
                 self.writers.push(entry.writer);
             }
+        }
+        if self.order.len() == longest.len {
+            self.shared = longest.elements(self.table).as_ptr();
         }
     }
 
@@ -285,11 +326,54 @@ impl Key<'_> {
     /// Returns whether a read is a prefix of the version order.
     fn is_prefix(&self, elements: &[ValueId]) -> bool {
         // Without an early exit, the comparison uses vector instructions.
-        let differences = elements.iter().zip(&self.order).fold(0, |all, (a, b)| all | a.0 ^ b.0);
-        differences == 0 && elements.len() <= self.order.len()
+        let differences =
+            || elements.iter().zip(&self.order).fold(0, |all, (a, b)| all | a.0 ^ b.0);
+        elements.len() <= self.order.len()
+            && (elements.as_ptr() == self.shared || differences() == 0)
     }
 
     fn writer(&self, access: u32) -> Option<u32> {
         self.accesses.get(access as usize).map(|access| access.txn)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transactions::table::Outcome;
+    use crate::value::Value;
+    use rand::{RngExt, SeedableRng};
+    use rand_chacha::ChaCha8Rng;
+
+    /// Returns appends and reads of six keys. A few reads lack their first element.
+    fn random_table(rng: &mut ChaCha8Rng) -> Table {
+        let (mut table, mut lists) = (Table::default(), vec![Vec::new(); 6]);
+        for step in 0..120 {
+            let session = table.add_session(step);
+            table.begin(session, Outcome::Ok, None, None);
+            let at = rng.random_range(0..lists.len());
+            let key = table.key_id(&Value::from(at));
+            let action = if step > 60 || rng.random_bool(0.5) {
+                lists[at].push(Value::from(step));
+                Action::Append(table.value_id(&Value::from(step)))
+            } else {
+                let lost = usize::from(rng.random_bool(0.03));
+                Action::ReadList(table.add_list(lists[at].iter().skip(lost)))
+            };
+            table.push(key, action);
+        }
+        table
+    }
+
+    #[test]
+    fn the_number_of_threads_changes_nothing() {
+        let (mut rng, stop, mut valid) = (ChaCha8Rng::seed_from_u64(1), Stop::when(&|| false), 0);
+        for _ in 0..200 {
+            let table = random_table(&mut rng);
+            let [one, four] = [1, 4].map(|shares| infer_in_shares(&table, shares, &stop));
+            assert_eq!(format!("{one:?}"), format!("{four:?}"));
+            valid += usize::from(one.findings.is_empty());
+        }
+        assert!((20..180).contains(&valid), "{valid}");
     }
 }

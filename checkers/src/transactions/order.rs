@@ -11,6 +11,7 @@
 
 use super::graph::{Arc, DependencyKind, Graph, NODES_MAX};
 use super::table::{Outcome, Table};
+use rayon::slice::ParallelSliceMut;
 
 /// The begin and end of each transaction, as positions in the history.
 #[derive(Debug)]
@@ -65,9 +66,11 @@ pub(super) fn sessions(
 pub(super) fn stuck(graph: &Graph, intervals: Option<&Intervals>) -> Vec<u32> {
     let (begin, end) = intervals.map_or((&[][..], &[][..]), |all| (&all.begin, &all.end));
     let sorted = |times: &[u32]| {
-        let mut txns: Vec<u32> = (0..times.len() as u32).collect();
-        txns.sort_by_key(|txn| times[*txn as usize]);
-        txns.into_iter().map(|txn| txn as usize).peekable()
+        let pair = |(time, txn): (&u32, u64)| u64::from(*time) << 32 | txn;
+        let mut txns: Vec<u64> = times.iter().zip(0..).map(pair).collect();
+        // Transactions are nearly in order already, which a merge sort exploits.
+        txns.par_sort();
+        txns.into_iter().map(|txn| txn as u32 as usize).peekable()
     };
     let (mut by_begin, mut by_end) = (sorted(begin), sorted(end));
     // The number of remaining predecessors of each node. Real time counts as one.

@@ -20,8 +20,9 @@
 
 use super::options::Workload;
 use super::predicate::Predicate;
-use super::table::{Action, KeyId, Outcome, Table, ValueId};
+use super::table::{Action, KeyId, ListId, Outcome, Table, ValueId};
 use crate::history::{EventType, EventView, History, OpIndex, OpView, Process};
+use crate::in_order;
 use crate::value::Value;
 use rayon::prelude::*;
 use std::collections::BTreeMap;
@@ -50,6 +51,9 @@ impl Malformed {
     }
 }
 
+/// The names of micro-operations.
+const NAMES: [&str; 6] = ["r", "w", "append", "insert", "delete", "rp"];
+
 const TXN: &str = "a list of micro-operations, such as [\"r\", key, value] or [\"w\", key, value]";
 const REPLY: &str = "the micro-operations of the invocation, with the values that were read";
 const NAME: &str = "the micro-operation \"r\", \"w\" or \"append\"";
@@ -62,8 +66,8 @@ const SPACE: &str = "fewer than 2^32 micro-operations, list elements and rows in
 
 /// The number of operations in a part, which one thread converts.
 const PART: usize = 1 << 14;
-/// The number of parts for each thread that are in memory at a time.
-const PARTS_PER_THREAD: usize = 2;
+/// The number of operations that are prefetched at a time.
+const AHEAD: usize = 1 << 8;
 
 /// The keys of rows, by their text. The keys of a JSON map are strings, so they are matched with
 /// the keys of micro-operations in this way.
@@ -82,26 +86,32 @@ impl Table {
         let count = history.operations().len();
         let part = |start: usize| part(history, start..count.min(start + PART), rows.as_ref());
         let mut table: Option<Table> = None;
-        let starts: Vec<usize> = (0..count).step_by(PART).collect();
-        for wave in starts.chunks(PARTS_PER_THREAD * rayon::current_num_threads()) {
-            for part in wave.par_iter().copied().map(part).collect::<Vec<_>>() {
-                match (&mut table, part?) {
-                    (None, first) => table = Some(first),
-                    (Some(table), part) if table.has_room_for(&part) => table.append(&part),
-                    (_, part) => {
-                        let at = part.txns().iter().find_map(|txn| txn.invoke).unwrap_or_default();
-                        return Err(Malformed::new(at, "value", SPACE, &Value::str("more")));
-                    }
-                }
+        in_order::map((0..count).step_by(PART), part, |part| {
+            match (&mut table, part?) {
+                (None, first) => table = Some(first),
+                (Some(table), part) if table.has_room_for(&part) => table.append(&part),
+                (_, part) => return Err(too_large(&part)),
             }
-        }
+            Ok(())
+        })?;
         Ok(table.unwrap_or_default())
     }
 
     /// Returns the number of operations that are not transactions.
     pub fn others(history: &History) -> usize {
-        ops(history).filter(|op| !is_transaction(op)).count()
+        not_named_txn(history).filter(|op| !has_micro_ops(op)).count()
     }
+}
+
+fn too_large(part: &Table) -> Malformed {
+    let at = part.txns().iter().find_map(|txn| txn.invoke).unwrap_or_default();
+    Malformed::new(at, "value", SPACE, &Value::str("more"))
+}
+
+/// Returns the operations other than `txn`. Usually there are none, which needs no pass.
+fn not_named_txn(history: &History) -> impl Iterator<Item = OpView<'_>> {
+    let ops = history.names().iter().any(|name| *name != "txn").then(|| history.ops());
+    ops.into_iter().flatten().filter(|op| op.f().as_str() != "txn")
 }
 
 /// Returns a parallel iterator over all operations of a history.
@@ -118,7 +128,11 @@ fn part(
     // A list that is empty at first may also be read as `null`.
     let is_empty = rows.is_some() || matches!(history.initial().as_list(), Some([]));
     let mut table = Table::with_initial(if is_empty { &Value::Null } else { history.initial() });
+    let mut lists = Vec::new();
     for op in positions.map(|position| history.op(position)) {
+        if op.position % AHEAD == 0 {
+            prefetch(history, op.position);
+        }
         let initial_rows = rows.filter(|_| is_init(&op));
         if let Process::Client(process) = op.process()
             && (initial_rows.is_some() || is_transaction(&op))
@@ -127,11 +141,24 @@ fn part(
             table.begin(session, outcome(&op), Some(op.invoke.index), complete);
             match initial_rows {
                 Some(keys) => add_initial_rows(&mut table, &op, keys)?,
-                None => add_micro_ops(&mut table, &op, rows)?,
+                None => add_micro_ops(&mut table, &op, rows, &mut lists)?,
             }
         }
     }
+    if table.is_full(lists.iter().map(|list| list.len()).sum()) {
+        return Err(too_large(&table));
+    }
+    table.add_lists(&lists);
     Ok(table)
+}
+
+/// Loads the micro-operations of the next transactions into the cache. These accesses do not depend
+/// on each other, so the processor can wait for many of them at once.
+fn prefetch(history: &History, first: usize) {
+    let ops = (first..history.operations().len().min(first + AHEAD)).map(|at| history.op(at));
+    let steps = ops.filter_map(|op| op.complete?.value().as_list()).flatten();
+    let names = steps.filter_map(|step| step.as_list()?.first());
+    std::hint::black_box(names.fold(false, |seen, name| seen ^ name.is_null()));
 }
 
 /// Returns whether a history lists the rows that existed before everything else.
@@ -147,7 +174,8 @@ fn is_init(op: &OpView<'_>) -> bool {
 /// a result. Jepsen's `init` without a value only prepares the database.
 pub(super) fn skipped(history: &History, workload: Workload) -> impl Iterator<Item = OpView<'_>> {
     let has_rows = workload == Workload::ClosedPredicate;
-    let others = history.ops().filter(move |op| !(is_transaction(op) || has_rows && is_init(op)));
+    let others =
+        not_named_txn(history).filter(move |op| !(has_micro_ops(op) || has_rows && is_init(op)));
     others.filter(|op| match op.verb() {
         "init" if op.input().is_null() => op.output().is_some_and(|rows| rows.as_map().is_some()),
         "read" => op.outcome == EventType::Ok,
@@ -159,7 +187,7 @@ pub(super) fn skipped(history: &History, workload: Workload) -> impl Iterator<It
 
 /// Returns whether a history contains transactions on registers, lists or rows.
 pub fn is_transactional(history: &History) -> bool {
-    history.has_steps() && history.ops().any(|op| has_micro_ops(&op))
+    history.may_have_step(&NAMES, |_, _| true) && history.ops().any(|op| has_micro_ops(&op))
 }
 
 /// Returns whether an operation is a transaction, according to its name or its input.
@@ -168,7 +196,7 @@ fn is_transaction(op: &OpView<'_>) -> bool {
 }
 
 fn has_micro_ops(op: &OpView<'_>) -> bool {
-    let known = |name: &str| matches!(name, "r" | "w" | "append" | "insert" | "delete" | "rp");
+    let known = |name: &str| NAMES.contains(&name);
     let name = |item: &Value| item.as_list()?.first()?.as_str().map(known);
     let items = op.input().as_list().unwrap_or_default();
     !items.is_empty() && items.iter().all(|item| name(item) == Some(true))
@@ -177,28 +205,34 @@ fn has_micro_ops(op: &OpView<'_>) -> bool {
 /// Returns whether any micro-operation of a history belongs to one of these workloads.
 /// Micro-operations that fit every workload, and malformed ones, are ignored.
 pub(super) fn shows(history: &History, workloads: &[Workload]) -> bool {
-    let is_one = |op: OpView<'_>| signs(best_event(&op)).any(|sign| workloads.contains(&sign));
-    ops(history).filter(is_transaction).any(is_one)
+    let fits =
+        |name: &str, value: &Value| sign(name, value).is_some_and(|it| workloads.contains(&it));
+    let is_one = |op: OpView<'_>| {
+        let steps = best_event(&op).value().as_list().unwrap_or_default().iter();
+        steps.filter_map(Value::as_list).any(|step| {
+            let name = step.first().and_then(Value::as_str).unwrap_or_default();
+            fits(name, step.get(2).unwrap_or(&Value::Null))
+        })
+    };
+    history.may_have_step(&NAMES, fits) && ops(history).filter(is_transaction).any(is_one)
 }
 
-/// Returns the workload that each micro-operation of an event belongs to, if it is typical of
-/// one.
-fn signs(event: EventView<'_>) -> impl Iterator<Item = Workload> {
-    event.value().as_list().unwrap_or_default().iter().filter_map(|item| {
-        let item = item.as_list()?;
-        match (item.first()?.as_str()?, item.get(2)) {
-            ("insert" | "delete" | "rp", _) => Some(Workload::ClosedPredicate),
-            ("append", _) | ("r", Some(Value::List(_))) => Some(Workload::Append),
-            ("r", value) => value.filter(|value| !value.is_null()).map(|_| Workload::Register),
-            (name, _) => (name == "w").then_some(Workload::Register),
-        }
-    })
+/// Returns the workload that a micro-operation belongs to, if it is typical of one.
+fn sign(name: &str, value: &Value) -> Option<Workload> {
+    match (name, value) {
+        ("insert" | "delete" | "rp", _) => Some(Workload::ClosedPredicate),
+        ("append", _) | ("r", Value::List(_)) => Some(Workload::Append),
+        ("r", Value::Null) => None,
+        _ => matches!(name, "r" | "w").then_some(Workload::Register),
+    }
 }
 
-fn add_micro_ops(
+/// Adds the micro-operations of a transaction, but only collects the `lists` that it read.
+fn add_micro_ops<'h>(
     table: &mut Table,
-    op: &OpView<'_>,
+    op: &OpView<'h>,
     rows: Option<&RowKeys<'_>>,
+    lists: &mut Vec<&'h [Value]>,
 ) -> Result<(), Malformed> {
     let event = best_event(op);
     let (at, whole) = (event.index, event.value());
@@ -219,9 +253,6 @@ fn add_micro_ops(
             Some([name, key, value]) => (name, key, value),
             _ => return Err(malformed("", TXN, item)),
         };
-        if table.is_full(value.as_list().map_or(1, <[Value]>::len)) {
-            return Err(malformed("", SPACE, item));
-        }
         let verb = name.as_str().unwrap_or_default();
         let key = match op.key().or((verb == "rp").then_some(name)) {
             None => table.key_id(key),
@@ -234,7 +265,10 @@ fn add_micro_ops(
         let is_unknown = !has_results && (value.is_null() || invoked.get(position) == Some(item));
         let action = match (verb, value, rows) {
             ("r", ..) | ("rp", _, Some(_)) if is_unknown => Action::ReadUnknown,
-            ("r", Value::List(list), None) => Action::ReadList(table.add_list(list.iter())),
+            ("r", Value::List(list), None) => {
+                lists.push(list);
+                Action::ReadList(ListId(lists.len() as u32 - 1))
+            }
             ("r", ..) => Action::Read(table.value_id(value)),
             ("rp", _, Some(keys)) => {
                 let found =
@@ -310,6 +344,7 @@ fn text(key: &Value) -> String {
 fn repeats(input: &Value, items: &[Value]) -> bool {
     let Some(invoked) = input.as_list().filter(|invoked| !invoked.is_empty()) else { return true };
     let same = |(a, b): (&Value, &Value)| match (a.as_list(), b.as_list()) {
+        (Some(a), Some(b)) if std::ptr::eq(a, b) => true,
         (Some([name, key, value]), Some([other, same_key, written])) => {
             name.as_str() == other.as_str()
                 && key == same_key

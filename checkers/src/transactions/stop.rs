@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 /// The number of steps after which [`Stop::after`] polls.
 const STEPS_PER_POLL: usize = 1 << 16;
 
-/// Polls whether to stop. Once the answer is yes, it stays yes. Only one thread polls at a time,
-/// but the checkers of linearizability need a callback that threads can share.
+/// Polls whether to stop. Once the answer is yes, it stays yes.
 pub(super) struct Stop<'a> {
     callback: &'a (dyn Fn() -> bool + Sync),
     stopped: AtomicBool,
@@ -21,15 +20,16 @@ impl<'a> Stop<'a> {
 
     /// Returns whether to stop now.
     pub(super) fn now(&self) -> bool {
-        self.steps.store(0, Relaxed);
-        self.stopped.store(self.has_stopped() || (self.callback)(), Relaxed);
+        if !self.has_stopped() && (self.callback)() {
+            self.stopped.store(true, Relaxed);
+        }
         self.has_stopped()
     }
 
     /// Counts small steps, and returns whether to stop. Polls rarely enough for inner loops.
     pub(super) fn after(&self, steps: usize) -> bool {
         let steps = self.steps.load(Relaxed) + steps;
-        self.steps.store(steps, Relaxed);
+        self.steps.store(if steps < STEPS_PER_POLL { steps } else { 0 }, Relaxed);
         self.has_stopped() || (steps >= STEPS_PER_POLL && self.now())
     }
 

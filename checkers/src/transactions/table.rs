@@ -2,8 +2,8 @@
 //!
 //! Each transaction has a row and a range of micro-operations; each list that was read has a
 //! range of elements. Keys, values and sessions are numbered from 0, so that checkers can use
-//! arrays in place of hash maps. A micro-operation takes 12 bytes, an element of a list 4, and a
-//! transaction 28.
+//! arrays in place of hash maps. A micro-operation takes 12 bytes, a transaction 28, and a list 8.
+//! An element takes 4, and lists that share their items in the history share their elements too.
 
 use super::Interner;
 use crate::grouped::Grouped;
@@ -11,6 +11,7 @@ use crate::history::OpIndex;
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::ops::Range;
 
 /// The row of a transaction. Rows are in the order of invocations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -106,8 +107,10 @@ pub struct Table {
     ops: Vec<MicroOp>,
     keys: Interner,
     values: Interner,
-    /// The elements of each list that was read, and the rows of each read by predicate.
-    lists: Grouped<ValueId>,
+    /// The range of `elements` of each list that was read.
+    lists: Vec<Range<u32>>,
+    elements: Vec<ValueId>,
+    /// The rows of each read by predicate.
     rows: Grouped<(KeyId, ValueId)>,
     /// The process of each session.
     sessions: Vec<u64>,
@@ -130,7 +133,8 @@ impl Table {
             ops: Vec::new(),
             keys: Interner::default(),
             values,
-            lists: Grouped::default(),
+            lists: Vec::new(),
+            elements: Vec::new(),
             rows: Grouped::default(),
             sessions: Vec::new(),
             by_process: HashMap::default(),
@@ -173,7 +177,7 @@ impl Table {
     }
 
     /// Returns the range of a transaction's micro-operations in [`Table::all_ops`].
-    pub fn op_range(&self, id: TxnId) -> std::ops::Range<usize> {
+    pub fn op_range(&self, id: TxnId) -> Range<usize> {
         let row = id.0 as usize;
         let end = self.txns.get(row + 1).map_or(self.ops.len(), |next| next.start as usize);
         self.txns[row].start as usize..end
@@ -181,7 +185,8 @@ impl Table {
 
     /// Returns the elements of a list that was read.
     pub fn list(&self, id: ListId) -> &[ValueId] {
-        self.lists.of(id.0)
+        let Range { start, end } = self.lists[id.0 as usize];
+        &self.elements[start as usize..end as usize]
     }
 
     /// Returns the elements that a read of a list returned. A missing list is empty.
@@ -289,8 +294,30 @@ impl Table {
 
     /// Adds a list that was read, for [`Action::ReadList`].
     pub fn add_list<'v>(&mut self, elements: impl IntoIterator<Item = &'v Value>) -> ListId {
-        let ids = elements.into_iter().map(|element| ValueId(self.values.number(element)));
-        ListId(self.lists.push(ids))
+        let range = self.add_elements(elements);
+        self.lists.push(range);
+        ListId(self.lists.len() as u32 - 1)
+    }
+
+    /// Adds lists that were read, under consecutive numbers. Those that begin at the same address
+    /// share their elements. It begins with the last, which is usually the longest.
+    pub(super) fn add_lists(&mut self, lists: &[&[Value]]) {
+        let mut known: HashMap<*const Value, Range<u32>, FxBuildHasher> = HashMap::default();
+        let first = self.lists.len();
+        for list in lists.iter().rev() {
+            let longest = known.entry(list.as_ptr()).or_default();
+            if longest.len() < list.len() {
+                *longest = self.add_elements(*list);
+            }
+            self.lists.push(longest.start..longest.start + list.len() as u32);
+        }
+        self.lists[first..].reverse();
+    }
+
+    fn add_elements<'v>(&mut self, elements: impl IntoIterator<Item = &'v Value>) -> Range<u32> {
+        let start = self.elements.len() as u32;
+        self.elements.extend(elements.into_iter().map(|it| ValueId(self.values.number(it))));
+        start..self.elements.len() as u32
     }
 
     /// Appends the content of another table.
@@ -301,7 +328,7 @@ impl Table {
             other.values.values().map(|value| self.value_id(value)).collect();
         let value = |id: ValueId| values[id.0 as usize];
         let ops = self.ops.len() as u32;
-        let (lists, rows) = (self.lists.count() as u32, self.rows.count() as u32);
+        let (lists, rows) = (self.lists.len() as u32, self.rows.count() as u32);
         self.txns.extend(other.txns.iter().map(|txn| Txn {
             session: sessions[txn.session.0 as usize],
             start: txn.start + ops,
@@ -320,9 +347,9 @@ impl Table {
                 Action::ReadWhere(id) => Action::ReadWhere(RowsId(id.0 + rows)),
             },
         }));
-        for list in other.lists.groups() {
-            self.lists.push(list.iter().copied().map(value));
-        }
+        let start = self.elements.len() as u32;
+        self.lists.extend(other.lists.iter().map(|list| start + list.start..start + list.end));
+        self.elements.extend(other.elements.iter().copied().map(value));
         for rows in other.rows.groups() {
             self.rows.push(rows.iter().map(|(key, id)| (keys[key.0 as usize], value(*id))));
         }
@@ -362,12 +389,12 @@ impl Table {
 
     /// Returns whether `more` further entries may exceed the range of 32-bit indexes.
     pub(super) fn is_full(&self, more: usize) -> bool {
-        self.sizes().iter().any(|size| *size >= u32::MAX as usize - more)
+        self.sizes().iter().any(|size| size + more >= u32::MAX as usize)
     }
 
     /// Returns the lengths of the arrays that can grow beyond that range.
     fn sizes(&self) -> [usize; 4] {
-        [self.ops.len(), self.lists.items().len(), self.values.len(), self.rows.items().len()]
+        [self.ops.len(), self.elements.len(), self.values.len(), self.rows.items().len()]
     }
 }
 

@@ -105,6 +105,11 @@ impl Packer {
         Packer { levels: Default::default(), starts: vec![0; PREFIXES] }
     }
 
+    /// Returns a packer with room for a little more than these numbers of items in each level.
+    pub(crate) fn with_room(sizes: [usize; Packer::DEPTH]) -> Packer {
+        Packer { levels: sizes.map(|size| Vec::with_capacity(size + size / 8)), ..Packer::new() }
+    }
+
     /// Begins a list that is nested in `depth` others, and returns its start.
     pub(crate) fn open(&self, depth: usize) -> usize {
         self.levels[depth].len()

@@ -241,20 +241,20 @@ impl Source<'_> {
 
     /// Returns the content from its beginning, decompressed if necessary, and whether it was
     /// compressed.
-    fn open(&mut self) -> io::Result<(Box<dyn Read + '_>, bool)> {
-        let mut input: Box<dyn BufRead> = match self {
+    fn open(&mut self) -> io::Result<(Box<dyn Read + Send + '_>, bool)> {
+        let mut input: Box<dyn BufRead + Send> = match self {
             Source::File(path) => Box::new(io::BufReader::new(fs::File::open(path)?)),
             Source::Stream(replay) => Box::new(io::BufReader::new(replay.rewind()?)),
         };
         let packed = input.fill_buf()?.starts_with(&GZIP);
-        let unpacked: Box<dyn Read> =
+        let unpacked: Box<dyn Read + Send> =
             if packed { Box::new(GzipReader(MultiGzDecoder::new(input))) } else { Box::new(input) };
         Ok((unpacked, packed))
     }
 
     /// Returns the content for a reader of this format. Streams and compressed files are limited
     /// so that they cannot fill the memory.
-    fn open_as(&mut self, format: Format) -> io::Result<Box<dyn Read + '_>> {
+    fn open_as(&mut self, format: Format) -> io::Result<Box<dyn Read + Send + '_>> {
         use Format::{Cobra, Dbcop, Edn, ElleJson, Intervals, JepsenLog, KvLog};
         let size = match self {
             Source::File(path) => Some(fs::metadata(path)?.len() as usize),
@@ -276,7 +276,7 @@ impl Source<'_> {
 
 /// A stream that keeps the bytes it has read, so that they can be read again.
 struct Replay {
-    input: Box<dyn Read>,
+    input: Box<dyn Read + Send>,
     /// The bytes read so far, or `None` if there were more than [`TEXT_MAX`].
     kept: Option<Vec<u8>>,
     /// The position of the reader in the stream.
@@ -284,7 +284,7 @@ struct Replay {
 }
 
 impl Replay {
-    fn new(input: impl Read + 'static) -> Replay {
+    fn new(input: impl Read + Send + 'static) -> Replay {
         Replay { input: Box::new(input), kept: Some(Vec::new()), at: 0 }
     }
 

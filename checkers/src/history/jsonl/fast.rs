@@ -45,30 +45,34 @@ impl Memo<'_> {
     }
 }
 
-/// Returns the first eight bytes as a little-endian word; missing ones are zero.
+/// Returns the first eight bytes as a little-endian word, or 0 if there are fewer.
 #[inline]
 fn word(bytes: &[u8]) -> u64 {
-    let short = || bytes.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte));
-    bytes.first_chunk().map_or_else(short, |bytes| u64::from_le_bytes(*bytes))
+    bytes.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
 }
 
-/// Returns the place of a list in a [`Memo`], by its text up to the first closing bracket. Takes
+/// Returns the place in a [`Memo`] of a list that begins with `length` bytes of `text`. Takes
 /// constant time.
 #[inline]
-fn list_slot(head: &[u8]) -> usize {
-    let last = head.len().saturating_sub(8);
-    let mix = |hash: u64, at: usize| spread(hash.rotate_left(29) ^ word(&head[at..]));
-    slot([0, last.min(8), last].into_iter().fold(head.len() as u64, mix), MEMO)
+fn list_slot(text: &[u8], length: usize) -> usize {
+    let hash = match text[..length].last_chunk() {
+        Some(last) => spread(word(text)) ^ u64::from_le_bytes(*last),
+        None => word(text) & !(u64::MAX << (8 * length)),
+    };
+    slot(spread(hash.wrapping_add(length as u64)), MEMO)
 }
 
-/// Parses a line with or without its newline, and adds its fields to the tables.
+/// Parses a line of a text, with or without its newline, and adds its fields to the tables. It may
+/// look beyond the line, so that it can always load a whole word.
 pub(super) fn parse<'a>(
-    line: &'a str,
+    text: &'a str,
+    line: Range<usize>,
     tables: &mut Tables,
     packer: &mut Packer,
     memo: &mut Memo<'a>,
 ) -> Option<Entry> {
-    let mut cursor = Cursor { line, at: 0, packer, lists: &mut memo.lists };
+    let rest = &text.as_bytes()[line.start..];
+    let mut cursor = Cursor { text, rest, packer, lists: &mut memo.lists };
     cursor.need(b"{\"index\":")?;
     let index = u32::try_from(cursor.natural()?).ok().filter(|index| *index < u32::MAX)?;
     cursor.need(b",\"time\":")?;
@@ -93,7 +97,7 @@ pub(super) fn parse<'a>(
     if cursor.eat(b",\"node\":") {
         node = cursor.numbered(&mut memo.names, |node| tables.add_name(node))?;
     }
-    if !matches!(cursor.rest(), [b'}'] | [b'}', b'\n']) {
+    if !matches!(text.as_bytes().get(cursor.at()..line.end)?, b"}" | b"}\n") {
         return None;
     }
     let details = Details { value, error, extra: NONE };
@@ -101,35 +105,33 @@ pub(super) fn parse<'a>(
     Some(Entry { index: OpIndex(index), time, key, body })
 }
 
-/// A position in a line that advances.
+/// A position in a text that advances.
 struct Cursor<'a, 'm> {
-    line: &'a str,
-    at: usize,
+    text: &'a str,
+    rest: &'a [u8],
     packer: &'m mut Packer,
     lists: &'m mut [KnownList<'a>],
 }
 
+#[expect(clippy::inline_always, reason = "a call would take longer than most of these functions")]
 impl<'a> Cursor<'a, '_> {
-    #[inline]
-    fn rest(&self) -> &'a [u8] {
-        &self.line.as_bytes()[self.at..]
+    fn at(&self) -> usize {
+        self.text.len() - self.rest.len()
     }
 
     /// Consumes `text` if it comes next.
     #[inline(always)]
-    #[expect(clippy::inline_always, reason = "only inlined does it compare with a constant")]
     fn eat<const N: usize>(&mut self, text: &[u8; N]) -> bool {
-        let found = self.rest().first_chunk() == Some(text);
-        self.at += if found { N } else { 0 };
-        found
+        let found = self.rest.split_first_chunk().filter(|(next, _)| *next == text);
+        found.map(|(_, rest)| self.rest = rest).is_some()
     }
 
-    #[inline]
+    #[inline(always)]
     fn need<const N: usize>(&mut self, text: &[u8; N]) -> Option<()> {
         self.eat(text).then_some(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn kind(&mut self) -> Option<EventType> {
         self.need(b",\"type\":")?;
         if self.eat(b"\"invoke\"") {
@@ -144,18 +146,18 @@ impl<'a> Cursor<'a, '_> {
     }
 
     /// Consumes a number that consists only of digits, if one comes next.
-    #[inline]
+    #[inline(always)]
     fn natural(&mut self) -> Option<u64> {
-        let rest = self.rest();
-        let (mut number, mut length) = (0_u64, 0);
-        while let Some(digit @ b'0'..=b'9') = rest.get(length) {
-            number = number.wrapping_mul(10).wrapping_add(u64::from(digit - b'0'));
+        let [first @ b'0'..=b'9', ..] = *self.rest else { return None };
+        let (mut number, mut length) = (u64::from(first - b'0'), 1);
+        while let digit @ 0..10 = u64::from(*self.rest.get(length)?).wrapping_sub(b'0'.into()) {
+            number = number.wrapping_mul(10).wrapping_add(digit);
             length += 1;
         }
-        let is_plain = (length == 1 || (2..=DIGITS_MAX).contains(&length) && rest[0] != b'0')
-            && matches!(rest.get(length), Some(b',' | b']' | b'}'));
+        let is_plain = length <= if first == b'0' { 1 } else { DIGITS_MAX }
+            && !matches!(self.rest[length], b'.' | b'e' | b'E');
         is_plain.then(|| {
-            self.at += length;
+            self.rest = &self.rest[length..];
             number
         })
     }
@@ -163,23 +165,23 @@ impl<'a> Cursor<'a, '_> {
     /// Consumes a string without escapes, if one comes next.
     #[inline]
     fn string(&mut self) -> Option<&'a str> {
-        let [b'"', rest @ ..] = self.rest() else { return None };
+        let [b'"', rest @ ..] = self.rest else { return None };
         let length = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20))?;
-        let begin = self.at + 1;
+        let begin = self.at() + 1;
         (rest[length] == b'"').then(|| {
-            self.at = begin + length + 1;
-            &self.line[begin..begin + length]
+            self.rest = &rest[length + 1..];
+            &self.text[begin..begin + length]
         })
     }
 
     /// Consumes such a string and returns its number, which is `recent` or comes from `add`.
-    #[inline]
+    #[inline(always)]
     fn numbered(
         &mut self,
         recent: &mut [(u64, u32)],
         add: impl FnOnce(&str) -> u32,
     ) -> Option<u32> {
-        let [b'"', rest @ ..] = self.rest() else { return None };
+        let [b'"', rest @ ..] = self.rest else { return None };
         // Finds the closing quote without a loop, whose end the processor could not predict.
         let (word, quotes) = (word(rest), word(rest) ^ (ONES * u64::from(b'"')));
         let quotes = quotes.wrapping_sub(ONES) & !quotes & (ONES << 7);
@@ -189,7 +191,7 @@ impl<'a> Cursor<'a, '_> {
         let text = word & (quotes ^ (quotes - 1));
         let known = &mut recent[slot(spread(text), MEMO)];
         if known.0 == text {
-            self.at += quotes.trailing_zeros() as usize / 8 + 2;
+            self.rest = &rest[quotes.trailing_zeros() as usize / 8 + 1..];
         } else {
             *known = (text, add(self.string()?));
         }
@@ -202,23 +204,28 @@ impl<'a> Cursor<'a, '_> {
         if self.eat(b"null") {
             return Some(NONE);
         }
-        let value = if self.eat(b"[") { Packer::list(self.list(0)?) } else { self.unpacked(0)? };
-        Some(tables.add_value(value))
+        if !self.eat(b"[") {
+            return Some(tables.add_value(self.unpacked(0)?));
+        }
+        let is_new = self.rest.starts_with(b"[");
+        let list = Packer::list(self.list(0)?);
+        Some(if is_new { tables.add_new_value(list) } else { tables.add_value(list) })
     }
 
     /// Parses the rest of a list that is nested in `depth` others, after its opening bracket, and
     /// returns the places of its items. Completions repeat their invocations, and reads repeat the
     /// beginnings of later reads, so most lists are known by their text.
     fn list(&mut self, depth: usize) -> Option<Range<u32>> {
-        let (begin, rest) = (self.at, self.rest());
-        let head = &rest[..memchr::memchr(b']', rest)?];
-        let place = list_slot(head);
-        let known = self.lists[place];
+        let rest = self.rest;
+        // Lists of lists, such as whole transactions, are rarely repeated.
+        let head = if rest.starts_with(b"[") { 0 } else { memchr::memchr(b']', rest)? };
+        let place = list_slot(rest, head);
+        let known = &self.lists[place];
         if usize::from(known.depth) == depth
-            && rest.get(known.text.len()) == Some(&b']')
-            && rest.starts_with(known.text)
+            && let Some((text, [b']', after @ ..])) = rest.split_at_checked(known.text.len())
+            && text == known.text
         {
-            self.at += known.text.len() + 1;
+            self.rest = after;
             return Some(known.start..known.end);
         }
         let start = self.packer.open(depth) as u32;
@@ -228,8 +235,8 @@ impl<'a> Cursor<'a, '_> {
                 self.need(b",")?;
             }
             // Shorter beginnings are mostly those of micro-operations, which nobody repeats.
-            if list.end - list.start > 2 && list.text.len() < head.len() {
-                self.lists[list_slot(list.text)] = list;
+            if list.end - list.start > 2 && list.text.len() < head {
+                self.lists[list_slot(rest, list.text.len())] = list;
             }
             // Each branch builds its item in place, because a copy would stall the processor.
             if let Some(number) = self.natural() {
@@ -245,9 +252,11 @@ impl<'a> Cursor<'a, '_> {
                 let item = self.unpacked(depth + 1)?;
                 self.packer.push(depth, item);
             }
-            (list.text, list.end) = (&rest[..self.at - begin], list.end + 1);
+            (list.text, list.end) = (&rest[..rest.len() - self.rest.len()], list.end + 1);
         }
-        self.lists[place] = list;
+        if head > 0 {
+            self.lists[place] = list;
+        }
         Some(start..list.end)
     }
 
@@ -265,9 +274,9 @@ impl<'a> Cursor<'a, '_> {
         if let Some(text) = self.string() {
             return Some(Value::str(text));
         }
-        let mut scanner = Scanner::new(&self.line[self.at..]);
+        let mut scanner = Scanner::new(&self.text[self.at()..]);
         let value = scanner.value(depth + 1).ok()?;
-        self.at += scanner.at();
+        self.rest = &self.rest[scanner.at()..];
         Some(value)
     }
 }
@@ -286,7 +295,8 @@ mod tests {
             let mut line = Vec::new();
             jsonl::write(&mut line, [event]).unwrap();
             let line = String::from_utf8(line).unwrap();
-            let entry = parse(&line, &mut Tables::default(), &mut Packer::new(), &mut Memo::new());
+            let (tables, memo) = (&mut Tables::default(), &mut Memo::new());
+            let entry = parse(&line, 0..line.len(), tables, &mut Packer::new(), memo);
             assert!(entry.is_some(), "{line}");
         }
     }

@@ -13,27 +13,29 @@ pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scra
         return;
     }
     own_order(key, run, findings, scratch);
-    // The result of the previous read, and the elements appended since then (or since the
-    // beginning).
+    if run.iter().all(|access| matches!(access.action, Action::Append(_))) {
+        return;
+    }
+    // The result of the previous read, and how many of its own appends came before that read.
     let mut shown: Option<&[ValueId]> = None;
-    let (mut added, mut own): (Vec<ValueId>, Vec<ValueId>) = (Vec::new(), Vec::new());
+    let (mut own, mut since) = (Vec::new(), 0);
     for (at, access) in run.iter().enumerate() {
         if let Action::Append(element) = access.action {
-            added.push(element);
             own.push(element);
             continue;
         }
         let Some(elements) = key.table.list_read(access.action) else { continue };
+        let added = &own[since..];
         let agrees = match shown {
-            Some(shown) => elements.strip_prefix(shown) == Some(added.as_slice()),
-            None => elements.ends_with(&added),
+            Some(shown) => elements.strip_prefix(shown) == Some(added),
+            None => elements.ends_with(added),
         };
         if !agrees {
             let breaks = internal(!elements.ends_with(&own));
-            report_internal(key, (*access, elements), shown, &added, breaks, findings);
+            report_internal(key, (*access, elements), shown, added, breaks, findings);
         }
         future(key, &run[at..], elements, findings, scratch);
-        (shown, added) = (Some(elements), Vec::new());
+        (shown, since) = (Some(elements), own.len());
     }
 }
 
