@@ -265,19 +265,19 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     let objects = &case.claims.objects;
     let mut report = linearizable::check_each(case.history, objects, &options(case));
     if case.claims.staleness {
-        let measured = match objects[..] {
+        let (why, measured) = match objects[..] {
             [ModelKind::Register, ..] => {
-                linearizable::staleness(case.history, &options(case)).to_json()
+                let staleness = linearizable::staleness(case.history, &options(case));
+                (Some(staleness.to_string()), staleness.to_json())
             }
-            [other, ..] => serde_json::json!({
-                "why": format!(
-                    "not measured: staleness applies only to registers, and this is {}",
-                    other.with_article()
-                )
-            }),
-            [] => serde_json::Value::Null,
+            [other, ..] => {
+                let why = "not measured: staleness applies only to registers, and this is";
+                let why = format!("{why} {}", other.with_article());
+                (Some(why.clone()), serde_json::json!({ "why": why }))
+            }
+            [] => (None, serde_json::Value::Null),
         };
-        report.figures.staleness = measured["why"].as_str().map(str::to_owned);
+        report.figures.staleness = why;
         report.details.insert("staleness".into(), measured);
     }
     report

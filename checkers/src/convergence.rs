@@ -6,16 +6,19 @@
 //! *converged* if the last reads of the final phase at all nodes returned the same value (see
 //! `final_phase`). The convergence time ends with the last read that returned something else.
 //! Lists are compared as sets, without order, and `null` is the empty list, or 0 for a counter.
+//! Two last reads may differ if crashed changes can turn one value into the other, and no read had
+//! returned the new value when the read of the old one began. Then the result is unknown.
 //!
 //! If a history has no final phase, replicas may still converge after its end. Then a key counts
 //! as converged only if all reads after its last change returned the same value, with reads at
 //! every node that the history names. Otherwise the result is unknown. Takes O(n log n) time for
 //! values with n elements in total.
 
+use crate::counter::is_subset_sum;
 use crate::figures::Quantiles;
 use crate::final_phase::{self, key_text};
 use crate::findings::Findings;
-use crate::history::{History, KeyGroup, OpIndex, OpView};
+use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::describe::counted;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -30,6 +33,16 @@ struct Read<'a> {
     op: OpView<'a>,
     node: &'a str,
     value: Value,
+}
+
+/// What the last reads of a key show.
+enum Ending<'a, 'b> {
+    /// All nodes reached this value.
+    Agreed(&'a Value),
+    /// They differ, but this crashed change may have taken effect between them.
+    Late(OpIndex),
+    /// The last reads of two nodes that disagree.
+    Diverged(&'a Read<'b>, &'a Read<'b>),
 }
 
 /// Checks whether all replicas agreed in the end.
@@ -51,13 +64,16 @@ pub fn check(history: &History) -> CheckerReport {
             findings.undecided(|| undecided(group.key, why));
         } else if !reads.is_empty() {
             keys += 1;
-            match last(&reads, final_phase::begin_of_key(&group)) {
-                Ok(agreed) => {
+            match ending(&group, &reads) {
+                Ending::Agreed(agreed) => {
                     let since = over.map_or(0, |over| history.event(over).time().0);
                     let since = begin.map_or(since, |event| event.time().0);
                     latencies.push(latency(since, &reads, agreed));
                 }
-                Err((one, other)) => {
+                Ending::Late(change) => {
+                    findings.undecided(|| final_phase::late_change(group.key, change));
+                }
+                Ending::Diverged(one, other) => {
                     diverged += 1;
                     findings.add("diverged", [one.op, other.op], || explain(group.key, one, other));
                 }
@@ -94,18 +110,53 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
     reads
 }
 
-/// Returns the value that all nodes reached, or the last reads of two nodes that disagree.
-fn last<'a, 'b>(
-    reads: &'a [Read<'b>],
-    from: Option<OpIndex>,
-) -> Result<&'a Value, (&'a Read<'b>, &'a Read<'b>)> {
+/// Compares the last reads of all nodes.
+fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>]) -> Ending<'a, 'b> {
+    let from = final_phase::begin_of_key(group);
     let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), from);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
-    let mut chosen = chosen.into_iter().map(|(_, read)| &reads[read]);
-    let first = chosen.next().unwrap_or(&reads[0]);
-    chosen
-        .find(|read| read.value != first.value)
-        .map_or(Ok(&first.value), |other| Err((first, other)))
+    let chosen: Vec<&'a Read<'b>> = chosen.into_iter().map(|(_, read)| &reads[read]).collect();
+    let late = |old: &Read<'b>, new: &Read<'b>| {
+        let was_shown = reads.iter().any(|at| at.value == new.value && at.op.precedes(&old.op));
+        if was_shown { None } else { crashed_change(group, &old.value, &new.value) }
+    };
+    let mut result = Ending::Agreed(&chosen.first().copied().unwrap_or(&reads[0]).value);
+    for (at, &one) in chosen.iter().enumerate() {
+        for &other in chosen[at..].iter().filter(|other| other.value != one.value) {
+            match late(one, other).or_else(|| late(other, one)) {
+                Some(change) => result = Ending::Late(change),
+                None => return Ending::Diverged(one, other),
+            }
+        }
+    }
+    result
+}
+
+/// Returns a crashed change, if such changes can turn the `old` value into the `new` one. An
+/// operation that is unknown here can do anything.
+fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIndex> {
+    let (mut added, mut removed) = (Vec::new(), Vec::new());
+    for op in group.ops().filter(|op| op.outcome == EventType::Info) {
+        match op.f().as_str() {
+            "read" => {}
+            "add" | "broadcast" => added.push(op),
+            "remove" => removed.push(op),
+            "write" if plain(op.input()) != *new => {}
+            _ => return Some(op.invoke.index),
+        }
+    }
+    if let (Some(old), Some(new)) = (old.as_int(), new.as_int()) {
+        let amounts: Vec<i64> = added.iter().filter_map(|op| op.input().as_int()).collect();
+        let is_sum = is_subset_sum(i128::from(new) - i128::from(old), &amounts);
+        return added.first().filter(|_| is_sum).map(|op| op.invoke.index);
+    }
+    let (old, new, mut change) = (old.as_list()?, new.as_list()?, None);
+    for (here, there, changes) in [(new, old, added), (old, new, removed)] {
+        for item in here.iter().filter(|item| there.binary_search(item).is_err()) {
+            change = Some(changes.iter().find(|op| op.input() == item)?.invoke.index);
+        }
+    }
+    change
 }
 
 /// Explains why a key is undecided in a history without a complete final phase.

@@ -146,6 +146,9 @@ pub struct Step {
     /// The position of the micro-operation of `b` that shows it.
     #[serde(rename = "b-mop-index", skip_serializing_if = "Option::is_none")]
     pub b_mop: Option<usize>,
+    /// Whether the append of `b` counts as the later one only because nobody read it.
+    #[serde(skip)]
+    pub is_unread: bool,
 }
 
 /// The order of an order service that an anomaly is about.

@@ -4,7 +4,8 @@
 //! A read shows the final value of a node if it was the last read at that node, and began after
 //! the healing and after the last change of its key had ended. If reads at a node overlap, each
 //! one that no other follows may have been the last, whichever began first. The history is valid
-//! if it is valid for some choice among these reads.
+//! if it is valid for some choice among these reads. A crashed change may still take effect between
+//! the last reads of two nodes. If that explains their difference, the verdict is unknown.
 //!
 //! A run records its phases as events of the nemesis: [`MAIN_PHASE`], [`FINAL_PHASE`] and
 //! [`RUN_ENDED`]. If the last one is missing, the run was cut short, and what it lacks may still
@@ -110,11 +111,21 @@ pub(crate) fn has_flag(event: EventView<'_>, field: &str) -> bool {
     event.field(field) == Some(&Value::Bool(true))
 }
 
-/// Returns the last event among the operations that may have changed something. (A crashed
-/// operation is assumed not to take effect later than its last event.)
+/// Returns the last event among the operations that may have changed something. A crashed one
+/// may take effect later: see [`late_change`].
 pub(crate) fn last_change<'a>(ops: impl Iterator<Item = OpView<'a>>) -> Option<OpIndex> {
     let changes = ops.filter(|op| op.f().as_str() != "read" && op.outcome != EventType::Fail);
     changes.map(|op| op.complete.unwrap_or(op.invoke).index).max()
+}
+
+/// Explains why the last reads are not final: a crashed change, given by its invocation, may have
+/// taken effect after one of them.
+pub(crate) fn late_change(key: Option<&Value>, change: OpIndex) -> String {
+    format!(
+        "the change{} at event {change} has an unknown outcome, and may have taken effect during \
+         the last reads; read all nodes once more",
+        of_key(key)
+    )
 }
 
 /// The reads that may have been the last at each node, by number, in the order of their ends. If a

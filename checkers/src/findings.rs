@@ -99,6 +99,20 @@ impl Findings {
         self.add_with(kind, || (explain(), events(ops), Evidence::default()));
     }
 
+    /// Adds an anomaly that is about one value of a key: its [`Evidence::subject`].
+    pub(crate) fn add_about<'a>(
+        &mut self,
+        kind: &'static str,
+        (key, value): (Option<&Value>, &Value),
+        ops: impl IntoIterator<Item = OpView<'a>>,
+        explain: impl FnOnce() -> String,
+    ) {
+        self.add_with(kind, || {
+            let subject = Some((key.map_or(Json::Null, Json::from), Json::from(value)));
+            (explain(), events(ops), Evidence { subject, ..Evidence::default() })
+        });
+    }
+
     /// Adds an anomaly of this type. `show` returns its explanation, its events and further
     /// evidence, and is called only if the anomaly will be shown.
     pub(crate) fn add_with(

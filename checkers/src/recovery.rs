@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 pub const CHECKER: &str = "recovery";
 
 /// The remark on a history without a final phase.
-pub const NO_FINAL_PHASE: &str = "no final phase was recorded";
+pub const NO_FINAL_PHASE: &str = "not checked: the history does not say when faults ended";
 
 /// The label of errors `[label, text]` of client processes that were not ready for the operation,
 /// so the database never got it. If the error has another label, its text begins with this one.

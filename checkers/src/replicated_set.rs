@@ -32,7 +32,8 @@
 //! * `refused`: never returned by a read, and no add of it can have taken effect;
 //! * `never-read`: no read shows its state, or it was never present;
 //! * `undecided`: missing, lost or resurrected according to the last reads, but an eventually
-//!   consistent store may still correct this.
+//!   consistent store may still correct this, or a crashed change may have taken effect after a
+//!   last read, because no read had shown its result before that one began.
 //!
 //! A stable or recovered element that was never removed also counts as `stale` if a read missed
 //! it after it had been acknowledged or read. The report shows how long that lasted.
@@ -243,9 +244,13 @@ impl<'a> Set<'a> {
             if !self.is_final(element, &fate) {
                 fate.fate = Fate::Undecided;
                 findings.undecided(|| fate::explain_undecided(self, element, &fate));
+            } else if let Some(change) = self.late_change(element, fate.fate, &last) {
+                fate.fate = Fate::Undecided;
+                findings.undecided(|| final_phase::late_change(self.key, change));
             } else if let Some(kind) = fate.fate.anomaly() {
                 let ops = fate::evidence(self.history, element, &fate, &self.reads);
-                findings.add(kind, ops, || fate::explain(self.history, self.key, element, &fate));
+                let explain = || fate::explain(self.history, self.key, element, &fate);
+                findings.add_about(kind, (self.key, element.value), ops, explain);
             }
             tally.count(self, element, &fate);
         }
@@ -261,6 +266,32 @@ impl<'a> Set<'a> {
                 )
             });
         }
+    }
+
+    /// Returns a crashed change of a missing or lost element that may have taken effect after all
+    /// `last` reads that do not show its result.
+    fn late_change(
+        &self,
+        element: &Element<'_>,
+        fate: Fate,
+        last: &[(&str, usize)],
+    ) -> Option<OpIndex> {
+        if !matches!(fate, Fate::Missing | Fate::Lost) {
+            return None;
+        }
+        let last_begin = |there: bool| {
+            let reads = last.iter().filter(|(_, read)| element.is_in(*read) == there);
+            reads.map(|(_, read)| self.reads[*read].op.invoke.index).max()
+        };
+        let may_become = |there: bool| {
+            let (begin, finals) = (last_begin(!there), self.finals..self.reads.len());
+            let mut shown = finals.filter(|read| element.is_in(*read) == there);
+            shown.all(|read| self.reads[read].op.complete.map(|end| end.index) > begin)
+        };
+        let known = element.known.filter(|_| !element.is_initial).map(|event| event.index);
+        let may_be_absent = element.may_go() || known > last_begin(false);
+        let add = element.adds.crashed.filter(|_| may_be_absent && may_become(true));
+        add.or_else(|| element.removes.crashed.filter(|_| may_become(false)))
     }
 
     /// Returns whether the fate of an element can no longer be corrected.

@@ -17,7 +17,7 @@ mod list;
 mod live;
 mod recheck;
 mod runs;
-pub(crate) mod stored;
+mod stored;
 
 use anyhow::{Context, Result};
 use axum::Router;

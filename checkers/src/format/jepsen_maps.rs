@@ -7,8 +7,11 @@
 //! * Events are renumbered if their indices are not consecutive from 0. The field
 //!   `original-index` keeps the old index.
 //! * An event whose time is missing, negative or earlier than that of the previous event gets the
-//!   time of the previous event. The order of the file counts, as it does for Jepsen, unless it
-//!   was concatenated from parts (see `merge_by_index` and `merge_by_time`).
+//!   time of the previous event. The field `original-time` keeps the old time. The order of the
+//!   file counts, as it does for Jepsen, unless it was concatenated from parts (see
+//!   `merge_by_index`, `merge_by_time` and `has_unordered_parts`).
+//! * An error `[:precondition-failed detail]` loses its detail, which would count as the value that
+//!   a `cas` found. The field `original-error` keeps it. Our own files have a string as the label.
 //! * The tuples `[key value]` of `jepsen.independent` are split into key and value (see
 //!   `tuples`).
 //! * In transactions, `:r`, `:w` and `:append` become strings, as in our own files. They become
@@ -26,11 +29,11 @@ pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 use super::Options;
 use crate::history::fields::{self, F, NODE, PROCESS, TYPE};
 use crate::history::{
-    Builder, Event, EventType, INITIAL, Names, Nanos, ParsedHistory, Process, REAL_TIME,
-    ReadErrorKind, TIES,
+    Builder, Event, EventType, INITIAL, Names, Nanos, ORIGINAL_TIME, ParsedHistory, Process,
+    REAL_TIME, ReadErrorKind, TIES,
 };
 use crate::value::{Name, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An event that is not yet part of a history. Missing fields may be filled in.
 #[derive(Clone, Debug)]
@@ -54,6 +57,13 @@ impl Draft {
     pub(super) fn new(at: usize, kind: EventType, f: Name) -> Draft {
         let (index, time, process, key, value, error, node, extra) = Default::default();
         Draft { at, index, time, process, kind, f, key, value, error, node, extra }
+    }
+
+    /// Keeps the original value of a field, unless an earlier conversion has done so.
+    fn keep(&mut self, field: &str, original: Value) {
+        if self.extra.iter().all(|(name, _)| name.as_str() != field) {
+            self.extra.push((field.into(), original));
+        }
     }
 }
 
@@ -109,6 +119,9 @@ pub(super) fn draft(
         };
         match field {
             "index" if !value.is_null() => draft.index = Some(fields::index(&value)?),
+            "time" if value.as_int().is_some_and(|time| time < -1) => {
+                extra.push((names.get(ORIGINAL_TIME), value));
+            }
             "time" => draft.time = time(&value)?,
             "process" if !value.is_null() => draft.process = Some(fields::process(&value)?),
             "type" => kind = Some(fields::kind(&value)?),
@@ -143,8 +156,7 @@ pub(super) fn draft(
 /// Parses a time. Jepsen writes -1 if the time is unknown.
 fn time(value: &Value) -> Result<Option<Nanos>, ReadErrorKind> {
     match value {
-        Value::Null => Ok(None),
-        Value::Int(n) if *n < 0 => Ok(None),
+        Value::Null | Value::Int(-1) => Ok(None),
         other => fields::time(other).map(Some),
     }
 }
@@ -167,6 +179,11 @@ pub(super) fn assemble(
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
+        if has_unordered_parts(&drafts) {
+            notes.add("the file consists of parts without times, so their order is unknown");
+            declared.retain(|(name, _)| name.as_str() != REAL_TIME);
+            declared.push((REAL_TIME.into(), Value::Bool(false)));
+        }
     }
     if options.synthesise {
         drafts = synthesis::complete(drafts, &mut notes);
@@ -177,22 +194,23 @@ pub(super) fn assemble(
     }
     let mut builder = Builder::default();
     let mut last = Nanos::default();
-    for draft in drafts {
+    for mut draft in drafts {
         let index = builder.next_index();
-        let mut extra = draft.extra;
         if let Some(original) = draft.index.filter(|original| *original != index.0)
-            && extra.iter().all(|(name, _)| name.as_str() != ORIGINAL_INDEX)
+            && draft.extra.iter().all(|(name, _)| name.as_str() != ORIGINAL_INDEX)
         {
             notes.count("got a new index; the old one is in the field `original-index`");
-            extra.push((ORIGINAL_INDEX.into(), Value::Int(original.into())));
+            draft.extra.push((ORIGINAL_INDEX.into(), Value::Int(original.into())));
         }
         match draft.time {
             None => notes.count("had no time and got that of the previous event"),
             Some(time) if time < last => {
                 notes.count("had an earlier time than the previous event and got its time");
+                draft.keep(ORIGINAL_TIME, time.0.into());
             }
             Some(time) => last = time,
         }
+        drop_message(&mut draft);
         let event = Event {
             index,
             time: last,
@@ -203,7 +221,7 @@ pub(super) fn assemble(
             value: plain_txn(draft.value),
             error: draft.error,
             node: draft.node,
-            extra: (!extra.is_empty()).then(|| extra.into()),
+            extra: (!draft.extra.is_empty()).then(|| draft.extra.into()),
         };
         builder.push(event).map_err(|error| (draft.at, ReadErrorKind::History(error)))?;
     }
@@ -212,13 +230,38 @@ pub(super) fn assemble(
 
 const ORIGINAL_INDEX: &str = "original-index";
 
-/// Sorts events by index if they come from one history: each has an index of its own, and their
-/// times agree with that order.
+/// Removes the message from a refusal in Jepsen's style, whose label is a keyword.
+fn drop_message(draft: &mut Draft) {
+    let Some(error) = &draft.error else { return };
+    if let Some([label @ Value::Keyword(name), _, ..]) = error.as_list()
+        && name.as_str() == "precondition-failed"
+    {
+        let (short, original) = (Value::list([label.clone()]), error.clone());
+        draft.error = Some(short);
+        draft.keep("original-error", original);
+    }
+}
+
+/// Returns whether the file has no times, and its indices begin again with other processes.
+fn has_unordered_parts(drafts: &[Draft]) -> bool {
+    let goes_back = |at: &usize| drafts[*at].index.is_some_and(|n| Some(n) < drafts[*at - 1].index);
+    let Some(begin) = (1..drafts.len()).find(goes_back) else { return false };
+    let clients = |part: &[Draft]| -> BTreeSet<Process> {
+        part.iter().filter_map(|draft| draft.process).filter(|it| *it != Process::Nemesis).collect()
+    };
+    let (first, rest) = (clients(&drafts[..begin]), clients(&drafts[begin..]));
+    let is_split = !first.is_empty() && !rest.is_empty() && first.is_disjoint(&rest);
+    is_split && drafts.iter().all(|draft| draft.time.is_none())
+}
+
+/// Sorts events by index if each has an index of its own, unless the times agree only with the
+/// order of the file.
 fn merge_by_index(drafts: &mut [Draft], notes: &mut Notes) {
     let places = drafts.iter().map(|draft| Some((draft.index?, draft.time)));
     let Some(mut places) = places.collect::<Option<Vec<_>>>() else { return };
     places.sort_unstable();
-    if places.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1) {
+    let fits = places.is_sorted_by_key(|it| it.1) || !drafts.is_sorted_by_key(|draft| draft.time);
+    if fits && places.is_sorted_by(|a, b| a.0 < b.0) {
         drafts.sort_by_key(|draft| draft.index);
         notes.add("events were sorted by index");
     }

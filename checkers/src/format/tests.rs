@@ -106,7 +106,7 @@ fn missing_fields_are_filled_in_and_reported() {
     assert_eq!(history.events().get(2).unwrap().time().0, 7);
     assert_eq!(
         history.events().get(2).unwrap().extra(),
-        [("original-index".into(), Value::Int(13))]
+        [("original-index".into(), Value::Int(13)), ("original-time".into(), Value::Int(5))]
     );
     assert_eq!(
         notes,

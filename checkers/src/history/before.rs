@@ -7,7 +7,6 @@
 mod attempts;
 mod contents;
 
-use super::declarations::FROM_START;
 use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
 use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
@@ -22,10 +21,10 @@ impl History {
     pub fn lacks_beginning(&self) -> bool {
         let is_made_up = |event: EventView<'_>| has_flag(event, "synthetic");
         let first = self.events().iter().find(|event| !is_made_up(*event));
-        let first = first.filter(|event| !has_flag(*event, FROM_START));
         let index = first.and_then(|event| event.field("original-index")?.as_int());
         let made_up = self.ops().filter(|op| is_made_up(op.invoke)).count();
-        (index > Some(1) || (1..self.operations.len()).contains(&made_up))
+        let begins_late = index > Some(1) && !self.is_marked_complete();
+        (begins_late || (1..self.operations.len()).contains(&made_up))
             && self.declared(super::INITIAL).is_none()
             && !self.is_run()
     }
@@ -148,7 +147,7 @@ impl History {
         self.with_events(events.into_iter().chain(self.events().iter().map(Event::from)))
     }
 
-    fn unused_processes(&self) -> impl Iterator<Item = Process> {
+    pub(super) fn unused_processes(&self) -> impl Iterator<Item = Process> {
         let used: BTreeSet<Process> = self.ops().map(|op| op.process()).collect();
         (0..u64::MAX).map(Process::Client).filter(move |process| !used.contains(process))
     }

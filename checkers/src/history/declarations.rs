@@ -1,7 +1,8 @@
 //! Fields of the first event that concern the whole history, and that its parts inherit.
 
-use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
+use super::{Event, EventType, EventView, History, Nanos, OpIndex, OpView, Process};
 use crate::value::Value;
+use std::collections::BTreeMap;
 
 /// The field that shows whether the order of events is that of real time.
 pub(crate) const REAL_TIME: &str = "real-time";
@@ -9,8 +10,11 @@ pub(crate) const REAL_TIME: &str = "real-time";
 pub(crate) const INITIAL: &str = "initial";
 /// The field that shows that some events with equal times are in an arbitrary order.
 pub(crate) const TIES: &str = "arbitrary-ties";
-/// The field that shows that a history has its beginning, although its indices do not begin at 0.
-pub(super) const FROM_START: &str = "from-start";
+/// The field that shows that a history is complete, although its indices begin late or have gaps.
+/// It holds the number of events, so that it does not apply to a part that `grep` leaves.
+const FROM_START: &str = "from-start";
+/// The field of any event whose recorded time did not fit its place in the file.
+pub(crate) const ORIGINAL_TIME: &str = "original-time";
 
 impl History {
     /// Returns a history of only these operations and events of the nemesis. What the first event
@@ -42,21 +46,24 @@ impl History {
         history
     }
 
-    /// Returns the first of some selected events, with the declarations that hold for the
+    /// Returns the first of `count` selected events, with the declarations that hold for the
     /// selection. Only a `whole_key` keeps its beginning, and only if each operation has a key.
-    pub fn first_of_selection(&self, first: EventView<'_>, whole_key: bool) -> Event {
+    pub fn first_of_selection(&self, first: EventView<'_>, count: usize, whole_key: bool) -> Event {
+        let count = Value::from(count);
         let is_whole = whole_key && !self.lacks_beginning() && !self.has_gaps();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
         let declarations = [
             (REAL_TIME, self.declared(REAL_TIME)),
             (TIES, self.declared(TIES)),
             (INITIAL, self.declared(INITIAL).filter(|_| from_start)),
-            (FROM_START, from_start.then_some(&Value::Bool(true))),
+            (FROM_START, from_start.then_some(&count)),
         ];
         let mut extra = first.extra().to_vec();
-        extra.retain(|(name, _)| whole_key || name.as_str() != FROM_START);
+        extra.retain(|(name, _)| name.as_str() != FROM_START);
         for (field, value) in declarations {
-            if let (None, Some(value)) = (first.field(field), value) {
+            if let Some(value) = value
+                && extra.iter().all(|(name, _)| name.as_str() != field)
+            {
                 extra.push((field.into(), value.clone()));
             }
         }
@@ -71,13 +78,21 @@ impl History {
         let Some(last) = index(events.last()) else { return false };
         let first = index(events.iter().find(|event| event.field("synthetic").is_none()));
         let span = usize::try_from(last.saturating_sub(first.unwrap_or(0)));
-        let declares = |field: &str| events.iter().any(|event| event.field(field).is_some());
-        span.is_ok_and(|span| span >= events.len()) && !declares(INITIAL) && !declares(FROM_START)
+        span.is_ok_and(|span| span >= events.len()) && !self.is_marked_complete()
     }
 
-    /// Declares that the history has its beginning, although its indices do not begin at 0.
+    /// Returns whether the history has the field `from-start`, and all events that it counts.
+    pub(super) fn is_marked_complete(&self) -> bool {
+        let holds = |mark: &Value| match mark {
+            Value::Int(count) => usize::try_from(*count).is_ok_and(|it| it <= self.rows.len()),
+            other => *other == Value::Bool(true),
+        };
+        self.events().iter().filter_map(|event| event.field(FROM_START)).any(holds)
+    }
+
+    /// Declares that the history is complete, although its indices begin late or have gaps.
     pub fn set_from_start(&mut self) {
-        self.declare(FROM_START, Some(Value::Bool(true)));
+        self.declare(FROM_START, Some(Value::from(self.rows.len())));
     }
 
     /// Returns the value of a field that concerns the whole history.
@@ -115,14 +130,42 @@ impl History {
         Some(self.with_events(events.into_iter()))
     }
 
+    /// Returns the history in the order of its recorded times, or `None` if the file had this
+    /// order. A client that begins an operation before its last one ended counts as a new client.
+    pub fn in_order_of_times(&self) -> Option<History> {
+        self.events().iter().find_map(|event| event.field(ORIGINAL_TIME))?;
+        let mut unused = self.unused_processes();
+        let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
+        let mut timed: Vec<(i128, Event)> = Vec::new();
+        for event in self.events() {
+            let original = event.field(ORIGINAL_TIME).and_then(Value::as_int);
+            let own = original.map_or(i128::from(event.time().0), i128::from);
+            let (time, process) =
+                latest.entry(event.process()).or_insert((i128::MIN, event.process()));
+            // An invocation that the reader added stays as early as possible.
+            if event.field("synthetic").is_none() {
+                if own >= *time {
+                    *time = own;
+                } else if event.kind() == EventType::Invoke {
+                    (*time, *process) = (own, unused.next()?);
+                }
+            }
+            let shown = Nanos(u64::try_from(*time).unwrap_or(0));
+            timed.push((*time, Event { time: shown, process: *process, ..event.to_event() }));
+        }
+        timed.sort_by_key(|(time, _)| *time);
+        Some(self.with_events(timed.into_iter().map(|(_, event)| event)))
+    }
+
     /// Returns the value that each object had at first, unless it was written: `null`, or the field
     /// `initial` of the first event.
     pub fn initial(&self) -> &Value {
         self.declared(INITIAL).unwrap_or(&Value::Null)
     }
 
-    /// Declares the value that each object had at first.
+    /// Declares the value that each object had at first, and that the history is complete.
     pub fn set_initial(&mut self, value: Value) {
         self.declare(INITIAL, Some(value));
+        self.set_from_start();
     }
 }

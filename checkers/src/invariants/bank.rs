@@ -34,7 +34,8 @@ pub struct Rules {
 struct Bank {
     total: i128,
     accounts: Option<i64>,
-    negative: bool,
+    /// Whether balances may be negative, if the history or the caller says so.
+    negative: Option<bool>,
     /// The event from which on the accounts certainly exist.
     opened: Option<OpIndex>,
 }
@@ -47,7 +48,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
         let mut bank = match Bank::of(&group, rules.total) {
-            Ok(bank) => Bank { negative: rules.negative.unwrap_or(bank.negative), ..bank },
+            Ok(bank) => Bank { negative: rules.negative.or(bank.negative), ..bank },
             Err(why) => return CheckerReport::unknown(why),
         };
         bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
@@ -84,7 +85,7 @@ impl Bank {
             let negative =
                 balances.iter().any(|(_, sum)| sum.as_int().is_some_and(i64::is_negative));
             let opened = if balances.is_empty() { opened } else { Some(OpIndex(0)) };
-            return Ok(Bank { total, accounts: None, negative, opened });
+            return Ok(Bank { total, accounts: None, negative: negative.then_some(true), opened });
         };
         let (open, index) = (op.input(), op.invoke.index);
         let number = |name| match open.get(name) {
@@ -96,7 +97,7 @@ impl Bank {
         };
         let total = total.or(number("total")?);
         let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
-        let negative = matches!(open.get("negative"), Some(Value::Bool(true)));
+        let negative = open.get("negative").map(|negative| *negative == Value::Bool(true));
         let accounts = number("accounts")?;
         let opened = results(group.ops(), "open").filter_map(|(op, _)| op.complete);
         let opened = opened.map(|event| event.index).min();
@@ -190,9 +191,15 @@ fn check_read(
             });
             return None;
         };
-        if amount < 0 && !bank.negative {
-            let explain =
-                || format!("Account {account} fell to {amount}. This is the result of {}.", read());
+        if amount < 0 && bank.negative != Some(true) {
+            let hint = match bank.negative {
+                None => " If the bank allows this, pass `--workload-opt negative-balances=yes`.",
+                Some(_) => "",
+            };
+            let explain = || {
+                let read = read();
+                format!("Account {account} fell to {amount}. This is the result of {read}.{hint}")
+            };
             findings.add("negative-value", [op], explain);
         }
         sum += i128::from(amount);

@@ -11,8 +11,9 @@
 //!
 //! An `assign` of a list of keys continues where the process was in each log, or starts at the
 //! first message if its event has `"seek-to-beginning?": true`. If some clients subscribe, it may
-//! continue where others were. Other operations (`crash`, `debug-topic-partitions`) are ignored.
-//! An operation that fails must leave the process where it was, even if it polled messages.
+//! continue where others were. After a special offset, such as -1 or `"latest"`, it may start
+//! anywhere. Other operations (`crash`, `debug-topic-partitions`) are ignored. An operation that
+//! fails must leave the process where it was, even if it polled messages.
 //!
 //! | anomaly | meaning |
 //! |---|---|
@@ -33,10 +34,11 @@
 //! poll returned something that the same operation sent. Offsets may have gaps, where the
 //! database stores records of its own, so only known offsets count as skipped. A log counts as
 //! read to its end after three polls in a row that return nothing, but a message that a later poll
-//! returns was only late. Messages that a subscriber skips or gets again between two operations are
-//! not reported, because the database may reassign its keys. The initial value lists the messages
-//! that each log had at first, in any order. They need no send, and a consumer that reads the log
-//! from its beginning must get them.
+//! returns was only late. Then the others may be late too, unless a final phase waited for them.
+//! Messages that a subscriber skips or gets again between two operations are not reported, because
+//! the database may reassign its keys. The initial value lists the messages that each log had at
+//! first, in any order. They need no send, and a consumer that reads the log from its beginning
+//! must get them.
 //!
 //! The names are those of Jepsen's `jepsen.tests.kafka`. Jepsen reports every message that no
 //! poll returned as lost or unseen. Here this is unknown if a poll crashed or nobody read the log

@@ -259,7 +259,8 @@ impl<'a> Queue<'a> {
         for (end, number) in &missing[..lost] {
             let op = end.and_then(|end| history.op_at(end));
             let origin = if op.is_some() { "acknowledged" } else { "there at first" };
-            findings.add("lost", op.into_iter().chain(most.map(|(.., empty)| *empty)), || {
+            let ops = op.into_iter().chain(most.map(|(.., empty)| *empty));
+            findings.add_about("lost", (key, self.values[*number]), ops, || {
                 let doubt = match there - lost {
                     0 => String::new(),
                     held => format!(

@@ -17,19 +17,38 @@ mod priority;
 mod queue;
 mod stack;
 
-use super::ModelKind;
+use super::by_model::malformed_output;
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::meter::Meter;
+use super::objects::{bit, name, numeric_functions};
 use super::options::Unknown;
+use super::{ModelKind, Outcome};
+use crate::history::OpView;
 use crate::model::{PriorityQueue, Queue, Stack, UnorderedQueue};
 use calls::ContainerCalls;
 use lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
 
-/// Checks one container.
+/// Checks one container. If adds return only 0 and 1, a full container may have refused some of
+/// them, so a violation is uncertain.
 pub(crate) fn check(
     context: &mut KeyContext<'_, '_>,
     kind: ModelKind,
 ) -> Result<KeyReport, Unknown> {
+    let report = by_algorithm(context, kind)?;
+    if report.outcome != Outcome::Violation {
+        return Ok(report);
+    }
+    let numeric = numeric_functions(&context.group);
+    let may_be_refused = |op: &OpView<'_>| {
+        let has_both = numeric.get(name(op)) == Some(&[true, true]);
+        has_both && !op.input().is_null() && bit(op) == Some(false)
+    };
+    let refused = context.group.ops().find(may_be_refused);
+    refused.map_or(Ok(report), |op| Err(malformed_output(&op, "its item, true or false")))
+}
+
+/// Checks the calls of one container by the cheapest algorithm that is exact for them.
+fn by_algorithm(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> Result<KeyReport, Unknown> {
     let container = ContainerCalls::of(context)?;
     // The intervals cannot represent deadlines, but a violation without them is also one with them.
     if !context.must_search

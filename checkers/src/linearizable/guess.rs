@@ -7,7 +7,7 @@
 //! without an owner, or to a semaphore. In such cases there is a verdict only if it is the same
 //! for all of these objects.
 
-use super::objects::lock_client;
+use super::objects::{lock_client, lock_input};
 use super::report::check;
 use super::variant::crash;
 use super::{ModelKind, Options};
@@ -77,10 +77,12 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
 
 /// Returns whether all operations add numbers, and one returns neither its argument nor 0 or 1.
 /// That may be the sum of a counter, or something that a set does not define, such as a revision.
+/// If a negative number is added, 0 and 1 are likely sums, too.
 fn may_return_sums(history: &History) -> bool {
     let is_sum = |op: OpView<'_>| {
         let result = op.output().filter(|result| *result != op.input());
-        result.and_then(Value::as_int).is_some_and(|result| !matches!(result, 0 | 1))
+        let is_negative = matches!(op.input(), Value::Int(..0));
+        result.and_then(Value::as_int).is_some_and(|result| is_negative || !matches!(result, 0 | 1))
     };
     history.ops().all(|op| op.verb() == "add" && op.input().as_int().is_some())
         && history.ops().any(is_sum)
@@ -161,7 +163,8 @@ fn registers(history: &History) -> Vec<ModelKind> {
 /// Returns the objects that `acquire` and `release` may be about. The value of a lock's operation
 /// is null or the client; that of a semaphore's is the number of permits. A semaphore reports
 /// whether permits were available, but so does `try_lock`. If no operation has a value or such a
-/// result, a semaphore is possible only if a release came first.
+/// result, a semaphore is possible only if a release came first. Numbers other than 1 name the
+/// holders of a lock if an acquire succeeded before any release, when a semaphore has no permits.
 fn locks(history: &History) -> Vec<ModelKind> {
     if history.initial().as_int().is_some_and(|permits| permits > 0) {
         return vec![ModelKind::Semaphore];
@@ -180,14 +183,21 @@ fn locks(history: &History) -> Vec<ModelKind> {
         value => value.as_int().is_some_and(|count| count > 0),
     };
     let first = |f: &'static str| history.ops().filter(move |op| op.verb() == f);
-    let released = first("release").map(|op| op.invoke.index).min();
-    let acquired = first("acquire").filter(|op| op.outcome == EventType::Ok);
-    let acquired = acquired.filter_map(|op| Some(op.complete?.index)).min();
+    let may_happen = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(_)));
+    let released = first("release").filter(may_happen).map(|op| op.invoke.index).min();
+    let end = |op: OpView<'_>| op.output().and(op.complete).map(|event| event.index);
+    let acquired = first("acquire").filter_map(end).min();
+    let granted = first("acquire").filter(may_happen).filter_map(end).min();
+    let names_holders = granted.is_some_and(|end| released.is_none_or(|begin| end < begin))
+        && history.ops().any(|op| matches!(op.input(), Value::Int(2..)))
+        && history.initial().as_int().is_none()
+        && !history.lacks_beginning()
+        && !history.has_gaps();
     let counts = history.ops().any(|op| !op.input().is_null());
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
-    let is_named_lock = history.ops().any(|op| op.f().as_str() != op.verb());
-    let semaphore = !is_named_lock && history.ops().all(permits) && (counts || empty || tries);
+    let is_lock = names_holders || history.ops().any(|op| op.f().as_str() != op.verb());
+    let semaphore = !is_lock && history.ops().all(permits) && (counts || empty || tries);
     let lock = history.ops().all(own) && !(tries && empty) || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
@@ -269,6 +279,8 @@ mod tests {
         expect(&[release, acquire], &[Mutex, Semaphore]);
         expect(&[("acquire", "0", "0")], &[Mutex, OwnedLock]);
         expect(&[("acquire", "1", "1")], &[Semaphore]);
+        expect(&[("acquire", "7", "7"), ("release", "7", "7")], &[Mutex, OwnedLock]);
+        expect(&[("acquire", "7", "false"), ("release", "7", "7")], &[Semaphore]);
         expect(&[("acquire", "null", "true")], &[Mutex, OwnedLock, Semaphore]);
     }
 }

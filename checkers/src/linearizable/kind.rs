@@ -18,7 +18,7 @@ crate::named_enum! {
         /// registers at once. All are initially `null`, or 0 if reads return 0 and never `null`.
         MultiRegister = "multi-register",
         /// `add`, `remove` and `contains` of single elements. Completions may report the result as
-        /// `true` or `[element, true]`: whether the set changed, or contains the element.
+        /// `true`, `[element, true]` or 1: whether the set changed, or contains the element.
         Set = "set",
         /// `add` of single elements, `read` of the whole set.
         GrowOnlySet = "grow-only-set",

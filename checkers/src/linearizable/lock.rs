@@ -8,7 +8,9 @@
 
 use super::Outcome;
 use super::key::{KeyContext, KeyReport, decided, undecided};
-use super::objects::{falling_tokens, lock_client, lock_input, owned_lock, unclear_tokens};
+use super::objects::{
+    falling_tokens, lock_client, lock_input, owned_lock, unclear_results, unclear_tokens,
+};
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
 use crate::history::OpView;
@@ -24,10 +26,8 @@ pub(crate) fn with_tokens(context: &KeyContext<'_, '_>, report: KeyReport) -> Ke
     if let Some(why) = unclear_tokens(&context.group, is_violation) {
         return undecided(report.algorithm, Unknown::Input(why));
     }
-    if report.anomaly.as_ref().is_some_and(|anomaly| may_be_refused_release(context, anomaly)) {
-        let why = "a release returned 0, which may mean that it was refused; record a status as \
-                   true or false";
-        return undecided(report.algorithm, Unknown::Input(why.into()));
+    if let Some(why) = report.anomaly.as_ref().and_then(|found| unclear_release(context, found)) {
+        return undecided(report.algorithm, Unknown::Input(why));
     }
     let falling = falling_tokens(&context.group).filter(|_| !is_violation);
     let Some((ops, explanation)) = falling else { return report };
@@ -35,14 +35,20 @@ pub(crate) fn with_tokens(context: &KeyContext<'_, '_>, report: KeyReport) -> Ke
     decided(report.algorithm, Some(anomaly))
 }
 
-/// Returns whether an anomaly blames a release, although some release may have reported with 0 that
-/// it did nothing, as `RELEASE_LOCK` does. That needs another call that reported success with 1.
-fn may_be_refused_release(context: &KeyContext<'_, '_>, anomaly: &Anomaly) -> bool {
+/// Returns why an anomaly that blames a release is uncertain: some release may have reported that
+/// it did nothing. `RELEASE_LOCK` does so with 0, if other calls report success with 1.
+fn unclear_release(context: &KeyContext<'_, '_>, anomaly: &Anomaly) -> Option<String> {
     let is_release = |op: &OpView<'_>| op.verb() == "release";
+    if !anomaly.ops.iter().all(|at| context.history.op_at(*at).is_some_and(|op| is_release(&op))) {
+        return None;
+    }
     let status = |op: OpView<'_>| op.output().filter(|result| *result != op.input())?.as_int();
-    anomaly.ops.iter().all(|at| context.history.op_at(*at).is_some_and(|op| is_release(&op)))
-        && context.group.ops().filter(is_release).any(|op| status(op) == Some(0))
-        && context.group.ops().any(|op| status(op) == Some(1))
+    let may_be_refused = context.group.ops().filter(is_release).any(|op| status(op) == Some(0))
+        && context.group.ops().any(|op| status(op) == Some(1));
+    let why = "a release returned 0, which may mean that it was refused; record a status as true \
+               or false";
+    let zero = may_be_refused.then(|| why.to_owned());
+    zero.or_else(|| unclear_results(&context.group, MutexInput::Release))
 }
 
 /// Checks one lock.

@@ -13,6 +13,7 @@ use crate::model::{
 };
 use crate::value::Value;
 use serde_json::{Value as Json, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the name of an operation, or `read` for its synonyms. Unlike [`OpView::verb`], it keeps
 /// `add`, `inc` and `dec` apart.
@@ -129,10 +130,8 @@ pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, 
 /// `SETNX` and `GET_LOCK` return 1 for success and 0 for failure. `is_violation` is the verdict if
 /// these numbers are ignored. Other results may be a status, too.
 pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option<String> {
-    if is_violation && let Some(result) = possible_status(group) {
-        return Some(format!(
-            "an acquire returned {result}, which may be a status; record a status as true or false"
-        ));
+    if is_violation && let Some(why) = unclear_results(group, MutexInput::Acquire) {
+        return Some(why);
     }
     let acquires = || group.ops().filter(|op| op.verb() == "acquire");
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
@@ -145,23 +144,49 @@ pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option
     (may_be_status && matters()).then(|| why.to_owned())
 }
 
-/// Returns a result by which an acquire may have reported its status: a word such as `timeout`, a
-/// map with `false`, any text if other acquires returned none, or anything if others returned null,
-/// as with the `OK` or `true` of `SET NX`.
-fn possible_status<'a>(group: &KeyGroup<'a>) -> Option<&'a Value> {
-    const REFUSALS: [&str; 5] = ["timeout", "busy", "denied", "failed", "refused"];
-    let is_acquire = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
-    let granted = || group.ops().filter(is_acquire).filter(|op| op.outcome == EventType::Ok);
-    let result = |op: OpView<'a>| op.output().filter(|result| *result != op.input());
-    let is_mixed = granted().any(|op| result(op).and_then(Value::as_str).is_none());
-    let has_null = granted().any(|op| op.output().is_some_and(Value::is_null));
-    granted().filter_map(result).find(|status| {
-        if let Some(text) = status.as_str() {
-            return is_mixed || REFUSALS.iter().any(|word| text.eq_ignore_ascii_case(word));
-        }
-        let fields = status.as_map().unwrap_or_default();
-        has_null && !status.is_null() || fields.iter().any(|field| field.1 == Value::Bool(false))
+/// Returns why some of the acquires, or of the releases, of a lock may have been refused although
+/// they count as successful. Their results mean success only if all have the same known form:
+/// `true`, the argument, one constant, a fencing token, or an identifier.
+pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option<String> {
+    let has_input = |op: &OpView<'_>| lock_input(op).ok().flatten() == Some(input);
+    let done: Vec<(&Value, OpView<'_>)> =
+        group.ops().filter(has_input).filter_map(|op| Some((op.output()?, op))).collect();
+    let [(first, one), .., last] = done.as_slice() else { return None };
+    let results = || done.iter().map(|(result, _)| *result);
+    let distinct = results().collect::<BTreeSet<&Value>>().len();
+    // If nobody releases the lock, every acquire may have timed out.
+    let is_constant = distinct == 1
+        && (matches!(first, Value::Null | Value::Int(0))
+            || group.ops().any(|op| op.verb() == "release"));
+    let is_token = |(at, result): (usize, &Value)| {
+        matches!((at, result), (0, Value::Int(0)) | (_, Value::Int(1..) | Value::BigInt(_)))
+    };
+    // Words for a status repeat or differ in length, unless there are only two answers.
+    let length = first.as_str().map(str::len);
+    let are_identifiers = distinct == done.len()
+        && results().all(|result| length.is_some() && result.as_str().map(str::len) == length)
+        && group.ops().filter(|op| op.f() == one.f() && op.output().is_some()).count() > 2;
+    let is_clear = is_constant
+        || are_identifiers
+        || results().enumerate().all(is_token)
+        || done.iter().all(|(_, op)| success(op) == Some(true))
+        || done.iter().all(repeats);
+    let (second, other) = done.iter().find(|(result, _)| result != first).unwrap_or(last);
+    (!is_clear).then(|| {
+        format!(
+            "the {} at index {} returned {first} and the one at index {} returned {second}, and \
+             it is unclear which results mean success; record a status as true or false",
+            one.f(),
+            one.invoke.index,
+            other.invoke.index
+        )
     })
+}
+
+/// Returns whether the result of an operation on a lock only repeats its argument or its client.
+fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
+    *result == op.input()
+        || lock_client(op).ok().flatten().map(Value::from).as_ref() == Some(*result)
 }
 
 /// Returns two acquires whose fencing tokens, the numbers that they returned, do not rise, with an
@@ -170,12 +195,7 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<([OpView<'a>; 2
     let is_acquire = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
     let token = |op: OpView<'a>| Some((op.output().filter(|token| token.as_int().is_some())?, op));
     let acquires: Vec<_> = group.ops().filter(is_acquire).filter_map(token).collect();
-    // A lock without tokens repeats the client, or the argument.
-    let repeats = |(token, op): &(&Value, OpView<'_>)| {
-        *token == op.input()
-            || lock_client(op).ok().flatten().map(Value::from).as_ref() == Some(token)
-    };
-    // Or it returns 0 for success, as functions in C do.
+    // A lock without tokens repeats a value, or returns 0 for success, as functions in C do.
     if acquires.iter().all(repeats) || acquires.iter().all(|(token, _)| token.as_int() == Some(0)) {
         return None;
     }
@@ -224,9 +244,10 @@ pub(super) fn lock_input(op: &OpView<'_>) -> Result<Option<MutexInput>, Unknown>
 
 /// Returns an operation on one element of a set: the element, the input and the output. A
 /// completion reports the result as `true` or `[element, true]`: whether the set changed, or
-/// contains the element.
+/// contains the element. `status` is the meaning of any other result.
 pub(crate) fn set_operation<'a>(
     op: &OpView<'a>,
+    status: Option<bool>,
 ) -> Result<Option<(&'a Value, InputOutput<Membership>)>, Unknown> {
     use MembershipInput::{Add, Contains, Remove};
     use MembershipOutput::{Absent, Done, Present};
@@ -236,7 +257,7 @@ pub(crate) fn set_operation<'a>(
         "contains" => Contains,
         _ => return Err(unsupported(op, "a set of single elements")),
     };
-    let output = match (input, success(op), op.outcome) {
+    let output = match (input, success(op).or(status), op.outcome) {
         (_, _, EventType::Fail) | (Contains, _, EventType::Info | EventType::Invoke) => {
             return Ok(None);
         }
@@ -260,6 +281,30 @@ pub(crate) fn success(op: &OpView<'_>) -> Option<bool> {
         (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
         _ => None,
     }
+}
+
+/// Returns whether an operation returned 1, if it returned 0 or 1.
+pub(super) fn bit(op: &OpView<'_>) -> Option<bool> {
+    op.output().and_then(Value::as_int).filter(|result| matches!(result, 0 | 1)).map(|n| n == 1)
+}
+
+/// Returns the functions that return only 0 or 1 instead of their argument, each with whether it
+/// returned 0 and whether it returned 1.
+pub(super) fn numeric_functions<'a>(group: &KeyGroup<'a>) -> BTreeMap<&'a str, [bool; 2]> {
+    let mut numeric: BTreeMap<&'a str, [bool; 2]> = BTreeMap::new();
+    let (mut differing, mut others) = (BTreeSet::new(), BTreeSet::new());
+    for op in group.ops().filter(|op| op.output().is_some_and(|result| !result.is_null())) {
+        let Some(is_one) = bit(&op) else {
+            others.insert(name(&op));
+            continue;
+        };
+        numeric.entry(name(&op)).or_default()[usize::from(is_one)] = true;
+        if op.output() != Some(op.input()) {
+            differing.insert(name(&op));
+        }
+    }
+    numeric.retain(|f, _| differing.contains(f) && !others.contains(f));
+    numeric
 }
 
 /// Gives a change that returned `false` an unknown outcome. It may have been refused, or have found

@@ -7,20 +7,53 @@
 //! as possible. If they can meet, every such call has its moment; otherwise the time between them
 //! is as short as it can be. For all other elements, a search over their few calls decides.
 
-use super::by_model::ModelCalls;
+use super::Outcome;
+use super::by_model::{ModelCalls, malformed_output};
 use super::call::Call;
 use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
-use super::objects::set_operation;
+use super::objects::{bit, name, numeric_functions, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
+use crate::history::OpView;
 use crate::model::{Membership, MembershipInput, MembershipOutput};
 
-/// Checks one set.
+/// Checks one set. The results 1 and 0 mean true and false, as for `SADD`. But a violation must
+/// remain if a number that never changes is only an acknowledgement, and if 0 means success.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let numeric = numeric_functions(&context.group);
+    let has_one = numeric.values().any(|returned| returned[1]);
+    let likely = |op: &OpView<'_>| {
+        bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one || name(op) == "contains"))
+    };
+    let report = check_with(context, likely)?;
+    let first = context.group.ops().find(|op| likely(op).is_some());
+    let Some(first) = first.filter(|_| report.outcome == Outcome::Violation) else {
+        return Ok(report);
+    };
+    // Only true and false show which elements an excerpt began with.
+    let is_whole = !context.history.lacks_beginning() && !context.history.has_gaps();
+    for success in [true, false] {
+        let certain = |op: &OpView<'_>| match likely(op).filter(|_| is_whole) {
+            found if name(op) == "contains" => found,
+            Some(is_one) if numeric[name(op)] == [true, true] => Some(is_one == success),
+            _ => None,
+        };
+        if check_with(context, certain)?.outcome != Outcome::Violation {
+            return Err(malformed_output(&first, "true or false, on which the verdict depends"));
+        }
+    }
+    Ok(report)
+}
+
+/// Checks one set. `status` returns the meaning of a result other than true and false.
+fn check_with(
+    context: &mut KeyContext<'_, '_>,
+    status: impl Fn(&OpView<'_>) -> Option<bool>,
+) -> Result<KeyReport, Unknown> {
     let mut numbers = Numbers::default();
     let mut elements: Vec<ModelCalls<Membership>> = Vec::new();
     for (at, op) in context.group.ops().enumerate() {
-        let Some((element, call)) = set_operation(&op)? else { continue };
+        let Some((element, call)) = set_operation(&op, status(&op))? else { continue };
         let number = numbers.id(element) as usize;
         elements.resize_with(numbers.values.len(), ModelCalls::new);
         elements[number].push(&context.group, at as u32, call);

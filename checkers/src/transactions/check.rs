@@ -11,7 +11,7 @@ use super::{closed_predicate, isolation, list_append, parse, rw_register, serial
 use crate::history::{EventType, History, OpIndex, OpView};
 use crate::linearizable::same_initial;
 use crate::models::Model;
-use crate::verdict::{CheckerReport, Valid};
+use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
 
 impl Workload {
@@ -139,8 +139,10 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
                    depends on how replicas merge lists; the model causal-cerone forbids it.";
         return CheckerReport::unknown(why.into());
     }
-    let mut texts = order.anomalies.iter().map(|anomaly| &anomaly.explanation);
-    if order.valid == Valid::False && texts.all(|text| text.contains(list_append::UNREAD)) {
+    let rests_on_unread = |anomaly: &Anomaly| {
+        anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps).any(|step| step.is_unread)
+    };
+    if order.valid == Valid::False && order.anomalies.iter().all(rests_on_unread) {
         let why = "Some appends that nobody read must precede others that were read. Whether that \
                    is causal depends on how replicas merge lists.";
         return CheckerReport::unknown(why.into());
@@ -207,7 +209,7 @@ pub(super) fn infer<T>(
                 findings: &registers.findings,
                 explain: &|a, b, why| rw_register::explain(table, &registers, a, b, why),
                 unknown_order: UnknownOrder::Nothing,
-                facts: &|| facts.get_or_init(|| ReadsFrom::new(table).facts()),
+                facts: &|| facts.get_or_init(|| ReadsFrom::new(table).facts(&registers.assumed)),
             };
             then(&inference, edges)
         }

@@ -38,7 +38,7 @@ use super::table::{Action, KeyId, ListId, Table, ValueId};
 use rayon::prelude::*;
 use std::collections::BTreeSet;
 
-pub(super) use explain::{UNREAD, explain};
+pub(super) use explain::explain;
 pub(super) use open::facts;
 
 /// The number of micro-operations that are worth another thread.

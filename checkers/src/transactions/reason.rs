@@ -12,6 +12,8 @@ pub(super) struct Reason {
     /// The version that the first one wrote or read, and the version that the second one wrote.
     pub(super) before: Json,
     pub(super) after: Option<Json>,
+    /// Whether the second one's append counts as the later one only because nobody read it.
+    pub(super) is_unread: bool,
     /// The reason in words, with `{a}` and `{b}` in place of the transactions.
     pub(super) text: String,
 }

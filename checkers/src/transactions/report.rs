@@ -122,8 +122,8 @@ impl Report<'_, '_> {
             Some(IfOrderUnknown::Search) => {
                 let real_time = self.options.real_time;
                 anomalies.extend(holds.search(self.table, &requested, real_time, true, self.stop));
-                anomalies.extend(self.decide_open(&mut holds, &requested, true));
-                self.doubt_other_orders(&mut holds);
+                let whole = self.doubt_other_orders(&mut holds, open.is_none());
+                anomalies.extend(self.decide_open(&mut holds, &requested, whole));
             }
             Some(_) => {}
             None => anomalies.extend(self.decide_open(&mut holds, &requested, open.is_none())),
@@ -285,16 +285,27 @@ impl Report<'_, '_> {
         by_rows.into_iter().chain(against).collect()
     }
 
-    /// The searches may choose an order of versions that the rules for keys contradict. So if the
-    /// order by these rules has cycles, only models that the kinds of cycles decide can hold.
-    fn doubt_other_orders(&self, holds: &mut ModelVerdicts) {
-        let Options { keys, transaction_order, .. } = self.options;
-        let has_rules = keys.sequential || keys.linearizable || transaction_order.is_some();
-        if has_rules && !self.found.cycles.is_empty() {
-            let is_sure = |model: &Model| model.is_exact() && holds.of(*model) == Valid::True;
-            let sure: Vec<Model> = Family::Transactions.models().filter(is_sure).collect();
-            holds.only_implied_by(&sure);
-        }
+    /// Reopens the models that may hold only for an order that the rules for keys contradict,
+    /// because [`ModelVerdicts::search`] ignores the rules. `is_complete` is whether they were
+    /// applied to all keys. Returns whether [`VersionOrderSearch`] can prove that a model holds.
+    fn doubt_other_orders(&self, holds: &mut ModelVerdicts, is_complete: bool) -> bool {
+        // The weakest model whose orders all follow the rules.
+        let keys = self.options.keys;
+        let least = match self.options.transaction_order {
+            Some(_) => None,
+            None if keys.linearizable => Some(Model::StrongSnapshotIsolation),
+            None if keys.sequential => Some(Model::StrongSessionSnapshotIsolation),
+            None => return true,
+        };
+        // Models without anti-dependencies are decided by the cycles of the known dependencies.
+        let is_sure = |model: &Model| {
+            holds.of(*model) == Valid::True
+                && (least.is_some_and(|least| model.implies(least))
+                    || is_complete && Model::StrongReadCommitted.implies(*model))
+        };
+        let sure: Vec<Model> = Family::Transactions.models().filter(is_sure).collect();
+        holds.only_implied_by(&sure);
+        is_complete
     }
 
     /// Returns the reason why a requested model is undecided although nothing contradicts it.
@@ -439,12 +450,13 @@ impl Report<'_, '_> {
             }
             DependencyKind::Realtime => step("{a} ended before {b} began".to_owned()),
             _ => match self.reason(cycle, at) {
-                Some(Reason { key, ops, before, after, text }) => Step {
+                Some(Reason { key, ops, before, after, is_unread, text }) => Step {
                     key: Some(self.table.key_json(key)),
                     value: Some(before),
                     next_value: after,
                     a_mop: Some(ops.0),
                     b_mop: Some(ops.1),
+                    is_unread,
                     ..step(text)
                 },
                 None => step("{b} depends on {a}".to_owned()),

@@ -30,6 +30,7 @@ use super::order::Intervals;
 use super::scratch::{NONE, Scratch};
 use super::stop::Stop;
 use super::table::{KeyId, Table, ValueId};
+use super::version_order::AssumedOrder;
 use key::{Key, Version};
 
 pub(super) use explain::explain;
@@ -43,8 +44,8 @@ pub(super) struct Registers {
     pub(super) edges: Edges,
     pub(super) intervals: Intervals,
     pub(super) rules: KeyRules,
-    /// The position of each transaction in a given order.
-    pub(super) ranks: Vec<Option<i64>>,
+    /// The order by the rules. Its pairs and spans are kept only if a search follows.
+    pub(super) assumed: AssumedOrder,
     /// Whether every read shows a dependency. Elle only uses a transaction's first read of a key.
     every_read: bool,
 }
@@ -68,7 +69,7 @@ pub(super) fn infer(
         edges: Edges::between(table.len()),
         intervals,
         rules: options.keys,
-        ranks,
+        assumed: AssumedOrder { ranks, ..AssumedOrder::default() },
         every_read: options.if_order_unknown == IfOrderUnknown::Search,
     };
     registers.edges.reserve(2 * table.all_ops().len());
@@ -112,4 +113,7 @@ fn check_key(
     reads::lost_updates(&key, &mut registers.findings);
     let order = versions::order(&key, registers);
     link::connect(&key, &order, registers);
+    if registers.every_read {
+        order.add_to(&key, &mut registers.assumed);
+    }
 }

@@ -10,14 +10,17 @@
 //! cycles ([`cycle`]). Each cycle depends on choices that cannot be combined. The solver changes
 //! one of them, until no cycle or no choice is left ([`search`]). For most valid histories, the
 //! first order has no forbidden cycle. For an invalid one, the search ends with the cycles that
-//! rule out every choice ([`explain`]).
+//! rule out every choice ([`explain`]). The order of registers must also follow the rules for keys
+//! ([`assumed`]).
 
+mod assumed;
 mod cycle;
 mod explain;
 mod facts;
 mod rule;
 mod search;
 
+pub(super) use assumed::{AssumedOrder, VersionSpan};
 pub(super) use facts::{NO_WRITER, ObservationKind, VersionFacts};
 pub(super) use rule::needs_order;
 

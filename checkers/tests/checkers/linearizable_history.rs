@@ -376,6 +376,23 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     queue null True 0 enqueue [] []; 0 dequeue null []
     - null nonlinearizable 0 lock null "a"; 2 lock null false; 1 lock null "b"
     queue null phantom 0 dequeue null 1; 0 dequeue null 1
+    - null Unknown 0 enqueue 1 1; 0 dequeue null 1; 0 dequeue null -1
+    - null Unknown 0 enqueue "a" "a"; 0 dequeue null "a"; 0 dequeue null ""
+    - null phantom 0 dequeue null null; 0 enqueue "a" "a"; 0 dequeue null "b"
+    - null Unknown 0 enqueue 5 1; 0 enqueue 6 0; 0 dequeue null 5; 0 dequeue null null
+    - null True 0 acquire 101 101; 0 release 101 101; 1 acquire 102 102
+    - null nonlinearizable 0 acquire 101 101; 1 acquire 102 102
+    - null Unknown 1 release null false; 0 acquire null true; 0 release null true
+    - null Unknown 0 lock null 7; 1 lock null 0
+    - null Unknown 0 lock null "granted"; 1 lock null "held"
+    - null nonlinearizable 0 lock null "OK"; 1 lock null "OK"; 0 unlock null null
+    - null Unknown 0 lock null true; 1 unlock null "not-owner"; 0 unlock null true
+    - null True 0 add 5 1; 0 add 5 0; 0 contains 5 1; 0 remove 5 1; 0 remove 5 0
+    - null True 0 add 5 0; 0 add 5 0; 0 remove 5 0
+    - null nonlinearizable 0 add 5 1; 0 add 5 0; 0 add 5 1
+    - null Unknown 0 add 5 1; 0 add 5 1
+    - null Unknown 0 add 5 0; 0 add 5 1
+    - null Unknown 0 add 1 1; 0 add -1 0; 0 add 1 1
     queue [1,2,3] reordered 1 deq null ?; 0 deq null 3; 0 deq null 2"#;
 
 #[test]

@@ -32,6 +32,7 @@ mod linearizable_repeated_values;
 mod linearizable_staleness;
 mod linearizable_support;
 mod linearizable_variants;
+mod log_correct;
 mod log_oracle;
 mod metastable;
 mod orders_oracle;

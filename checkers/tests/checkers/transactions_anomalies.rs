@@ -388,8 +388,49 @@ fn an_order_against_the_rules_for_keys_proves_nothing() {
     let keys = KeyRules { linearizable: true, ..KeyRules::default() };
     let options = Options { keys, if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
     let models = check(&history(skew), &options).models;
-    assert_eq!(models["update-serializable"], Valid::Unknown);
+    assert_eq!(models["update-serializable"], Valid::False);
     assert_eq!(models["read-atomic"], Valid::True);
+}
+
+#[test]
+fn the_search_follows_rules_that_order_only_some_versions() {
+    let valid = |sequential, model, text| {
+        let keys = KeyRules { sequential, ..KeyRules::default() };
+        let (models, if_order_unknown) = (vec![model], IfOrderUnknown::Search);
+        let options = Options { models, keys, if_order_unknown, ..Options::default() };
+        check(&history(text), &options).valid
+    };
+    // If client 2 wrote x in order, both writes of y precede both reads of y.
+    let partial = r#"0 ok ["w","y",1],["w","c",1]
+        1 ok ["w","y",2],["w","d",1]
+        2 ok ["r","c",1],["r","d",1],["w","x",1]
+        2 ok ["w","x",2],["w","b",1]
+        3 ok ["r","b",1],["r","y",1]
+        4 ok ["r","b",1],["r","y",2]"#;
+    assert_eq!(valid(false, Model::Serializable, partial), Valid::True);
+    assert_eq!(valid(true, Model::Serializable, partial), Valid::False);
+    assert_eq!(valid(true, Model::ReadAtomic, partial), Valid::True);
+    // The rules do not apply to a key with a repeated value.
+    let repeated = r#"1 ok ["w","x",7]
+        1 ok ["w","x",7]
+        0 ok ["w","x",1]
+        0 ok ["w","x",2]
+        0 ok ["r","x",1]"#;
+    assert_eq!(valid(true, Model::Serializable, repeated), Valid::Unknown);
+}
+
+#[test]
+fn a_read_without_a_result_does_not_interrupt_its_session() {
+    let event = |kind, ops| {
+        format!(r#"{{"time":0,"process":0,"type":"{kind}","f":"txn","value":{ops}}}"#) + "\n"
+    };
+    let (write, read) = (r#"[["w","x",1]]"#, r#"[["r","x",null]]"#);
+    let text = [(write, write), (read, "null"), (read, read)]
+        .map(|(input, output)| event("invoke", input) + &event("ok", output));
+    let keys = KeyRules { sequential: true, ..KeyRules::default() };
+    let options = Options { models: vec![Model::Serializable], keys, ..Options::default() };
+    let history = jsonl::read(text.concat().as_bytes(), "test").unwrap();
+    assert_eq!(check(&history, &options).valid, Valid::False);
 }
 
 #[test]

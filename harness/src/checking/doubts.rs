@@ -17,10 +17,15 @@ use std::collections::BTreeSet;
 const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
                     verdict may depend on the order of these events. Record times with a finer clock";
 
+const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \
+                     in the order of the times. Sort the lines by time, or remove the times if \
+                     they are wrong";
 const ATTEMPTS: &str = "The history lacks its beginning, and may be right if earlier operations \
                         acquired a lock, or added or removed items. Check the whole history";
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
+const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
+                    those of one register. Record each key in the field `key`";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
 
@@ -103,7 +108,7 @@ pub(super) fn of_excerpt(
 /// excerpt. That also holds if the indices have gaps: unless they are marked `from-start`, all
 /// operations of one key look the same as its last ones.
 fn may_repeat_earlier_writes(history: &History) -> bool {
-    let has_lists = history.ops().any(|op| accesses(&op, op.input()).any(|(f, ..)| f == "append"));
+    let has_lists = has_appends(history);
     let mut seen = BTreeSet::new();
     for event in history.events() {
         let Some(op) = history.op_at(event.index) else { continue };
@@ -158,8 +163,10 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let earlier = |history: &History| needs_beginning.then(|| earlier_writes(history)).flatten();
     let unclear = missing_argument(history).filter(|_| !is_monotonic);
     let unclear = unclear.or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()));
-    let overlapping = history.with_ties_overlapping();
-    let both = overlapping.as_ref().and_then(earlier);
+    let unclear = unclear.or_else(|| may_name_keys(history).then(|| KEYS.to_owned()));
+    let reordered = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
+    let reordered = reordered.or_else(|| Some((history.in_order_of_times()?, TIMES.to_owned())));
+    let both = reordered.as_ref().and_then(|(history, _)| earlier(history));
     let attempts = history.with_earlier_attempts();
     let after_attempts = attempts.as_ref().and_then(earlier);
     let readings = [
@@ -168,10 +175,31 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         after_attempts,
         // Without arguments or keys, nothing is known to have happened.
         unclear.map(|why| (History::default(), why)),
-        overlapping.map(|history| (history, TIES.to_owned())),
+        reordered,
         both,
+        initial_item(history, &claims.objects),
     ];
     readings.into_iter().flatten().collect()
+}
+
+/// Returns the history of sets or lists with its initial number as their only item.
+fn initial_item(history: &History, objects: &[ModelKind]) -> Option<(History, String)> {
+    let item = history.initial().as_int()?;
+    let is_set = |kind: &ModelKind| matches!(kind, ModelKind::Set | ModelKind::GrowOnlySet);
+    (objects.iter().any(is_set) || has_appends(history)).then(|| {
+        let mut filled = history.clone();
+        filled.set_initial(Value::list([Value::Int(item)]));
+        let why = format!(
+            "The initial value {item} is not a list. List the items in --initial, as in [{item}] \
+             or []"
+        );
+        (filled, why)
+    })
+}
+
+/// Checks whether an operation or a step of a transaction appends.
+fn has_appends(history: &History) -> bool {
+    history.ops().any(|op| accesses(&op, op.input()).any(|(f, ..)| f == "append"))
 }
 
 /// Returns the history after writes of the values that its first reads returned.
@@ -213,6 +241,23 @@ fn may_have_tuples(history: &History) -> bool {
         fits && op.key().is_none()
     };
     history.ops().all(has_tuple) && history.ops().any(is_read) && !history.ops().all(is_read)
+}
+
+/// Checks whether the keys of registers may be in the arguments in another form: each write has a
+/// list or a map, and each read has an argument that is not always its result.
+fn may_name_keys(history: &History) -> bool {
+    let has_room = |op: OpView<'_>| match op.verb() {
+        "read" => !op.input().is_null(),
+        "write" | "cas" => matches!(op.input(), Value::List(_) | Value::Map(_)),
+        _ => false,
+    };
+    let asks = |op: OpView<'_>| {
+        op.verb() == "read" && op.output().is_some_and(|result| result != op.input())
+    };
+    history.ops().all(|op| op.key().is_none() && has_room(op))
+        && history.ops().any(asks)
+        && history.ops().any(|op| op.verb() == "write")
+        && !is_transactional(history)
 }
 
 /// Names an operation that adds something without saying what.

@@ -13,6 +13,7 @@ use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::Model;
 use quorate_checkers::orders;
 use quorate_checkers::transactions::{self, IfOrderUnknown, Options, Table, Workload, isolation};
+use std::collections::BTreeSet;
 
 /// Guesses the checks from the operations.
 ///
@@ -26,7 +27,8 @@ pub(super) fn guess(history: &History, requested: &ModelOptions) -> Result<Reque
         ));
     }
     let is_transaction = history.ops().next().is_some_and(|op| op.f().as_str() == "txn");
-    if !is_transaction || !isolation::is_registers(history) {
+    if !is_transaction || !isolation::is_registers(history) || requested.transaction_order.is_some()
+    {
         return if transactions::is_transactional(history) {
             guess_transactions(history, requested.options(IfOrderUnknown::Search)?)
         } else {
@@ -69,7 +71,7 @@ pub(super) fn guess_objects(history: &History) -> Result<Request> {
     if names.is_empty() || is_wrong || linearizable::has_rows(history) {
         return Err(usage_error(format!(
             "cannot infer the object type from the operations ({}); set it with --model \
-             (`quorate list models`)",
+             (`quorate list models`) or --workload",
             operation_names(history)
         )));
     }
@@ -107,11 +109,22 @@ fn own_checker(history: &History) -> Option<&'static Checker> {
         Some(&FEED)
     } else if invariants::is_log(history) {
         Some(&LOG)
-    } else if linearizable::has_rows(history) {
+    } else if linearizable::has_rows(history) && reads_whole_rows(history) {
         Some(&CAUSAL_REVERSE)
     } else {
         OWN_CHECKERS.iter().find(fits).map(|(.., checker)| *checker)
     }
+}
+
+/// Checks whether each read returns distinct values of the types that were written. Otherwise its
+/// list is something else than the rows of a table, such as the copies of one value.
+fn reads_whole_rows(history: &History) -> bool {
+    let (reads, writes): (Vec<_>, Vec<_>) = history.ops().partition(|op| op.verb() == "read");
+    let kinds: BTreeSet<&str> = writes.iter().map(|op| op.input().kind()).collect();
+    reads.iter().filter_map(|op| op.output()?.as_items()).all(|rows| {
+        BTreeSet::from_iter(rows).len() == rows.len()
+            && rows.iter().all(|row| kinds.contains(row.kind()))
+    })
 }
 
 pub(super) fn for_objects(objects: Vec<ModelKind>) -> Claims {

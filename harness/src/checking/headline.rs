@@ -6,7 +6,7 @@ use crate::text;
 use quorate_checkers::models::Family;
 use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
-use quorate_checkers::{availability, metastable, protocol};
+use quorate_checkers::{availability, linearizable, metastable, protocol};
 use quorate_workloads::registry;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -235,7 +235,7 @@ pub fn describe_anomalies(verdict: &Verdict) -> String {
         // This checker reports one violation per key.
         let by_key = |anomaly: &Anomaly| {
             anomaly.kind == *kind
-                && anomaly.checker == "linearizable"
+                && anomaly.checker == linearizable::CHECKER
                 && anomaly.evidence.key.is_some()
         };
         let at_least = if count.is_exact { "" } else { "at least " };
@@ -274,7 +274,7 @@ fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
         let found = found.max().map(|found| found as usize);
         let shown = verdict.anomalies.iter().filter(|anomaly| anomaly.kind == *kind).count();
         let is_cycle = kind.starts_with('G') && !["G1a", "G1b"].contains(&kind.as_str());
-        let is_complete = shown < EXPLAINED_MIN || checker == "linearizable";
+        let is_complete = shown < EXPLAINED_MIN || checker == linearizable::CHECKER;
         let is_exact = !is_cycle && (found.is_some() || is_complete);
         counts.push((kind, Count { number: found.unwrap_or(0).max(shown), is_exact }));
     }

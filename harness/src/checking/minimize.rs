@@ -6,7 +6,7 @@ use quorate_checkers::history::History;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_checkers::{linearizable, reduce};
-use std::collections::BTreeSet;
+use serde_json::Value as Json;
 
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
 /// `verdict` does not say that the history fails.
@@ -33,14 +33,14 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
             && matches!(history.initial(), Value::List(_) | Value::Set(_) | Value::Map(_));
         // Without one request, etcd's later answers are wrong in the same ways as real ones.
         let keeps_findings = has_items || claims.guarantees.contains(&&ETCD);
-        let findings: BTreeSet<&str> = verdict.anomalies.iter().map(finding).collect();
+        let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
         let fails = |part: &History| {
             let smaller = Verdict::merge(run_checkers(part, request, &stop));
             let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
             smaller.valid == Valid::False
                 && smaller.anomaly_types.iter().all(is_known)
                 && (!keeps_findings
-                    || smaller.anomalies.iter().all(|it| findings.contains(finding(it))))
+                    || smaller.anomalies.iter().all(|it| known.contains(&identity(part, it))))
         };
         let evidence = verdict.anomalies.first().map(|anomaly| anomaly.ops.clone());
         reduce::reduce(history, &evidence.unwrap_or_default(), &stop, fails)
@@ -50,7 +50,16 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     Some(smallest)
 }
 
-/// Returns the first sentence of an explanation, which says what happened to which item.
-fn finding(anomaly: &Anomaly) -> &str {
-    anomaly.explanation.split('.').next().unwrap_or_default()
+/// The type of an anomaly, and its subject or else the original indices of its events.
+type Identity = (String, Option<(Json, Json)>, Vec<i64>);
+
+/// Returns what identifies an anomaly in every part of a history that shows it.
+fn identity(history: &History, anomaly: &Anomaly) -> Identity {
+    let subject = anomaly.evidence.subject.clone();
+    let indices = anomaly.ops.iter().filter(|_| subject.is_none()).map(|index| {
+        let event = history.events().get(index.0 as usize);
+        event.and_then(|it| it.field("original-index")?.as_int()).unwrap_or(i64::from(index.0))
+    });
+    let indices = indices.collect();
+    (anomaly.kind.clone(), subject, indices)
 }

@@ -18,6 +18,7 @@ use quorate_checkers::checker;
 use quorate_checkers::format;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::Variant;
+use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Verdict;
 use std::mem::ManuallyDrop;
@@ -103,8 +104,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let begun = Instant::now();
     let mut loaded = load::load(Path::new("results"), Some(&args.history), args.from)?;
     if let Some(initial) = &args.initial {
-        let value = Value::from_json(initial).unwrap_or_else(|| Value::str(initial.as_str()));
-        loaded.history.set_initial(value);
+        loaded.history.set_initial(initial_value(initial)?);
     }
     // The process ends with this command, so freeing millions of values one by one is a waste.
     let loaded = ManuallyDrop::new(loaded);
@@ -152,6 +152,17 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     Ok(exit_code(verdict.valid))
 }
 
+/// Parses `--initial`. Plain words are strings, because shells remove the quotes around them.
+fn initial_value(text: &str) -> Result<Value> {
+    match Value::from_json(text) {
+        Some(value) => Ok(value),
+        None if text == "nil" || text.contains(['[', '{']) => Err(usage_error(format!(
+            "--initial {text} is not JSON; write it like null or '[\"a\",\"b\"]', with the quotes"
+        ))),
+        None => Ok(Value::str(text)),
+    }
+}
+
 /// Returns what to check, and within which limits.
 fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
     let (plan, workload) = (loaded.plan.as_ref(), args.workload.as_deref());
@@ -164,6 +175,11 @@ fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
         VariantName::Strict => Variant::Strict,
         VariantName::Durable => Variant::Durable,
     };
+    let has_variants =
+        !claims.objects.is_empty() || claims.registers.contains(&Model::Linearizable);
+    if args.variant != VariantName::Plain && !has_variants {
+        return Err(usage_error("--variant applies only to checks of linearizability; remove it"));
+    }
     claims.clients = args.clients.or(claims.clients);
     claims.staleness = args.staleness;
     for (name, value) in pairs("--workload-opt", &args.workload_options)? {

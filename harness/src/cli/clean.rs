@@ -3,8 +3,7 @@
 use super::{Format, usage_error};
 use crate::plan::duration;
 use crate::run::disk;
-use crate::run::results::{self, file};
-use crate::serve::stored::StoredVerdict;
+use crate::run::results::{self, StoredVerdict, file};
 use crate::terminal::out;
 use crate::{errln, outln, text};
 use anyhow::Result;

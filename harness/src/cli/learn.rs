@@ -5,7 +5,7 @@ use crate::learn::answer::{self, Feedback, Question};
 use crate::learn::exercise::{self, Exercise, NONE};
 use crate::learn::progress::{ExerciseProgress, Progress};
 use crate::learn::run_hidden;
-use crate::run::results::file;
+use crate::run::results::{StoredVerdict, file};
 use crate::terminal::out;
 use crate::terminal::summary::wrap;
 use crate::{errln, outln, text};
@@ -120,11 +120,8 @@ fn run(
 
 fn check_answers(args: &Args, exercise: &Exercise, run: &Path) -> Result<Vec<Feedback>> {
     let path = run.join(file::VERDICT);
-    let read = || -> Result<Value> {
-        let text = std::fs::read(&path)
-            .with_context(|| format!("cannot read the verdict of the run: {}", path.display()))?;
-        serde_json::from_slice(&text).with_context(|| format!("cannot read {}", path.display()))
-    };
+    let unreadable = || format!("cannot read the verdict of the run: {}", path.display());
+    let read = || StoredVerdict::read(run).with_context(unreadable);
     let mut answers = Vec::new();
     if let Some(name) = &args.broken {
         answers.push(answer::check_anomaly(exercise, &read()?, name));

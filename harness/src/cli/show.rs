@@ -141,7 +141,8 @@ fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Res
         match format {
             Format::Json => {
                 let mut line = Vec::new();
-                let first = (at == 0).then(|| history.first_of_selection(*event, whole_key));
+                let first =
+                    (at == 0).then(|| history.first_of_selection(*event, events.len(), whole_key));
                 jsonl::write(&mut line, [first.unwrap_or_else(|| event.to_event())])?;
                 out::json_line(&String::from_utf8_lossy(&line));
             }

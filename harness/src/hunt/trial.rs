@@ -15,7 +15,7 @@ use crate::world::sim::Simulated;
 use crate::world::{State, World};
 use anyhow::{Result, bail};
 use quorate_checkers::history::{History, Nanos, Process};
-use quorate_checkers::recovery;
+use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_targets::sim::{self, CoverageCounters, Detail, RoleChange, Trace};
 use std::collections::BTreeSet;
@@ -144,7 +144,7 @@ impl Trial {
 pub fn violations(verdict: &Verdict) -> impl Iterator<Item = &Anomaly> {
     verdict.anomalies.iter().filter(|anomaly| {
         let report = verdict.checkers.get(&anomaly.checker);
-        report.is_some_and(|report| report.valid == Valid::False) || anomaly.kind == "node-died"
+        report.is_some_and(|report| report.valid == Valid::False) || anomaly.kind == NODE_DIED
     })
 }
 

@@ -1,9 +1,9 @@
 //! Checks the answers to an exercise.
 
 use super::exercise::{Exercise, NONE};
+use crate::run::results::StoredVerdict;
 use quorate_checkers::meaning;
 use serde::Serialize;
-use serde_json::Value;
 
 /// A question about a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, serde::Deserialize)]
@@ -45,9 +45,8 @@ fn feedback(question: Question, right: bool, why: impl Into<String>) -> Feedback
 }
 
 /// Checks the name of an anomaly against the exercise and the verdict of the current run.
-pub fn check_anomaly(exercise: &Exercise, verdict: &Value, name: &str) -> Feedback {
-    let seen = verdict["anomaly_types"].as_array().into_iter().flatten();
-    let is_reported = seen.into_iter().any(|kind| kind == name);
+pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: &str) -> Feedback {
+    let is_reported = verdict.anomaly_types.iter().any(|kind| kind == name);
     let right = name == exercise.anomaly || is_reported;
     let known = |name| meaning("transactions", name).or_else(|| meaning("linearizable", name));
     let why = match (right, known(name)) {
@@ -72,16 +71,9 @@ pub fn check_anomaly(exercise: &Exercise, verdict: &Value, name: &str) -> Feedba
 }
 
 /// Checks the number of an event against the anomalies of the current run.
-pub fn check_proof(verdict: &Value, event: u32) -> Feedback {
-    let anomalies = verdict["anomalies"].as_array().into_iter().flatten();
-    let shows = |anomaly: &&Value| {
-        anomaly["ops"].as_array().is_some_and(|ops| ops.iter().any(|op| *op == event))
-    };
-    match anomalies.into_iter().find(shows) {
-        Some(anomaly) => {
-            let why = anomaly["explanation"].as_str().unwrap_or_default();
-            feedback(Question::Proof, true, why)
-        }
+pub(crate) fn check_proof(verdict: &StoredVerdict, event: u32) -> Feedback {
+    match verdict.anomalies.iter().find(|anomaly| anomaly.ops.contains(&event)) {
+        Some(anomaly) => feedback(Question::Proof, true, anomaly.explanation.as_str()),
         None => feedback(
             Question::Proof,
             false,
@@ -111,9 +103,11 @@ mod tests {
     fn answers_are_checked_and_explained() {
         let exercise = exercise::find("any-node-will-do").unwrap().unwrap();
         let verdict = json!({
+            "valid": false,
             "anomaly_types": ["stale-read"],
             "anomalies": [{ "ops": [4, 5], "explanation": "A read of k0 returned 1." }],
         });
+        let verdict: StoredVerdict = serde_json::from_value(verdict).unwrap();
         assert!(check_anomaly(&exercise, &verdict, "stale-read").right);
         for (name, why) in
             [("lost-update", "does not show"), ("none", "violates"), ("x", "no anomaly")]
@@ -126,8 +120,8 @@ mod tests {
             ('a'..='d').filter(|letter| check_defect(&exercise, *letter).unwrap().right).count();
         assert_eq!((right, check_defect(&exercise, 'e')), (1, None));
         let fine = exercise::find("the-outage").unwrap().unwrap();
-        assert!(check_anomaly(&fine, &json!({}), "none").right);
-        assert!(!check_anomaly(&fine, &json!({}), "stale-read").right);
+        assert!(check_anomaly(&fine, &StoredVerdict::default(), "none").right);
+        assert!(!check_anomaly(&fine, &StoredVerdict::default(), "stale-read").right);
         assert_eq!(Question::of(&fine).len(), 2);
     }
 }

@@ -3,12 +3,13 @@
 //!
 //! It starts a separate run and checks its history for serializability at every level.
 
+use crate::run::results::StoredVerdict;
 use crate::secret;
 use crate::world::external::scratch::Scratch;
 use anyhow::{Context, Result, ensure};
+use quorate_checkers::verdict::Valid;
 use reqwest::Url;
 use serde::Serialize;
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -54,14 +55,15 @@ fn check_run(folder: &Path) -> Result<StressResult> {
     let mut check = Command::new(std::env::current_exe()?);
     check.arg("check").arg(folder.join("latest"));
     check.args(["--model", "serializable", "--format", "json"]);
-    let verdict: Value = serde_json::from_slice(&check.stderr(Stdio::inherit()).output()?.stdout)?;
+    let output = check.stderr(Stdio::inherit()).output()?;
+    let verdict: StoredVerdict = serde_json::from_slice(&output.stdout)?;
     let mut found = BTreeMap::new();
-    for anomaly in verdict["anomalies"].as_array().into_iter().flatten() {
-        *found.entry(anomaly["type"].as_str().unwrap_or("anomaly").to_owned()).or_default() += 1;
+    for anomaly in &verdict.anomalies {
+        *found.entry(anomaly.kind.clone()).or_default() += 1;
     }
-    if found.is_empty() && verdict["valid"] != true {
-        let why = verdict["why"].as_str().unwrap_or("the run has no verdict");
-        return Ok(StressResult::Unknown(why.to_owned()));
+    if found.is_empty() && verdict.valid() != Valid::True {
+        let why = verdict.why.unwrap_or_else(|| "the run has no verdict".to_owned());
+        return Ok(StressResult::Unknown(why));
     }
     Ok(StressResult::Found(found))
 }

@@ -5,7 +5,7 @@ use crate::plan::Plan;
 use crate::usage::{file_error, usage_error};
 use anyhow::{Context, Result, bail};
 use chrono::{DateTime, TimeDelta, Utc};
-use quorate_checkers::verdict::Verdict;
+use quorate_checkers::verdict::{Valid, Verdict};
 use quorate_targets::seed::Seed;
 use serde::de::DeserializeOwned;
 use std::ffi::OsString;
@@ -71,6 +71,50 @@ impl<'a> VerdictFile<'a> {
         let Some(folder) = self.folder else { return Ok(()) };
         let named = self.folder.filter(|_| plan.conditions.is_none());
         write_json(&folder.join(file::VERDICT), &VerdictFile { folder: named, ..self })
+    }
+}
+
+/// The parts of `verdict.json` that commands read back. The file may come from any version.
+#[derive(Debug, Default, serde::Deserialize)]
+pub(crate) struct StoredVerdict {
+    valid: serde_json::Value,
+    pub(crate) why: Option<String>,
+    #[serde(default)]
+    pub(crate) anomaly_types: Vec<String>,
+    #[serde(default)]
+    pub(crate) anomalies: Vec<StoredAnomaly>,
+    checkers: Option<StoredCheckers>,
+}
+
+#[derive(Debug, Default, serde::Deserialize)]
+#[serde(default)]
+pub(crate) struct StoredAnomaly {
+    #[serde(rename = "type")]
+    pub(crate) kind: String,
+    pub(crate) checker: String,
+    pub(crate) explanation: String,
+    pub(crate) ops: Vec<u32>,
+}
+
+#[derive(Debug, serde::Deserialize)]
+struct StoredCheckers {
+    stats: Option<serde_json::Value>,
+}
+
+impl StoredVerdict {
+    /// Reads the verdict of the run in this folder, unless it is missing, damaged or a link.
+    pub(crate) fn read(folder: &Path) -> Option<StoredVerdict> {
+        let path = Some(folder.join(file::VERDICT)).filter(|path| !path.is_symlink())?;
+        serde_json::from_str(&read(&path).ok()?).ok()
+    }
+
+    pub(crate) fn valid(&self) -> Valid {
+        let known = self.valid.as_bool();
+        known.map_or(Valid::Unknown, |is| if is { Valid::True } else { Valid::False })
+    }
+
+    pub(crate) fn operations(&self) -> Option<u64> {
+        self.checkers.as_ref()?.stats.as_ref()?["total"]["count"].as_u64()
     }
 }
 

@@ -1,13 +1,13 @@
 //! Follows a run while its history grows, and derives counts, rate, latencies, active faults, the
 //! leader and a preliminary verdict from the new lines.
 
-use super::stored::{self, StoredVerdict};
+use super::stored;
 use crate::checking::Request;
 use crate::checking::live_check::LiveCheck;
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::ActiveFaults;
 use crate::report::StatusLine;
-use crate::run::results::file;
+use crate::run::results::{StoredVerdict, file};
 use crate::text;
 use quorate_checkers::history::{Event, EventType, Process, jsonl};
 use quorate_checkers::verdict::Valid;

@@ -4,9 +4,9 @@
 //! are cached until one of the run's files changes, so each of thousands of runs is read only
 //! once.
 
-use super::stored::{self, StoredVerdict};
+use super::stored;
 use crate::run::disk;
-use crate::run::results::{self, file};
+use crate::run::results::{self, StoredVerdict, file};
 use crate::sync::locked;
 use quorate_checkers::verdict::Valid;
 use serde::Deserialize;

@@ -1,44 +1,12 @@
 //! Reads a few facts from the files of a run, which may be incomplete or come from any version.
 
-use crate::run::results::{self, file};
-use quorate_checkers::verdict::Valid;
-use serde::Deserialize;
+use crate::run::results;
 use serde::de::DeserializeOwned;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 /// The number of bytes to read from the end of a file at first.
 const TAIL: u64 = 64 << 10;
-
-/// The fields of `verdict.json` that the pages show.
-#[derive(Deserialize)]
-pub(crate) struct StoredVerdict {
-    valid: serde_json::Value,
-    #[serde(default)]
-    pub(super) anomaly_types: Vec<String>,
-    checkers: Option<Checkers>,
-}
-
-#[derive(Deserialize)]
-struct Checkers {
-    stats: Option<serde_json::Value>,
-}
-
-impl StoredVerdict {
-    pub(crate) fn read(folder: &Path) -> Option<StoredVerdict> {
-        json(folder, file::VERDICT)
-    }
-
-    pub(crate) fn valid(&self) -> Valid {
-        self.valid
-            .as_bool()
-            .map_or(Valid::Unknown, |is| if is { Valid::True } else { Valid::False })
-    }
-
-    pub(super) fn operations(&self) -> Option<u64> {
-        self.checkers.as_ref()?.stats.as_ref()?["total"]["count"].as_u64()
-    }
-}
 
 /// Returns a path in a run, unless it is a link, which may lead out of the results folder.
 pub(super) fn path(folder: &Path, name: &str) -> Option<PathBuf> {

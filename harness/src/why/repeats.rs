@@ -13,14 +13,15 @@ use crate::plan::Plan;
 use crate::plan::nemesis::is_aimed_at_leaders;
 use crate::plan::nemesis::windows::{self, Window};
 use crate::report::StatusLine;
-use crate::run::results::{self, file};
+use crate::run::results::{self, StoredAnomaly, StoredVerdict, file};
 use crate::text;
 use anyhow::{Context, Result};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::value::Value;
+use quorate_checkers::verdict::Valid;
 use quorate_targets::seed::Seed;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -57,21 +58,6 @@ pub struct Difference {
     pub is_significant: bool,
 }
 
-/// The parts of `verdict.json` that matter here.
-#[derive(Deserialize)]
-struct StoredVerdict {
-    valid: serde_json::Value,
-    anomalies: Vec<StoredAnomaly>,
-}
-
-#[derive(Deserialize)]
-struct StoredAnomaly {
-    #[serde(rename = "type")]
-    kind: String,
-    checker: String,
-    ops: Vec<u32>,
-}
-
 /// When a violation began and ended.
 struct Moments {
     /// The two times, in nanoseconds since the main phase began.
@@ -85,16 +71,16 @@ struct Moments {
 pub fn compare(folder: &Path, plan: &Plan, report: &mut dyn FnMut(&Path)) -> Result<Comparison> {
     let runs = repeats(folder, plan)?;
     let mut comparison = Comparison { others: runs.len() as u32, ..Comparison::default() };
-    let with_verdict = |valid: bool| runs.iter().filter(move |(_, it)| it.valid == valid);
-    let first = with_verdict(false).find_map(|(_, verdict)| verdict.anomalies.first());
+    let with_verdict = |valid: Valid| runs.iter().filter(move |(_, it)| it.valid() == valid);
+    let first = with_verdict(Valid::False).find_map(|(_, verdict)| verdict.anomalies.first());
     // The runs that have each factor, as positions: the invalid runs come first.
     let mut found: BTreeMap<String, Vec<u32>> = BTreeMap::new();
     let mut moments: Vec<Moments> = Vec::new();
-    for (folder, verdict) in with_verdict(false).chain(with_verdict(true)) {
+    for (folder, verdict) in with_verdict(Valid::False).chain(with_verdict(Valid::True)) {
         report(folder);
         let Ok(run) = RecordedRun::read(folder, plan) else { continue };
         let place = comparison.invalid + comparison.valid;
-        let factors = if verdict.valid == true {
+        let factors = if verdict.valid() == Valid::True {
             comparison.valid += 1;
             moments.get(place as usize % moments.len().max(1)).map(|it| run.borrow(it))
         } else {
@@ -134,8 +120,7 @@ fn repeats(folder: &Path, plan: &Plan) -> Result<Vec<(PathBuf, StoredVerdict)>> 
         results::parse_plan(&path, results::read(&path))
             .ok()
             .filter(|it| test(it) == test(plan))?;
-        let verdict = serde_json::from_str(&results::read(&folder.join(file::VERDICT)).ok()?);
-        Some((folder, verdict.ok()?))
+        StoredVerdict::read(&folder).map(|verdict| (folder, verdict))
     };
     Ok(entries.iter().rev().map(std::fs::DirEntry::path).filter_map(read).collect())
 }

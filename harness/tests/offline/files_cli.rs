@@ -252,7 +252,7 @@ fn recovery_is_not_checked_without_a_final_phase() {
     let bench = bench();
     let text = expect(&quorate(bench.path(), &["check", "bad.jsonl"]), 1);
     let line = text.lines().find(|line| line.trim().starts_with("recovery")).unwrap();
-    assert!(line.ends_with("no final phase was recorded"), "{line}");
+    assert!(line.ends_with("does not say when faults ended"), "{line}");
     run(bench.path());
     let text = expect(&quorate(bench.path(), &["check", "results/latest"]), 0);
     let line = text.lines().find(|line| line.trim().starts_with("recovery")).unwrap();

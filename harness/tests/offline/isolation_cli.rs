@@ -410,6 +410,76 @@ fn the_key_in_a_tuple_may_be_a_list() {
     expect(&path, &[], 2, "pairs");
 }
 
+#[test]
+fn a_violation_must_not_depend_on_lines_that_contradict_their_times_or_indices() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("lines.edn");
+    for (code, said, indices, times) in [
+        (2, "contradicts their times", "0 1 2 3", "10 20 3 4"),
+        (2, "contradicts their times", "0 1 2 3", "-20 -10 -40 -30"),
+        (1, "INVALID", "0 1 2 3", "10 9 30 40"),
+        (0, "sorted by index", "0 2 1 3", "11 20 10 -1"),
+        (2, "parts without times", "0 1 0 1", "nil nil nil nil"),
+    ] {
+        let read = events("read nil nil").map(|event| event.replace(":process 0", ":process 1"));
+        let places = indices.split(' ').zip(times.split(' '));
+        let lines = events("write 1 1").into_iter().chain(read).zip(places);
+        let lines = lines.map(|(line, (index, time))| {
+            line.replace('}', &format!(" :index {index} :time {time}}}"))
+        });
+        fs::write(&path, lines.collect::<String>()).unwrap();
+        expect(&path, &[], code, said);
+    }
+}
+
+#[test]
+fn one_client_of_a_complete_key_is_an_excerpt() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, part) = (folder.path().join("h.edn"), folder.path().join("client.jsonl"));
+    let other = events("write 2 2").map(|event| event.replace(":process 0", ":process 1"));
+    let text = [events("write 1 1"), other, events("read nil 2")].concat().concat();
+    fs::write(&path, text.replace('}', " :key 1}").replacen('}', " :initial 0}", 1)).unwrap();
+    for filter in ["--process=0", "--key=1"] {
+        let show = binary::quorate(folder.path(), &["show", "h.edn", filter, "--format=json"]);
+        let shown = String::from_utf8(show.stdout).unwrap();
+        let own = shown.split_inclusive('\n').filter(|line| line.contains("\"process\":0"));
+        fs::write(&part, own.collect::<String>()).unwrap();
+        expect(&part, &[], 2, "excerpt");
+    }
+}
+
+#[test]
+fn only_our_own_refusals_report_a_value() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("cas.edn");
+    for (code, old, error) in [
+        (0, 2, ":precondition-failed nil"),
+        (0, 2, ":precondition-failed 22"),
+        (1, 1, ":precondition-failed nil"),
+        (1, 2, "\"precondition-failed\" nil"),
+    ] {
+        let text = [events("write 1 1"), events(&format!("cas [{old},3] [{old},3]"))].concat();
+        let refused = format!(":fail :error [{error}] :f :cas");
+        fs::write(&path, text.concat().replace(":ok :f :cas", &refused)).unwrap();
+        expect(&path, &[], code, "");
+    }
+}
+
+#[test]
+fn an_initial_zero_may_be_an_item() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("zero.edn");
+    for (code, ops) in [
+        (2, "add 1 1; read nil [0,1]"),
+        (1, "add 1 1; read nil [0]"),
+        (2, "append 1 1; read nil [0,1]"),
+        (2, "txn [[:append,1,1]] [[:append,1,1]]; txn [[:r,1,nil]] [[:r,1,[0,1]]]"),
+    ] {
+        fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
+        expect(&path, &["--initial", "0"], code, if code == 2 { "[0] or []" } else { "INVALID" });
+    }
+}
+
 /// Returns the events of an operation that is given as `f argument result`.
 fn events(op: &str) -> [String; 2] {
     let words: Vec<&str> = op.split(' ').collect();
@@ -691,5 +761,26 @@ fn operations_that_only_touch_are_not_ordered() {
         let reader = [op(1, "read", "nil", 1), op(1, "read", "nil", stale)];
         fs::write(&path, [writer, reader].concat().concat()).unwrap();
         expect(&path, &[], code, said);
+    }
+}
+
+#[test]
+fn options_and_operations_that_are_not_understood_give_no_verdict() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("history.edn");
+    for (options, code, said, ops) in [
+        ("-q", 1, "INVALID", "write 1 1; write 2 2; read nil [2]"),
+        ("-q", 254, "cannot infer", "write 1 1; write 2 2; read nil [2,2]"),
+        ("-q", 254, "cannot infer", r#"write 1 1; write 2 2; read nil [2,["2_0"]]"#),
+        ("-q", 2, "`key`", "put {:key,1,:value,5} nil; get {:key,1} 5"),
+        ("-m causal", 2, "`key`", "put {:key,1,:value,5} nil; get 1 5"),
+        ("-q", 1, "INVALID", "put {:key,1,:value,5} nil; get nil 5"),
+        ("--initial a", 0, "valid", r#"read nil "a"; write "b" "b""#),
+        ("--initial nil", 254, "not JSON", "read nil nil"),
+        ("--initial [a]", 254, "not JSON", r#"read nil ["a"]"#),
+        ("--variant strict", 254, "only to checks of", "txn [[:w,1,1]] [[:w,1,1]]"),
+    ] {
+        fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
+        expect(&path, &options.split(' ').collect::<Vec<_>>(), code, said);
     }
 }

@@ -39,6 +39,12 @@ fn the_correct_store_keeps_its_guarantees() {
 }
 
 #[test]
+fn a_run_that_draws_only_faults_for_a_leader_hits_other_nodes() {
+    let (code, verdict) = sim(&["--nemesis", "partition", "-t", "2s", "-r", "20", "--seed", "9"]);
+    assert_eq!(code, 0, "{}", verdict["why"]);
+}
+
+#[test]
 fn hints_for_a_home_that_is_often_suspected_arrive_in_time() {
     let args = "--workload pn-counter --nodes 12 --rate 50 -t 2s --nemesis none --seed 9 \
                 --target-opt suspect-after=1 --target-opt handoff-ms=10000 --target-opt replicas=1";

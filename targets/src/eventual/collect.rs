@@ -7,7 +7,7 @@
 //! first home of a key asks all nodes: homes must have exactly the same cell, and no node may have
 //! a hint or an open operation for the key. Even then, a message with the value may be in transit,
 //! however old the tombstones are. So the homes purge them only when all nodes confirm the same
-//! cell again a while later. A key that changes all the time keeps its tombstones.
+//! cell again a minute later. A key that changes all the time keeps its tombstones.
 
 use super::Eventual;
 use super::message::{Key, Message, Record, Timer};
@@ -18,8 +18,9 @@ use std::time::Duration;
 
 /// The maximum number of keys that are checked at once.
 const CHECKS_MAX: usize = 64;
-/// The time that messages in transit get to arrive. It is counted in sweeps, because clocks jump.
-const TRANSIT_MAX: Duration = Duration::from_secs(2);
+/// The time that messages in transit get to arrive: twice the longest random delay of a simulated
+/// link, as in TCP's `TIME_WAIT`. It is counted in sweeps, because clocks jump.
+const TRANSIT_MAX: Duration = Duration::from_mins(1);
 
 /// A pending check whether all nodes agree to a purge.
 #[derive(Clone, Debug)]

@@ -43,8 +43,8 @@ pub struct Options {
     pub handoff: Duration,
     /// `anti-entropy-ms` (1000): the interval between two comparisons with other nodes.
     pub anti_entropy: Duration,
-    /// `grace-ms` (3600000): the minimum age of a tombstone before it is purged. If a message
-    /// takes much longer than this, it can bring back what was removed.
+    /// `grace-ms` (3600000): the minimum age of a tombstone before it is purged. Even with 0,
+    /// the nodes then wait a minute for messages in transit, which could bring a value back.
     pub grace_ns: u64,
     /// `sweep-ms` (1000): the interval at which a node looks for old tombstones.
     pub sweep: Duration,

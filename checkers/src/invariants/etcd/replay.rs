@@ -89,8 +89,8 @@ pub(super) fn check<'a>(
     let is_valid = replay.search(reached, STEPS_MAX + 10 * requests.len());
     match (is_valid, replay.furthest) {
         (Some(true), _) => {}
-        (Some(false), Some((_, (kind, ops, explanation)))) => {
-            findings.add(kind, ops, || explanation);
+        (Some(false), Some(((revision, _), (kind, ops, explanation)))) => {
+            findings.add_about(kind, (None, &Value::Int(revision)), ops, || explanation);
         }
         (_, furthest) => findings.undecided(|| {
             let revision = furthest.map_or(1, |((revision, _), _)| revision);

@@ -5,10 +5,8 @@
 //! is bounded by the size of the history.
 
 use super::observations::{Append, Feed, Poll, Sighting};
-use crate::evidence::Evidence;
 use crate::findings::{Findings, when};
 use crate::history::{EventType, OpIndex, OpView};
-use crate::linearizable::describe::events;
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -73,7 +71,8 @@ fn report_miss(feed: &Feed<'_>, entry: &[Sighting<'_>], poll: &Poll<'_>, finding
         append.is_some_and(|op| op.outcome == EventType::Ok && op.precedes(&poll.op));
     let is_lost = was_acknowledged && later.is_none();
     let ops = append.into_iter().chain([poll.op, later.unwrap_or(&entry[0]).op]);
-    findings.add_with(if is_lost { "lost" } else { "feed-skip" }, || {
+    let kind = if is_lost { "lost" } else { "feed-skip" };
+    findings.add_about(kind, (feed.key, &Value::from(event)), ops, || {
         let reader = poll.op.process();
         let finding = if is_lost {
             format!("Event {event} was acknowledged, but is missing from position {position}.")
@@ -83,16 +82,14 @@ fn report_miss(feed: &Feed<'_>, entry: &[Sighting<'_>], poll: &Poll<'_>, finding
         let found = later.map_or_else(String::new, |seen| {
             format!(" Client {} found it there{}.", seen.op.process(), when(seen.op.complete))
         });
-        let explanation = format!(
+        format!(
             "{finding}{} Client {reader} had moved from position {} to {}{}, without the event.\
              {found}",
             append.as_ref().map_or_else(String::new, describe_append),
             poll.after,
             poll.last,
             when(poll.op.complete)
-        );
-        let subject = Some((feed.key.unwrap_or(&Value::Null).into(), event.into()));
-        (explanation, events(ops), Evidence { subject, ..Evidence::default() })
+        )
     });
 }
 

@@ -10,7 +10,7 @@ use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of empty polls in a row after which a log counts as read to its end.
 const EMPTY_POLLS: u32 = 3;
@@ -74,6 +74,8 @@ struct Client {
     /// Whether the database decides which keys the process polls.
     subscribed: bool,
     positions: ByKey<Position>,
+    /// The logs that it was assigned at a special offset, so that it may have begun anywhere.
+    unplaced: BTreeSet<u32>,
     /// The current reading of each log that the process reads from its beginning.
     readings: ByKey<u32>,
     /// The number of polls in a row that returned nothing, and the event that began the last.
@@ -169,7 +171,10 @@ impl<'a> Consumers<'_, 'a> {
             keep(key, to_beginning.then_some(i64::MIN));
         }
         for (key, from) in keys.as_map().unwrap_or_default() {
-            keep(key, from.as_int());
+            match from {
+                Value::Null | Value::Int(0..) => keep(key, from.as_int()),
+                _ => client.unplaced.extend(self.steps.known_key(key)),
+            }
         }
     }
 
@@ -196,7 +201,8 @@ impl<'a> Consumers<'_, 'a> {
             } else {
                 let last = client.positions.get(&key).copied();
                 let lowest = self.lowest.get(&key).copied().unwrap_or(i64::MIN);
-                let from = last.map_or(lowest, |last| last.from);
+                let start = if client.unplaced.contains(&key) { offset } else { lowest };
+                let from = last.map_or(start, |last| last.from);
                 within.push((key, Position { offset, from, by }));
                 (last, from, BETWEEN)
             };

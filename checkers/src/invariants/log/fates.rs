@@ -5,9 +5,9 @@ use super::super::Findings;
 use super::consumers::{NO_READING, Reading, Readings};
 use super::steps::{Step, Steps};
 use super::{describe, name};
-use crate::evidence::Evidence;
+use crate::final_phase;
 use crate::history::{EventType, OpIndex, OpView};
-use crate::linearizable::describe::{counted, events};
+use crate::linearizable::describe::counted;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,11 +20,13 @@ struct Log {
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
     sent_until: Option<OpIndex>,
+    /// Whether the empty polls of the reading came before the end: its process was only slow.
+    is_slow: bool,
 }
 
 /// Checks every message.
 pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findings) {
-    let logs = logs(steps, readings);
+    let mut logs = logs(steps, readings);
     let mut in_reading = vec![false; steps.messages.len()];
     for (step, reading) in steps.polled.iter().zip(&readings.of_step) {
         let message = &steps.messages[step.message as usize];
@@ -37,6 +39,9 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
                 format!("A transaction polled {message}, which it sent itself.")
             });
         }
+    }
+    if final_phase::complete(steps.history).is_none() {
+        mark_slow(steps, readings, &in_reading, &mut logs);
     }
     let (mut unread, copies) = (0, copies(steps));
     for (number, message) in steps.messages.iter().enumerate() {
@@ -82,6 +87,24 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         log.sent_until = log.sent_until.max(Some(end));
     }
     logs
+}
+
+/// Marks the logs of each reader that missed an older message which a later poll returned.
+fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: &mut [Log]) {
+    let reading = |log: &Log| log.reading.map(|reading| &readings.all[reading as usize]);
+    let mut slow = BTreeSet::new();
+    for (message, _) in steps.messages.iter().zip(in_reading).filter(|(_, got)| !**got) {
+        let log = &logs[message.key as usize];
+        if let Some(reading) = reading(log)
+            && log.sent_until < Some(OpIndex(reading.begin))
+            && message.last_polled > Some(OpIndex(reading.until))
+        {
+            slow.insert(reading.begin);
+        }
+    }
+    for log in logs {
+        log.is_slow = reading(log).is_some_and(|reading| slow.contains(&reading.begin));
+    }
 }
 
 /// Returns the event that acknowledged the messages of an operation.
@@ -166,13 +189,10 @@ fn find(
     }
     let acknowledged = sender.and_then(|sender| acknowledged(steps, sender));
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
-        findings.add_with(kind, || {
-            let log: &Value = &steps.keys[message.key as usize];
-            let subject = Some((log.into(), message.value.into()));
-            let ops = sender.map(|sender| steps.op(sender)).into_iter();
-            let ops = events(ops.chain([steps.history.op(by as usize)]));
-            (explain(), ops, Evidence { subject, ..Evidence::default() })
-        });
+        let log: &Value = &steps.keys[message.key as usize];
+        let sent = sender.map(|sender| steps.op(sender));
+        let ops = sent.into_iter().chain([steps.history.op(by as usize)]);
+        findings.add_about(kind, (Some(log), message.value), ops, explain);
     };
     let key = || name(&steps.keys[message.key as usize]);
     if let Some(reading) = missed_by
@@ -195,7 +215,8 @@ fn find(
         let is_covered = message.offset.is_some() || reading.from <= 0;
         // A message that came after the empty polls was only late.
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
-        if is_covered && has_ended && log.sent_until < Some(OpIndex(reading.begin)) {
+        if is_covered && has_ended && !log.is_slow && log.sent_until < Some(OpIndex(reading.begin))
+        {
             report("unseen", reading.last, &|| {
                 format!(
                     "{}, but lost. Client {process} later read {} from beginning to end, and did \

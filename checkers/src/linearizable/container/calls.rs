@@ -10,6 +10,7 @@ use crate::linearizable::options::Unknown;
 use crate::linearizable::values::Numbers;
 use crate::model::{ContainerInput, ContainerOutput, Model};
 use crate::value::Value;
+use std::collections::BTreeSet;
 
 /// The number of an item. Greater items have greater numbers.
 pub(super) type Item = u32;
@@ -61,11 +62,7 @@ impl<'a> ContainerCalls<'a> {
                 calls.push(ContainerCall { op, invoke, complete, action });
             }
         }
-        let is_status = |call: &&ContainerCall| match call.action {
-            Action::Take(item) | Action::Peek(item) => may_mean_empty(names.values[item as usize]),
-            _ => false,
-        };
-        if let Some(op) = calls.iter().find(is_status).map(|call| context.op(call.op as usize))
+        if let Some(op) = unclear_take(&calls, &names.values).map(|at| context.op(at as usize))
             && context.group.ops().all(|other| Some(other.input()) != op.output())
         {
             return Err(malformed_output(&op, "an item that was added, or null for none"));
@@ -150,11 +147,28 @@ fn found_empty(op: &OpView<'_>) -> bool {
     first.and_then(Value::as_str) == Some("empty")
 }
 
-/// Returns whether some clients report an empty container by this result.
-fn may_mean_empty(result: &Value) -> bool {
-    matches!(result, Value::Bool(false))
-        || matches!(result.as_list(), Some([]))
-        || result.as_str() == Some("empty")
+/// Returns the position of an operation whose result was never added, and may mean "no item", as -1
+/// or `"empty"` do. Such a result is an item if it is a positive integer, or if it has the type of
+/// an added item and other operations report an empty container in the usual way.
+fn unclear_take(calls: &[ContainerCall], items: &[&Value]) -> Option<u32> {
+    let mut added = vec![false; items.len()];
+    let mut kinds = BTreeSet::new();
+    for call in calls {
+        if let Action::Add(item) = call.action {
+            added[item as usize] = true;
+            kinds.insert(items[item as usize].kind());
+        }
+    }
+    let reports_empty = calls.iter().any(|call| call.action == Action::Empty);
+    let is_item = |at: usize| {
+        added[at]
+            || matches!(items[at], Value::Int(1..))
+            || reports_empty && kinds.contains(items[at].kind())
+    };
+    calls.iter().find_map(|call| match call.action {
+        Action::Take(item) | Action::Peek(item) if !is_item(item as usize) => Some(call.op),
+        _ => None,
+    })
 }
 
 /// Replaces event indices by their ranks, and returns the number of ranks.

@@ -123,10 +123,7 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
 fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
     let Some(seen) = op.complete.and_then(refusal) else { return Ok(None) };
     let old = names.id(old_and_new(op)?.0);
-    // What looks like a message is a value if an earlier operation had it.
-    let error = op.complete.and_then(EventView::error).and_then(Value::as_list);
-    let known = error.and_then(|items| items.get(1)).filter(|detail| names.has(detail));
-    Ok(Some(match seen.or(known) {
+    Ok(Some(match seen {
         None => Action::Refused(old),
         Some(seen) if names.id(seen) == old => Action::Contradiction(old),
         Some(seen) => Action::Read(names.id(seen)),
@@ -141,14 +138,13 @@ pub(crate) fn refusal(completion: EventView<'_>) -> Option<Option<&Value>> {
     let error = completion.error();
     let items = error.and_then(Value::as_list).unwrap_or_default();
     let reason = items.first().or(error).and_then(Value::as_str);
-    // Maelstrom records the node's message there, such as "expected 1, but had 2".
-    let has_words = |value: &Value| value.as_str().is_some_and(|text| text.contains(' '));
+    // A text or a map is a message, unless the register holds such values.
     let arguments = completion.value().as_list().unwrap_or_default();
+    let has_words = |value: &Value| value.as_str().is_some_and(|text| text.contains(' '));
+    let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && (has_words(a) || !has_words(b));
     let is_value = |seen: &Value| {
         let is_plain = seen.as_str().is_none() && seen.as_map().is_none();
-        let is_alike = arguments.iter().any(|argument| argument.kind() == seen.kind());
-        (is_plain || is_alike || arguments.is_empty())
-            && (!has_words(seen) || arguments.iter().any(has_words))
+        is_plain || arguments.iter().any(|argument| is_alike(argument, seen))
     };
     (reason == Some(REASON)).then(|| items.get(1).filter(|seen| is_value(seen)))
 }

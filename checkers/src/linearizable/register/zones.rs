@@ -84,7 +84,6 @@ impl Zone {
         if call.complete < self.first_end {
             (self.first_end, self.ends) = (call.complete, index);
         }
-
         if self.begins == NONE || call.invoke > self.last_begin {
             (self.last_begin, self.begins) = (call.invoke, index);
         }

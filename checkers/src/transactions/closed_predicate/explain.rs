@@ -61,7 +61,7 @@ impl Explainer<'_> {
             }
         };
         let after = later.map(|later| self.json(key, Some(later)));
-        Some(Reason { key, ops, before: self.json(key, found), after, text })
+        Some(Reason { key, ops, before: self.json(key, found), after, is_unread: false, text })
     }
 
     fn json(&self, key: KeyId, version: Option<RowWrite>) -> Json {

@@ -6,9 +6,6 @@ use crate::transactions::graph::DependencyKind;
 use crate::transactions::reason::{Reason, pairs};
 use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};
 
-/// Marks an append that counts as later than others only because nobody read it.
-pub(in crate::transactions) const UNREAD: &str = ", which no read shows yet,";
-
 /// Returns the evidence for a data dependency from `a` to `b`. If there is more than one, it
 /// chooses the pair that is closest in the version order.
 pub(in crate::transactions) fn explain(
@@ -23,11 +20,12 @@ pub(in crate::transactions) fn explain(
         // An element that no read shows comes after all others.
         let place =
             |element| order.iter().position(|other| *other == element).unwrap_or(order.len());
+        let is_unread = |element| place(element) == order.len();
         let append = |element| format!("{} to {}", table.value_text(element), table.key_text(key));
         let (distance, before, after, text) = match (why, actions) {
             (DependencyKind::Ww, (Action::Append(before), Action::Append(after))) => {
                 let distance = place(after).checked_sub(place(before) + 1)?;
-                let unread = if place(after) == order.len() { UNREAD } else { "" };
+                let unread = if is_unread(after) { ", which no read shows yet," } else { "" };
                 let (later, earlier) = (append(after), table.value_text(before));
                 let text = format!("{{b}} appended {later}{unread} after {{a}} appended {earlier}");
                 (distance, Some(before), Some(after), text)
@@ -44,9 +42,10 @@ pub(in crate::transactions) fn explain(
             }
             _ => return None,
         };
+        let is_unread = why == DependencyKind::Ww && after.is_some_and(is_unread);
         let json = |element: Option<ValueId>| element.map(|element| table.value_json(element));
         let (before, after) = (json(before).unwrap_or_default(), json(after));
-        Some((distance, Reason { key, ops, before, after, text }))
+        Some((distance, Reason { key, ops, before, after, is_unread, text }))
     });
     ranked.min_by_key(|(distance, _)| *distance).map(|(_, reason)| reason)
 }

@@ -3,12 +3,13 @@
 
 use super::{INITIAL, Node, ReadsFrom};
 use crate::transactions::KeyId;
-use crate::transactions::version_order::{NO_WRITER, ObservationKind, VersionFacts};
+use crate::transactions::version_order::{AssumedOrder, NO_WRITER, ObservationKind, VersionFacts};
 
 impl ReadsFrom<'_> {
     /// Returns everything that is known about versions.
-    pub(in crate::transactions) fn facts(&self) -> VersionFacts {
+    pub(in crate::transactions) fn facts(&self, assumed: &AssumedOrder) -> VersionFacts {
         let mut facts = VersionFacts::new(self.keys());
+        facts.assumed.clone_from(assumed);
         let row = |node: &Node| if *node == INITIAL { NO_WRITER } else { self.row(*node).0 };
         for key in 0..self.keys() as u32 {
             let writers: Vec<u32> = self.writers(key).iter().map(row).collect();

@@ -20,7 +20,8 @@ pub(in crate::transactions) fn explain(
         let (did, u, v) = match (why, actions) {
             (DependencyKind::Wr, (Action::Write(u), Action::Read(v))) if u == v => {
                 let text = format!("{{b}} read {} from {}, which {{a}} wrote", text(u), name());
-                return Some(Reason { key, ops, before: table.value_json(u), after: None, text });
+                let before = table.value_json(u);
+                return Some(Reason { key, ops, before, after: None, is_unread: false, text });
             }
             (DependencyKind::Ww, (Action::Write(u), Action::Write(v))) if is_last(first, ops.0) => {
                 ("wrote", u, v)
@@ -34,7 +35,7 @@ pub(in crate::transactions) fn explain(
         let (name, old, new) = (name(), text(u), text(v));
         let text = format!("{{a}} {did} {name} = {old}, which {{b}} replaced by {new}: {rule}");
         let (before, after) = (table.value_json(u), Some(table.value_json(v)));
-        Some(Reason { key, ops, before, after, text })
+        Some(Reason { key, ops, before, after, is_unread: false, text })
     })
 }
 
@@ -67,7 +68,7 @@ fn rule(
     let visits = visits(registers, key);
     let rank = |value: ValueId| {
         let left = visits.iter().find(|(_, visit)| visit.1 == Some(value))?;
-        *registers.ranks.get(left.0 as usize)?
+        *registers.assumed.ranks.get(left.0 as usize)?
     };
     if let (Some(first), Some(second)) = (rank(u), rank(v))
         && first < second
@@ -99,7 +100,8 @@ type FoundAndLeft = (Option<ValueId>, Option<ValueId>);
 fn visits(registers: &Registers, key: KeyId) -> Vec<(u32, FoundAndLeft)> {
     let runs = Accesses::runs(registers.accesses.of_key(key));
     let counting = runs.filter(|run| registers.committed.contains(run[0].txn));
-    counting.map(|run| (run[0].txn, Accesses::found_and_left(run))).collect()
+    let visits = counting.map(|run| (run[0].txn, Accesses::found_and_left(run)));
+    visits.filter(|(_, versions)| *versions != (None, None)).collect()
 }
 
 fn holds(versions: &FoundAndLeft, value: ValueId) -> bool {

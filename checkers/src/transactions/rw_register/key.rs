@@ -70,7 +70,8 @@ impl Key<'_> {
                 registers.edges.push(writer.txn, txn, DependencyKind::Wr);
             }
         }
-        self.visits.push(Visit { txn, found, left });
+        // A read without a result must not separate the versions that its session saw.
+        self.visits.extend(found.or(left).map(|_| Visit { txn, found, left }));
     }
 
     /// Returns the number of a version, and assigns a new one on first sight.

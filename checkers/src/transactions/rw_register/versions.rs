@@ -18,6 +18,7 @@ use crate::transactions::graph::{DependencyKind, Edges, RangeTree, Reasons, comp
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::order::Intervals;
 use crate::transactions::scratch::NONE;
+use crate::transactions::version_order::{AssumedOrder, VersionSpan};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +43,7 @@ pub(super) struct SeenTimes {
 /// Applies the rules one after the other. A rule that forms a cycle of versions is reported and
 /// left out.
 pub(super) fn order(key: &Key<'_>, registers: &mut Registers) -> Order {
-    let Registers { rules, ranks, intervals, findings, .. } = registers;
+    let Registers { rules, assumed, intervals, findings, .. } = registers;
     let (mut order, mut sources) = (Order::default(), vec!["initial-state"]);
     let mut add = |name, pairs: Vec<(u32, u32)>, seen: Option<SeenTimes>| {
         let before = (order.pairs.len(), order.seen.len());
@@ -55,8 +56,8 @@ pub(super) fn order(key: &Key<'_>, registers: &mut Registers) -> Order {
         order.pairs.truncate(before.0);
         order.seen.truncate(before.1);
     };
-    if !ranks.is_empty() {
-        add("transaction-order", Vec::new(), Some(SeenTimes::of_ranks(key, ranks)));
+    if !assumed.ranks.is_empty() {
+        add("transaction-order", Vec::new(), Some(SeenTimes::of_ranks(key, &assumed.ranks)));
     }
     if rules.reads_before_writes {
         add("wfr-keys", reads_before_writes(key), None);
@@ -153,6 +154,21 @@ impl SeenTimes {
 }
 
 impl Order {
+    /// Records this order by the writers of the versions.
+    pub(super) fn add_to(&self, key: &Key<'_>, assumed: &mut AssumedOrder) {
+        let writer = |at: usize| Some(key.versions[at].writer).filter(|writer| *writer != NONE);
+        let pair =
+            |&(u, v): &(u32, u32)| Some((key.id.0, writer(u as usize)?, writer(v as usize)?));
+        assumed.pairs.extend(self.pairs.iter().filter_map(pair));
+        for seen in &self.seen {
+            let span = |at: usize| {
+                let (first_end, last_begin) = (seen.first_end[at], seen.last_begin[at]);
+                Some(VersionSpan { writer: writer(at)?, first_end, last_begin })
+            };
+            assumed.spans.push((key.id.0, (0..key.versions.len()).filter_map(span).collect()));
+        }
+    }
+
     /// Returns versions that precede each other: two of them, or a strongly connected component.
     fn cycle(&self, versions: usize) -> Option<Vec<u32>> {
         if let Some(found) = self.seen.iter().find_map(SeenTimes::cycle) {

@@ -26,7 +26,10 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ano
         txns.iter().map(|txn| format!("{} = {}", name(*txn), table.describe(*txn))).collect();
     let cycle = |cycle: &Vec<Arc>| -> String {
         let steps: Vec<String> = cycle.iter().map(|arc| step(table, arc, &name)).collect();
-        steps.join(", and ")
+        match &steps[..] {
+            [only] => format!("{only}, against the assumed order of versions"),
+            _ => steps.join(", and "),
+        }
     };
     let cycles: Vec<String> = proof.iter().take(REPORTED_MAX).map(cycle).collect();
     let text = if let [only] = &cycles[..] {

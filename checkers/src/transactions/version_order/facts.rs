@@ -2,6 +2,7 @@
 
 mod replay;
 
+use super::assumed::AssumedOrder;
 use crate::grouped::Grouped;
 use crate::transactions::cycles::Level;
 use crate::transactions::graph::DependencyKind;
@@ -76,6 +77,8 @@ pub(in crate::transactions) struct VersionFacts {
     read_positions: Vec<u32>,
     /// Whether a row was inserted that existed in every possible order.
     pub(in crate::transactions) inserted_over: bool,
+    /// The order that the rules for keys demand.
+    pub(in crate::transactions) assumed: AssumedOrder,
 }
 
 /// A dependency with its key and the observation that shows it.
@@ -164,6 +167,7 @@ impl VersionFacts {
             self.places[versions.from as usize..versions.to as usize].sort_unstable();
         }
         self.ranks = replay(&self, table, snapshots);
+        self.assumed.follow_ranks(&mut self.ranks);
         for (writers, ordered) in self.writers.iter_mut().zip(&self.ordered_writers) {
             writers[*ordered as usize..].sort_unstable_by_key(|txn| self.ranks[*txn as usize]);
         }

@@ -108,7 +108,7 @@ impl Theory for Search<'_> {
         self.answered = 0;
         match forbidden(&self.written, &arcs, self.rule, &mut self.steps) {
             None => Proposal::GiveUp,
-            Some(cycles) if cycles.is_empty() => Proposal::Accept,
+            Some(cycles) if cycles.is_empty() => self.check_assumed(solver),
             Some(cycles) => {
                 Proposal::Require(cycles.iter().map(|of| self.clause(solver, &arcs, of)).collect())
             }
@@ -234,6 +234,22 @@ impl Search<'_> {
             }
         }
         Some(arcs)
+    }
+
+    /// Accepts an order without forbidden cycles, unless the rules for keys contradict it. Without
+    /// anti-dependencies the rules can be ignored: their own dependencies were searched for cycles,
+    /// and every topological order of these satisfies the model.
+    fn check_assumed(&mut self, solver: &mut Solver) -> Proposal {
+        let arcs = self.facts.assumed.contradictions(
+            |key, txn| self.place(key, txn),
+            |key, a, b| self.comes_first(key, a, b),
+        );
+        if arcs.is_empty() || !self.rule.looks_for_anti_dependencies() {
+            return Proposal::Accept;
+        }
+        // Each of these dependencies is forbidden by itself, as if it were a cycle.
+        let cycles = (0..arcs.len() as u32).map(|at| vec![at]);
+        Proposal::Require(cycles.map(|cycle| self.clause(solver, &arcs, &cycle)).collect())
     }
 
     /// Records a cycle, and returns the clause that one of the answers behind it must change.

@@ -164,6 +164,13 @@ fn set(history: &History, elements: &[Value]) -> Option<bool> {
     settled.then_some(false)
 }
 
+/// Accepts "unknown" in place of "invalid" if a crashed change may have taken effect during the
+/// last reads. `unusual.txt` has the cases on both sides of this line.
+fn unless_late(expected: Option<bool>, report: &CheckerReport) -> Option<bool> {
+    let is_late = report.why.as_ref().is_some_and(|why| why.contains("during the last reads"));
+    expected.filter(|valid| *valid || !is_late)
+}
+
 fn elements(rng: &mut ChaCha8Rng, of: &[Value]) -> Value {
     Value::list(of.iter().filter(|_| rng.random_bool(0.6)).cloned().collect::<Vec<Value>>())
 }
@@ -191,7 +198,8 @@ fn sets_agree_with_all_orders_in_real_time() {
             _ => value.clone(),
         };
         let history = history(rng, shape, draw_op, answer);
-        tally.compare(seed, set(&history, &all), &replicated_set::check(&history), &history);
+        let report = replicated_set::check(&history);
+        tally.compare(seed, unless_late(set(&history, &all), &report), &report, &history);
     }
     tally.check(3_000);
 }
@@ -276,7 +284,7 @@ fn converged(history: &History) -> Option<bool> {
 #[test]
 fn convergence_agrees_with_all_last_reads() {
     let mut tally = Tally::default();
-    for seed in 0..crate::rounds(20_000, 1_000_000) {
+    for seed in 0..crate::rounds(32_000, 1_000_000) {
         let rng = &mut rng(seed);
         let shape = shape(rng);
         let draw_op = |rng: &mut ChaCha8Rng, healed| -> Operation {
@@ -290,7 +298,8 @@ fn convergence_agrees_with_all_last_reads() {
             _ => value.clone(),
         };
         let history = history(rng, shape, draw_op, answer);
-        tally.compare(seed, converged(&history), &convergence::check(&history), &history);
+        let report = convergence::check(&history);
+        tally.compare(seed, unless_late(converged(&history), &report), &report, &history);
     }
     tally.check(500);
 }

@@ -27,8 +27,8 @@ use std::collections::BTreeMap;
 
 /// The virtual time during which faults are injected.
 const FAULT_PHASE: Nanos = Nanos::from_secs(8);
-/// The virtual time by which the healed cluster must have converged.
-const RECOVERY: Nanos = Nanos::from_secs(20);
+/// The virtual time by which the healed cluster must have converged, and purged tombstones.
+const RECOVERY: Nanos = Nanos::from_secs(80);
 
 /// Returns random options.
 fn draw_options(rng: &mut ChaCha8Rng) -> BTreeMap<&'static str, &'static str> {
