@@ -15,7 +15,7 @@ impl<T: Clone> Grouped<T> {
         Grouped::counted(groups, items().map(|(group, _)| group), items())
     }
 
-    /// Like [`Grouped::new`], for items whose `numbers` of groups are cheaper to list by themselves.
+    /// Like [`Grouped::new`], if the `numbers` of the groups are cheaper to list by themselves.
     pub(crate) fn counted(
         groups: usize,
         numbers: impl Iterator<Item = u32>,

@@ -299,8 +299,8 @@ impl History {
         verbs
     }
 
-    /// Returns whether any event may have a step `[name, key, value]` for which `fits` is true. That
-    /// is asked for these names, and for `null`, a list and a number as the value. Needs no pass.
+    /// Returns whether any event may have a step `[name, key, value]` that has one of these names
+    /// and `fits`. The value is represented by `null`, a list or a number. Needs no pass.
     pub(crate) fn may_have_step(
         &self,
         names: &[&str],

@@ -20,8 +20,8 @@
 //! outcome counts as committed once a transaction that counts has read one of its elements.
 //! Elements of aborted transactions are skipped. (Kingsbury and Alvaro, *Elle*, VLDB 2020, §4.)
 //!
-//! Keys are independent of each other, and take time linear in the number of micro-operations and of
-//! elements read.
+//! Keys are independent of each other, and take time linear in the number of micro-operations and
+//! of elements read.
 
 mod explain;
 mod open;
