@@ -7,7 +7,8 @@
 //! `final_phase`). The convergence time ends with the last read that returned something else.
 //! Lists are compared as sets, without order, and `null` is the empty list, or 0 for a counter.
 //! Two last reads may differ if crashed changes can turn one value into the other, and no read had
-//! returned the new value when the read of the old one began. Then the result is unknown.
+//! returned the new value when the read of the old one began. If they can also turn it back, it
+//! is enough that reads alternate no more often than changes crashed. Then the result is unknown.
 //!
 //! If a history has no final phase, replicas may still converge after its end. Then a key counts
 //! as converged only if all reads after its last change returned the same value, with reads at
@@ -116,9 +117,17 @@ fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>]) -> Ending<'a, 'b>
     let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), from);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
     let chosen: Vec<&'a Read<'b>> = chosen.into_iter().map(|(_, read)| &reads[read]).collect();
+    let may_alternate = |old: &Value, new: &Value| {
+        let crashed = group.ops().filter(|op| op.outcome == EventType::Info);
+        let crashed = crashed.filter(|op| op.f().as_str() != "read").count();
+        let both = reads.iter().filter(|read| read.value == *old || read.value == *new);
+        crashed_change(group, new, old).is_some()
+            && final_phase::alternations(both.map(|read| (read.op, read.value == *new))) <= crashed
+    };
     let late = |old: &Read<'b>, new: &Read<'b>| {
         let was_shown = reads.iter().any(|at| at.value == new.value && at.op.precedes(&old.op));
-        if was_shown { None } else { crashed_change(group, &old.value, &new.value) }
+        let change = crashed_change(group, &old.value, &new.value);
+        change.filter(|_| !was_shown || may_alternate(&old.value, &new.value))
     };
     let mut result = Ending::Agreed(&chosen.first().copied().unwrap_or(&reads[0]).value);
     for (at, &one) in chosen.iter().enumerate() {

@@ -74,15 +74,22 @@ pub fn check(history: &History) -> CheckerReport {
         let finals = finals.filter(|(_, op)| Some(op.invoke.index) > over);
         let last = final_phase::last_reads(finals, final_phase::begin_of_key(&group));
         let fits = |read: usize| possible.sums.has(reads[read].1);
+        let may_differ = last.values().all(|reads| reads.iter().copied().any(fits));
         for (node, read) in final_phase::final_reads(&last, |read| reads[read].1, fits) {
             totals.finals += 1;
             let (op, count) = &reads[read];
             let explain = || possible.explain(group.key, node, *count);
             match &unfinished {
                 _ if fits(read) => {}
+                None if may_differ => findings.undecided(|| {
+                    "the last reads overlap and agree only on a wrong sum, but each node also \
+                     returned a possible one; read all nodes once more"
+                        .to_owned()
+                }),
                 None => {
                     let explain = || format!("After healing, {}", explain());
-                    findings.add("counter-wrong", [*op], explain);
+                    let subject = (group.key, &possible.sums.excluding(*count));
+                    findings.add_about("counter-wrong", subject, [*op], explain);
                 }
                 Some(why) => findings.undecided(|| {
                     format!("{} A store may still correct this, because {why}.", explain())
@@ -181,9 +188,10 @@ fn within_bounds(
         if sums.has(count) {
             continue;
         }
-        findings.add("counter-out-of-bounds", [*op], || {
+        let [low, high] = sums.bounds();
+        let subject = (group.key, &sums.excluding(count));
+        findings.add_about("counter-out-of-bounds", subject, [*op], || {
             let what = group.key.map_or_else(|| "the counter".to_owned(), key_text);
-            let [low, high] = sums.bounds();
             let sums = match begun {
                 0 => "no add had started by then".to_owned(),
                 1 => format!("the one add that had started by then gives {low} or {high}"),

@@ -128,6 +128,24 @@ pub(crate) fn late_change(key: Option<&Value>, change: OpIndex) -> String {
     )
 }
 
+/// Returns how many changes it takes to explain these answered reads, each of which shows one of
+/// two states: the longest chain of successive reads that alternate, without its first read.
+pub(crate) fn alternations<'a>(reads: impl Iterator<Item = (OpView<'a>, bool)>) -> usize {
+    let mut reads: Vec<(OpView<'a>, bool)> = reads.collect();
+    reads.sort_by_key(|(op, _)| op.complete.map(|event| event.index));
+    let from = |mut wanted: bool| {
+        let mut chain: Vec<OpView<'a>> = Vec::new();
+        for (op, state) in &reads {
+            if *state == wanted && chain.last().is_none_or(|last| last.precedes(op)) {
+                chain.push(*op);
+                wanted = !wanted;
+            }
+        }
+        chain.len()
+    };
+    from(false).max(from(true)).saturating_sub(1)
+}
+
 /// The reads that may have been the last at each node, by number, in the order of their ends. If a
 /// final read has no node, each process counts as one.
 pub(crate) type LastReads<'a> = BTreeMap<(&'a str, Option<Process>), Vec<usize>>;

@@ -33,7 +33,8 @@
 //! * `never-read`: no read shows its state, or it was never present;
 //! * `undecided`: missing, lost or resurrected according to the last reads, but an eventually
 //!   consistent store may still correct this, or a crashed change may have taken effect after a
-//!   last read, because no read had shown its result before that one began.
+//!   last read, because no read had shown its result before that one began, or because crashed
+//!   adds and removes are enough to explain each time that it came and went.
 //!
 //! A stable or recovered element that was never removed also counts as `stale` if a read missed
 //! it after it had been acknowledged or read. The report shows how long that lasted.
@@ -290,8 +291,14 @@ impl<'a> Set<'a> {
         };
         let known = element.known.filter(|_| !element.is_initial).map(|event| event.index);
         let may_be_absent = element.may_go() || known > last_begin(false);
-        let add = element.adds.crashed.filter(|_| may_be_absent && may_become(true));
-        add.or_else(|| element.removes.crashed.filter(|_| may_become(false)))
+        let (adds, removes) = (&element.adds.crashed, &element.removes.crashed);
+        let may_alternate = || {
+            let finals = self.reads.iter().enumerate().skip(self.finals);
+            let states = finals.map(|(number, read)| (read.op, element.is_in(number)));
+            !adds.is_empty() && final_phase::alternations(states) <= adds.len() + removes.len()
+        };
+        let add = adds.last().filter(|_| may_be_absent && may_become(true));
+        add.or_else(|| removes.last().filter(|_| may_become(false) || may_alternate())).copied()
     }
 
     /// Returns whether the fate of an element can no longer be corrected.

@@ -4,7 +4,7 @@
 //! them, and one that violates a weak model violates the stronger ones. So the long search for a
 //! sequential order starts only if no violation of a weaker model was found before.
 
-use super::operations::Operations;
+use super::operations::{Operations, rewrite};
 use super::past::CausalPasts;
 use super::view::View;
 use super::views::Views;
@@ -153,7 +153,16 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
                 Some(why) => undecided(model, &why),
                 None => holds(model),
             },
-            Ok(Some(broken)) => explain(registers, model, &broken),
+            Ok(Some(broken)) => {
+                let result = explain(registers, model, &broken);
+                let index = result.anomaly.as_ref().and_then(|it| rewrite(self.history, &it.ops));
+                let Some(index) = index else { return result };
+                let why = format!(
+                    "the cas at index {index} writes the value that it expects, so it is unclear \
+                     which write a read saw"
+                );
+                undecided(model, &why)
+            }
         }
     }
 

@@ -13,7 +13,7 @@ use super::past::CausalPasts;
 use super::views::Views;
 use crate::history::{EventType, History, OpView, Process};
 use crate::linearizable::describe::{describe, events, on_key};
-use crate::linearizable::{ModelKind, Unknown, filling, outcome};
+use crate::linearizable::{ModelKind, Unknown, filling, outcome, success};
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
 use crate::transactions::weak::Graph;
 use crate::transactions::{Action, Outcome, Table};
@@ -82,7 +82,20 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
             return Ok(Some(violation("not-causal", op(read), &[early, late], &text)));
         }
     }
-    Ok(None)
+    match history.ops().find(returns_list) {
+        Some(op) => Err(format!(
+            "the append at index {} returned a list, not its element or a status",
+            op.invoke.index
+        )),
+        None => Ok(None),
+    }
+}
+
+/// Returns whether an append returned what may be the list before or after it. That may show a
+/// violation.
+fn returns_list(op: &OpView<'_>) -> bool {
+    let result = op.output().filter(|result| *result != op.input() && success(op).is_none());
+    op.verb() == "append" && matches!(result.and_then(Value::as_list), Some([_, ..]))
 }
 
 /// The appends that may have happened, by list and element.

@@ -7,7 +7,7 @@
 //! may show that another crashed operation took effect too. A refused compare-and-set that reported
 //! the value that it found is a read of that value.
 
-use crate::history::{EventType, History, OpView, Process};
+use crate::history::{EventType, History, OpIndex, OpView, Process};
 use crate::linearizable::{no_other_value, old_and_new, refusal, same_initial};
 use crate::transactions::{Action, KeyId, Outcome, Table, ValueId};
 use crate::value::Value;
@@ -98,7 +98,7 @@ impl Operations {
                 if outcome == Outcome::Fail {
                     self.refused(op, old, &row, rows);
                 }
-                // One that replaces a value by itself only reads.
+                // One that replaces a value by itself only reads; but see `rewrite`.
                 let write = (old != new).then_some(new);
                 rows.push(Row { read: Some(old), write, ..row });
             }
@@ -157,6 +157,27 @@ impl Operations {
             }
         }
     }
+}
+
+/// Returns the invocation of a compare-and-set that replaced a value by itself, if another
+/// operation among `events` found this value. The table lacks its write, which that one may have
+/// seen.
+pub(super) fn rewrite(history: &History, events: &[OpIndex]) -> Option<OpIndex> {
+    let readers = history.ops_at(events);
+    let found = |op: &OpView<'_>, value: &Value| match (op.verb(), op.outcome) {
+        ("cas", EventType::Fail) => op.complete.and_then(refusal).flatten() == Some(value),
+        ("cas", _) => old_and_new(op).is_ok_and(|(old, _)| old == value),
+        (verb, _) => verb == "read" && op.output() == Some(value),
+    };
+    let may_be_seen = |cas: &OpView<'_>| {
+        let Some([old, new]) = cas.input().as_list() else { return false };
+        let sees = |op: &OpView<'_>| {
+            op.position != cas.position && op.key() == cas.key() && found(op, new)
+        };
+        old == new && readers.iter().any(sees)
+    };
+    let mut all = history.ops().filter(|op| op.verb() == "cas" && op.outcome != EventType::Fail);
+    all.find(may_be_seen).map(|cas| cas.invoke.index)
 }
 
 /// Removes the writes of crashed compare-and-sets that expect a value that nobody can have written.

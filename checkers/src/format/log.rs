@@ -10,7 +10,8 @@
 //! * A completion with the value `:timed-out` gets the error `timed-out` and the value of its
 //!   invocation.
 //! * A `cas` that failed without an error was refused because the value differed. It gets the
-//!   error `["precondition-failed"]`, without the value that was seen.
+//!   error `["precondition-failed"]`, without the value that was seen. This holds only for lines
+//!   that begin like Porcupine's, with `INFO jepsen.util -`. For Jepsen, a failure shows nothing.
 
 use super::edn::{EdnError, Scanner, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes, TORN_TAIL};
@@ -66,7 +67,8 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
         is_other = false;
         match line_draft(at, line, skip, &mut names) {
             Ok(mut draft) => {
-                apply_conventions(&mut draft, &mut open);
+                let is_porcupine = line[..skip].split_whitespace().eq(["INFO", MARK, "-"]);
+                apply_conventions(&mut draft, &mut open, is_porcupine);
                 add_fields(&mut draft, fields.take().as_ref(), &mut names);
                 drafts.push(draft);
             }
@@ -144,7 +146,7 @@ fn line_draft(
 }
 
 /// Interprets the two conventions of the log.
-fn apply_conventions(draft: &mut Draft, open: &mut BTreeMap<Process, Value>) {
+fn apply_conventions(draft: &mut Draft, open: &mut BTreeMap<Process, Value>, is_porcupine: bool) {
     let Some(process @ Process::Client(_)) = draft.process else { return };
     if draft.kind == EventType::Invoke {
         open.insert(process, draft.value.clone());
@@ -154,8 +156,8 @@ fn apply_conventions(draft: &mut Draft, open: &mut BTreeMap<Process, Value>) {
     if draft.value.as_str() == Some(TIMED_OUT) && draft.error.is_none() {
         draft.value = input;
         draft.error = Some(Value::str(TIMED_OUT));
-    } else if draft.kind == EventType::Fail && draft.f.as_str() == "cas" && draft.error.is_none() {
-        draft.error = Some(Value::list([Value::str(REFUSED)]));
+    } else if is_porcupine && draft.kind == EventType::Fail && draft.f.as_str() == "cas" {
+        draft.error.get_or_insert_with(|| Value::list([Value::str(REFUSED)]));
     }
     draft.error.take_if(|error| error.is_null());
 }
@@ -254,6 +256,9 @@ fn kv_line(history: &History, event: EventView<'_>) -> Result<String, &'static s
         let plain = |c: char| c != '"' && c != '\\' && !c.is_control();
         text.chars().all(plain).then(|| format!("\"{text}\""))
     };
+    if !history.has_real_time() {
+        return Err("the history has no real-time order, but the lines would imply one");
+    }
     let op = history.op_at(event.index);
     if op.is_none_or(|op| op.outcome != EventType::Ok) {
         return Err("each operation must have succeeded");

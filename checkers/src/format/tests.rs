@@ -215,9 +215,14 @@ fn conventions_of_jepsens_log_are_applied() {
         .replace("1   :invoke :cas", "1\t:invoke\t:cas\t")
         .replace("\t ", "\t");
     assert_eq!(written(&history, Format::JepsenLog), plain);
-    // `history.txt` has the same lines without the prefix.
-    let bare = plain.replace("INFO  jepsen.util - ", "");
-    assert_eq!(load(&bare, Format::JepsenLog).history.events(), history.events());
+    // In `history.txt` and in newer logs, a refusal needs its error.
+    for prefix in ["", "2026-01-01 10:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: "] {
+        let other = plain.replace("INFO  jepsen.util - ", prefix);
+        assert!(load(&other, Format::JepsenLog).history.event(OpIndex(4)).error().is_none());
+        let failed = ":fail\t:cas\t[1 2]";
+        let refused = other.replace(failed, &format!("{failed}\t[\"precondition-failed\"]"));
+        assert_eq!(load(&refused, Format::JepsenLog).history.events(), history.events());
+    }
 }
 
 #[test]
@@ -241,6 +246,8 @@ fn unrepresentable_events_are_errors() {
               {:process 0, :type :ok, :f :append, :key \"0\", :value \"x 0 0 y\"}\n";
     let history = load(kv, Format::KvLog).history;
     assert_eq!(written(&history, Format::KvLog), kv);
+    let unordered = load(&kv.replace('}', " :real-time false}"), Format::KvLog).history;
+    write(Vec::new(), Format::KvLog, &unordered).unwrap_err();
     let quotes = kv.replace("x 0", "x\\\"0");
     refuse(
         &load(&quotes, Format::KvLog).history,

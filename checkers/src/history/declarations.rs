@@ -132,18 +132,21 @@ impl History {
 
     /// Returns the history in the order of its recorded times, or `None` if the file had this
     /// order. A client that begins an operation before its last one ended counts as a new client.
+    /// At equal times, an operation begins first, unless its client has just ended one.
     pub fn in_order_of_times(&self) -> Option<History> {
         self.events().iter().find_map(|event| event.field(ORIGINAL_TIME))?;
         let mut unused = self.unused_processes();
         let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
-        let mut timed: Vec<(i128, Event)> = Vec::new();
+        let mut timed: Vec<((i128, bool), Event)> = Vec::new();
         for event in self.events() {
             let original = event.field(ORIGINAL_TIME).and_then(Value::as_int);
             let own = original.map_or(i128::from(event.time().0), i128::from);
             let (time, process) =
                 latest.entry(event.process()).or_insert((i128::MIN, event.process()));
+            let is_early = event.kind() == EventType::Invoke && own != *time;
+            let is_recorded = event.field("synthetic").is_none();
             // An invocation that the reader added stays as early as possible.
-            if event.field("synthetic").is_none() {
+            if is_recorded {
                 if own >= *time {
                     *time = own;
                 } else if event.kind() == EventType::Invoke {
@@ -151,9 +154,10 @@ impl History {
                 }
             }
             let shown = Nanos(u64::try_from(*time).unwrap_or(0));
-            timed.push((*time, Event { time: shown, process: *process, ..event.to_event() }));
+            let place = (*time, !(is_early && is_recorded));
+            timed.push((place, Event { time: shown, process: *process, ..event.to_event() }));
         }
-        timed.sort_by_key(|(time, _)| *time);
+        timed.sort_by_key(|(place, _)| *place);
         Some(self.with_events(timed.into_iter().map(|(_, event)| event)))
     }
 

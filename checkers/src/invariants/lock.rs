@@ -22,7 +22,7 @@ use crate::history::{EventView, History, OpView, Process};
 use crate::linearizable::{falling_tokens, unclear_tokens};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The time during which a client holds a lock.
 #[derive(Clone, Copy)]
@@ -59,6 +59,7 @@ pub fn check(history: &History) -> CheckerReport {
         Findings::new("mutual-exclusion").only(history, &["acquire", "write", "release", "read"]);
     findings.need_real_time(history);
     let mut held = 0;
+    let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();
     for (lock, mut sections) in sections(history) {
         held += sections.len();
         sections.sort_by_key(|section| section.span()[0].index);
@@ -68,6 +69,7 @@ pub fn check(history: &History) -> CheckerReport {
             let process = section.acquire.process();
             let rival = latest.iter().find(|before| before.acquire.process() != process);
             if let Some(before) = rival.filter(|b| b.span()[1].index > section.span()[0].index) {
+                with_two_holders.insert(lock);
                 findings.add("two-holders", before.ops().chain(section.ops()), || {
                     let name = lock.map_or_else(String::new, |lock| format!(" {lock}"));
                     let (first, second) = (before.words(), section.words());
@@ -83,9 +85,8 @@ pub fn check(history: &History) -> CheckerReport {
             latest = [Some(0), other].into_iter().flatten().map(|at| latest[at]).collect();
         }
     }
-    let has_two_holders = !findings.figures.found.is_empty();
     for group in history.by_key().groups() {
-        if let Some(why) = unclear_tokens(&group, has_two_holders) {
+        if let Some(why) = unclear_tokens(&group, with_two_holders.contains(&group.key)) {
             findings.give_up(why);
         } else if let Some((ops, explanation)) = falling_tokens(&group)
             && unclear_tokens(&group, false).is_none()
@@ -196,6 +197,22 @@ mod tests {
             kinds(&check(&history(&[&held[..], &next[..]].concat()))).join(" ")
         };
         assert_eq!([next(6), next(5), next(4)], ["", "falling-token", "falling-token"]);
+    }
+
+    #[test]
+    fn unclear_results_of_one_lock_do_not_hide_two_holders_of_another() {
+        let lines = [
+            "0 invoke acquire 1 null",
+            "0 ok acquire 1 true",
+            "1 invoke acquire 1 null",
+            "1 ok acquire 1 true",
+            "0 invoke release 1 null",
+            "2 invoke acquire 2 null",
+            "2 ok acquire 2 true",
+            "3 invoke acquire 2 null",
+            "3 ok acquire 2 null",
+        ];
+        assert_eq!(kinds(&check(&history(&lines))), ["two-holders"]);
     }
 
     #[test]

@@ -130,7 +130,9 @@ impl<'a> Counter<'a> {
         let included = floor.ended + i64::from(op.f().as_str() == "inc");
         let (least, most) = (value.saturating_sub(self.begun), value.saturating_sub(included));
         if let Some(initial) = initial.filter(|initial| !(least..=most).contains(initial)) {
-            return findings.add("impossible-value", [op], || {
+            let limit = if initial < least { self.begun } else { included };
+            let subject = (op.key(), &Value::from([value, limit]));
+            return findings.add_about("impossible-value", subject, [op], || {
                 format!(
                     "{} returned {value}, but the counter was {initial} at first, and had been \
                      incremented between {included} and {} times.",
@@ -145,7 +147,9 @@ impl<'a> Counter<'a> {
         let contradicted =
             contradicted.or(below.map(|(limit, by)| ("least", limit.saturating_add(included), by)));
         if let Some((at, limit, by)) = contradicted {
-            findings.add("impossible-value", [by, op], || {
+            // With the limit, a smaller history cannot fail only because it lacks increments.
+            let subject = (op.key(), &Value::from([value, limit]));
+            findings.add_about("impossible-value", subject, [by, op], || {
                 format!(
                     "{} returned {value}, but {} and the increments since then make it at {at} \
                      {limit}.",

@@ -7,7 +7,7 @@
 //! without an owner, or to a semaphore. In such cases there is a verdict only if it is the same
 //! for all of these objects.
 
-use super::objects::{lock_client, lock_input};
+use super::objects::{lock_client, lock_input, permits_were_available};
 use super::report::check;
 use super::variant::crash;
 use super::{ModelKind, Options};
@@ -163,8 +163,9 @@ fn registers(history: &History) -> Vec<ModelKind> {
 /// Returns the objects that `acquire` and `release` may be about. The value of a lock's operation
 /// is null or the client; that of a semaphore's is the number of permits. A semaphore reports
 /// whether permits were available, but so does `try_lock`. If no operation has a value or such a
-/// result, a semaphore is possible only if a release came first. Numbers other than 1 name the
-/// holders of a lock if an acquire succeeded before any release, when a semaphore has no permits.
+/// result, a semaphore is possible only if a release came first. Numbers other than 1 may name the
+/// holders of a lock if an acquire succeeded before any release. But a faulty semaphore grants
+/// permits then, too, so only results that it cannot return rule it out.
 fn locks(history: &History) -> Vec<ModelKind> {
     if history.initial().as_int().is_some_and(|permits| permits > 0) {
         return vec![ModelKind::Semaphore];
@@ -188,7 +189,7 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let end = |op: OpView<'_>| op.output().and(op.complete).map(|event| event.index);
     let acquired = first("acquire").filter_map(end).min();
     let granted = first("acquire").filter(may_happen).filter_map(end).min();
-    let names_holders = granted.is_some_and(|end| released.is_none_or(|begin| end < begin))
+    let may_name_holders = granted.is_some_and(|end| released.is_none_or(|begin| end < begin))
         && history.ops().any(|op| matches!(op.input(), Value::Int(2..)))
         && history.initial().as_int().is_none()
         && !history.lacks_beginning()
@@ -196,9 +197,11 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let counts = history.ops().any(|op| !op.input().is_null());
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
-    let is_lock = names_holders || history.ops().any(|op| op.f().as_str() != op.verb());
+    let is_lock = history.ops().any(|op| {
+        op.f().as_str() != op.verb() || may_name_holders && permits_were_available(&op).is_err()
+    });
     let semaphore = !is_lock && history.ops().all(permits) && (counts || empty || tries);
-    let lock = history.ops().all(own) && !(tries && empty) || !semaphore;
+    let lock = may_name_holders || history.ops().all(own) && !(tries && empty) || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
         (ModelKind::OwnedLock, lock && !is_released_by_others(history)),
@@ -279,7 +282,8 @@ mod tests {
         expect(&[release, acquire], &[Mutex, Semaphore]);
         expect(&[("acquire", "0", "0")], &[Mutex, OwnedLock]);
         expect(&[("acquire", "1", "1")], &[Semaphore]);
-        expect(&[("acquire", "7", "7"), ("release", "7", "7")], &[Mutex, OwnedLock]);
+        expect(&[("acquire", "7", "7"), ("release", "7", "7")], &[Mutex, OwnedLock, Semaphore]);
+        expect(&[("acquire", "7", "35"), ("release", "7", "7")], &[Mutex, OwnedLock]);
         expect(&[("acquire", "7", "false"), ("release", "7", "7")], &[Semaphore]);
         expect(&[("acquire", "null", "true")], &[Mutex, OwnedLock, Semaphore]);
     }

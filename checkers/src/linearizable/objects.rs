@@ -80,7 +80,7 @@ fn permits(op: &OpView<'_>) -> Result<u32, Unknown> {
 
 /// Returns whether the permits were available. A result that repeats their number, or is null,
 /// means that they were.
-fn permits_were_available(op: &OpView<'_>) -> Result<Option<bool>, Unknown> {
+pub(super) fn permits_were_available(op: &OpView<'_>) -> Result<Option<bool>, Unknown> {
     match op.output() {
         None => Ok(None),
         Some(Value::Bool(taken)) => Ok(Some(*taken)),

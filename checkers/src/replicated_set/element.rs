@@ -31,8 +31,8 @@ pub(super) struct Changes {
     pub(super) last: Option<OpIndex>,
     /// An operation that failed.
     pub(super) failed: Option<OpIndex>,
-    /// An operation that crashed.
-    pub(super) crashed: Option<OpIndex>,
+    /// The operations that crashed.
+    pub(super) crashed: Vec<OpIndex>,
     /// The last event at which an operation may have taken effect: the last end, or `u32::MAX` if
     /// one crashed. The second field excludes the first operation.
     last_effect: OpIndex,
@@ -60,7 +60,7 @@ impl Changes {
         if is_acknowledged(op) {
             self.last = Some(begin);
         } else if op.outcome != EventType::Ok {
-            self.crashed = Some(begin);
+            self.crashed.push(begin);
         }
         if self.first.is_some() {
             self.second.get_or_insert(begin);

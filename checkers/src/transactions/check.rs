@@ -95,9 +95,8 @@ fn try_check(
     // Whether others may come between those of one transaction is up to the model.
     let is_claimed = keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
     if workload == Workload::Append && is_claimed && report.valid == Valid::True {
-        let strict = Options { everything: false, ..Options::default() };
         let CheckerReport { valid, why, anomalies, .. } =
-            check(&table.split_by_operation(), &strict, Vec::new());
+            check(&table.split_by_operation(), &Options::default(), Vec::new());
         report = CheckerReport { valid, why, anomalies, ..report };
     }
     // Operations that wrote nothing cannot explain a violation, but may show another one.

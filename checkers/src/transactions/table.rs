@@ -364,12 +364,17 @@ impl Table {
         table
     }
 
-    /// Splits each transaction into one for each of its micro-operations.
-    pub(super) fn split_by_operation(self) -> Table {
+    /// Splits each transaction into one for each of its micro-operations. Those on the same key
+    /// share a session, which keeps their order. The others may take effect in any order.
+    pub(super) fn split_by_operation(mut self) -> Table {
         let mut txns = Vec::new();
         for id in self.ids() {
+            let mut sessions: HashMap<KeyId, Session, FxBuildHasher> = HashMap::default();
             let mut txn = *self.txn(id);
-            for _ in self.ops(id) {
+            let process = self.process(txn.session);
+            for at in self.op_range(id) {
+                let session = sessions.entry(self.ops[at].key);
+                txn.session = *session.or_insert_with(|| self.add_session(process));
                 txns.push(txn);
                 txn.start += 1;
             }

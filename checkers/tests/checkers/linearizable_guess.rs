@@ -32,10 +32,6 @@ impl Visitor for Compare {
         if kind == ModelKind::OwnedLock && !kinds.contains(&kind) {
             return;
         }
-        // If the first acquire gets permits that do not exist, their number is taken for a holder.
-        if kind == ModelKind::Semaphore && !kinds.contains(&kind) && !oracle(model, calls) {
-            return;
-        }
         let report = check_each(&history, &kinds, &Options { threads: 1, ..Options::default() });
         let expected = if oracle(model, calls) { Valid::True } else { Valid::False };
         if report.valid == Valid::Unknown {

@@ -380,7 +380,11 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 enqueue "a" "a"; 0 dequeue null "a"; 0 dequeue null ""
     - null phantom 0 dequeue null null; 0 enqueue "a" "a"; 0 dequeue null "b"
     - null Unknown 0 enqueue 5 1; 0 enqueue 6 0; 0 dequeue null 5; 0 dequeue null null
-    - null True 0 acquire 101 101; 0 release 101 101; 1 acquire 102 102
+    lock null True 0 acquire 101 101; 0 release 101 101; 1 acquire 102 102
+    - null Unknown 0 acquire 101 101; 0 release 101 101; 1 acquire 102 102
+    - null True 0 acquire 101 7; 0 release 101 101; 1 acquire 102 8
+    - null Unknown 0 acquire 2 true; 0 release 2 2; 1 acquire 1 false
+    - null Unknown 0 acquire 2 true; 0 release 1 1; 1 acquire 3 true
     - null nonlinearizable 0 acquire 101 101; 1 acquire 102 102
     - null Unknown 1 release null false; 0 acquire null true; 0 release null true
     - null Unknown 0 lock null 7; 1 lock null 0

@@ -446,6 +446,8 @@ fn linearizable_lists_allow_read_skew_but_no_stale_read() {
     assert_eq!(check(&history(&format!("(\n{stale}\n)")), &options).valid, Valid::True);
     let fuzzy = "(\n0 ok [\"append\",1,1]\n1 ok [\"r\",1,[]],[\"r\",1,[1]]\n)";
     assert_eq!(check(&history(fuzzy), &options).valid, Valid::True);
+    let backwards = "(\n0 ok [\"append\",1,1]\n1 ok [\"r\",1,[1]],[\"r\",1,[]]\n)";
+    assert_eq!(check(&history(backwards), &options).valid, Valid::False);
 }
 
 #[test]

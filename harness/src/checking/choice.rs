@@ -126,6 +126,15 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     if !requested.anomalies.is_empty() || requested.models_of(Family::Transactions).is_some() {
         return guess_transactions(history, options()?);
     }
+    if !requested.is_models_alone()
+        && let Some(registers) = requested.models_of(Family::Registers)
+        && let Some(model) = registers.iter().find(|model| **model != Model::Linearizable)
+    {
+        return Err(usage_error(format!(
+            "--sequential-keys, --linearizable-keys, --wfr-keys and --transaction-order do not \
+             apply to `{model}`; remove them"
+        )));
+    }
     if let Some(object) = named_object(history, &requested.models)? {
         // A set that is read as a whole is called a set, too.
         let is_read = object == ModelKind::Set

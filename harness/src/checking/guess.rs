@@ -7,7 +7,7 @@ use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, ETCD, EXACTLY_ONCE, FEED, LOG, ORDERS, SET,
     TOTAL_QUEUE, UNIQUE_IDS, WATCH,
 };
-use quorate_checkers::history::History;
+use quorate_checkers::history::{History, OpView};
 use quorate_checkers::invariants;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::Model;
@@ -116,14 +116,14 @@ fn own_checker(history: &History) -> Option<&'static Checker> {
     }
 }
 
-/// Checks whether each read returns distinct values of the types that were written. Otherwise its
-/// list is something else than the rows of a table, such as the copies of one value.
+/// Checks whether each read returns distinct values that were written or there at first. Otherwise
+/// its list may be something else than the rows of a table, such as a value and its version.
 fn reads_whole_rows(history: &History) -> bool {
     let (reads, writes): (Vec<_>, Vec<_>) = history.ops().partition(|op| op.verb() == "read");
-    let kinds: BTreeSet<&str> = writes.iter().map(|op| op.input().kind()).collect();
+    let initial = history.initial().as_items().unwrap_or_default();
+    let known: BTreeSet<_> = writes.iter().map(OpView::input).chain(initial).collect();
     reads.iter().filter_map(|op| op.output()?.as_items()).all(|rows| {
-        BTreeSet::from_iter(rows).len() == rows.len()
-            && rows.iter().all(|row| kinds.contains(row.kind()))
+        BTreeSet::from_iter(rows).len() == rows.len() && rows.iter().all(|row| known.contains(row))
     })
 }
 

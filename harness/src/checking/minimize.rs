@@ -1,12 +1,12 @@
 //! Shrinks a history that fails its check.
 
 use super::{Request, run_checkers, stop_after};
-use quorate_checkers::checker::ETCD;
-use quorate_checkers::history::History;
+use quorate_checkers::history::{History, OpIndex};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_checkers::{linearizable, reduce};
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
 /// `verdict` does not say that the history fails.
@@ -28,26 +28,37 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let mut smallest = linearizable.unwrap_or_else(|| {
         // Removing a write while keeping a read of its value also makes a history invalid, but by
         // new types of anomaly. So only those of the whole history count.
-        // Initial items cannot be removed, so they would seem lost without their deliveries.
-        let has_items = !claims.guarantees.is_empty()
-            && matches!(history.initial(), Value::List(_) | Value::Set(_) | Value::Map(_));
-        // Without one request, etcd's later answers are wrong in the same ways as real ones.
-        let keeps_findings = has_items || claims.guarantees.contains(&&ETCD);
+        // For the guarantees of workloads, the type is not enough: without its delivery, any
+        // message seems lost, and without one request, etcd's later answers seem wrong.
+        let is_of_workload =
+            |it: &&Anomaly| claims.guarantees.iter().any(|checker| checker.name == it.checker);
         let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
         let fails = |part: &History| {
             let smaller = Verdict::merge(run_checkers(part, request, &stop));
             let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
+            let mut findings = smaller.anomalies.iter().filter(is_of_workload);
             smaller.valid == Valid::False
                 && smaller.anomaly_types.iter().all(is_known)
-                && (!keeps_findings
-                    || smaller.anomalies.iter().all(|it| known.contains(&identity(part, it))))
+                && findings.all(|it| known.contains(&identity(part, it)))
         };
-        let evidence = verdict.anomalies.first().map(|anomaly| anomaly.ops.clone());
-        reduce::reduce(history, &evidence.unwrap_or_default(), &stop, fails)
+        let first = verdict.anomalies.first();
+        let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
+        if first.is_some_and(|it| is_of_workload(&it)) {
+            evidence.extend(sources(history, &evidence));
+        }
+        reduce::reduce(history, &evidence, &stop, fails)
     });
     // In a part, any read can be the first. It still proves what it proves in the whole history.
     smallest.set_initial(history.initial().clone());
     Some(smallest)
+}
+
+/// Returns the invocations whose arguments are in the lists that these operations returned.
+fn sources(history: &History, events: &[OpIndex]) -> Vec<OpIndex> {
+    let ops = history.ops_at(events);
+    let items: BTreeSet<&Value> =
+        ops.iter().filter_map(|op| op.output()?.as_items()).flatten().collect();
+    history.ops().filter(|op| items.contains(op.input())).map(|op| op.invoke.index).collect()
 }
 
 /// The type of an anomaly, and its subject or else the original indices of its events.

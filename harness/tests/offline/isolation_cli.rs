@@ -261,6 +261,31 @@ fn a_small_failing_history_is_written() {
 }
 
 #[test]
+fn a_small_history_loses_the_same_message_as_the_whole() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, small) = (folder.path().join("queue.edn"), folder.path().join("small.jsonl"));
+    let ops = "enqueue 1 1; enqueue 2 2; enqueue 3 3; dequeue nil 1; drain nil [2]";
+    fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
+    expect(&path, &["--minimal", small.to_str().unwrap()], 1, "shrunk to 6 of");
+    expect(&small, &[], 1, "Message 3");
+}
+
+#[test]
+fn a_cas_that_writes_the_same_value_again_may_explain_a_late_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("again.edn");
+    let client = |(number, ops): (usize, &str)| {
+        let text: String = ops.split("; ").flat_map(events).collect();
+        text.replace(":process 0", &format!(":process {number}"))
+    };
+    let clients = ["write 1 1; write 2 2", "cas [1,1] [1,1]", "read nil 2; read nil 1"];
+    fs::write(&path, clients.into_iter().enumerate().map(client).collect::<String>()).unwrap();
+    for (model, code) in [("causal", 2), ("pram", 2), ("sequential", 1)] {
+        expect(&path, &["-m", model], code, model);
+    }
+}
+
+#[test]
 fn a_history_without_operations_is_unknown() {
     let folder = tempfile::tempdir().unwrap();
     let nemesis =
@@ -417,6 +442,7 @@ fn a_violation_must_not_depend_on_lines_that_contradict_their_times_or_indices()
     for (code, said, indices, times) in [
         (2, "contradicts their times", "0 1 2 3", "10 20 3 4"),
         (2, "contradicts their times", "0 1 2 3", "-20 -10 -40 -30"),
+        (2, "contradicts their times", "0 1 2 3", "-20 -10 -10 -5"),
         (1, "INVALID", "0 1 2 3", "10 9 30 40"),
         (0, "sorted by index", "0 2 1 3", "11 20 10 -1"),
         (2, "parts without times", "0 1 0 1", "nil nil nil nil"),
@@ -771,6 +797,10 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
     for (options, code, said, ops) in [
         ("-q", 1, "INVALID", "write 1 1; write 2 2; read nil [2]"),
         ("-q", 254, "cannot infer", "write 1 1; write 2 2; read nil [2,2]"),
+        ("-q", 254, "cannot infer", "write 10 10; write 20 20; read nil [20,2]"),
+        ("-m causal", 2, "returned a list", "append 1 [1]; append 2 [2]"),
+        ("-m causal", 1, "INVALID", "write 1 1; write 2 2; cas [1,1] [1,1]"),
+        ("-m pram --wfr-keys", 254, "do not apply", "write 1 1; read nil 1"),
         ("-q", 254, "cannot infer", r#"write 1 1; write 2 2; read nil [2,["2_0"]]"#),
         ("-q", 2, "`key`", "put {:key,1,:value,5} nil; get {:key,1} 5"),
         ("-m causal", 2, "`key`", "put {:key,1,:value,5} nil; get 1 5"),

@@ -5,9 +5,6 @@
 //! by time order too many pairs to list. They are stored as spans, and the solver learns only
 //! of the pairs that one of its orders reverses.
 
-use super::facts::{Arc, NO_WRITER};
-use crate::transactions::graph::DependencyKind;
-
 /// The time during which a version was seen. It precedes another version if its first end is
 /// earlier than the other one's last begin.
 #[derive(Clone, Copy, Debug)]
@@ -29,9 +26,23 @@ pub(in crate::transactions) struct AssumedOrder {
 }
 
 impl AssumedOrder {
-    /// Exchanges the positions of transactions so that they follow the given ranks. The search
-    /// then need not reverse them pair by pair.
-    pub(super) fn follow_ranks(&self, positions: &mut [u32]) {
+    /// Returns the position of a transaction in the given order, if it has one.
+    pub(super) fn rank(&self, txn: u32) -> Option<i64> {
+        *self.ranks.get(txn as usize)?
+    }
+
+    /// Exchanges the positions of transactions so that they follow the given ranks, unless the
+    /// `writers` of each key already do. The search then need not reverse them pair by pair.
+    pub(super) fn follow_ranks(&self, positions: &mut [u32], writers: &[Vec<u32>]) {
+        let follows = |writers: &Vec<u32>| {
+            let ranked = |txn: &u32| Some((self.rank(*txn)?, positions[*txn as usize]));
+            let mut ranked: Vec<(i64, u32)> = writers.iter().filter_map(ranked).collect();
+            ranked.sort_unstable();
+            ranked.is_sorted_by_key(|(_, at)| *at)
+        };
+        if writers.iter().all(follows) {
+            return;
+        }
         let all = self.ranks.iter().zip(positions.iter()).enumerate();
         let mut txns: Vec<(i64, u32, usize)> =
             all.filter_map(|(txn, (rank, at))| rank.map(|rank| (rank, *at, txn))).collect();
@@ -43,13 +54,13 @@ impl AssumedOrder {
         }
     }
 
-    /// Returns `ww` dependencies that contradict the rules; none if there are none. `place` finds
-    /// the version of a key that a transaction left, and `comes_first` is a total order of them.
+    /// Returns some of the pairs that an order reverses, if there are any. `place` finds the
+    /// version of a key that a transaction left, and `comes_first` is a total order of them.
     pub(super) fn contradictions(
         &self,
         place: impl Fn(u32, u32) -> Option<u32>,
         comes_first: impl Fn(u32, u32, u32) -> bool,
-    ) -> Vec<Arc> {
+    ) -> Vec<(u32, u32, u32)> {
         let precedes = |key: u32, a: u32, b: u32| {
             place(key, a).zip(place(key, b)).is_some_and(|(a, b)| comes_first(key, a, b))
         };
@@ -61,7 +72,7 @@ impl AssumedOrder {
             let is_after = |a: &VersionSpan, b: &VersionSpan| precedes(key, b.writer, a.writer);
             spans.sort_by(|a, b| is_after(a, b).cmp(&is_after(b, a)));
             // The last begin of the versions so far, and the writer of that version.
-            let mut latest = (i64::MIN, NO_WRITER);
+            let mut latest = (i64::MIN, 0);
             for span in spans {
                 if span.first_end < latest.0 {
                     reversed.push((key, span.writer, latest.1));
@@ -69,8 +80,6 @@ impl AssumedOrder {
                 latest = latest.max((span.last_begin, span.writer));
             }
         }
-        let (kind, observation) = (DependencyKind::Ww, NO_WRITER);
-        let arc = |(key, to, from): (u32, u32, u32)| Arc { from, to, kind, key, observation };
-        reversed.into_iter().map(arc).collect()
+        reversed
     }
 }

@@ -167,7 +167,7 @@ impl VersionFacts {
             self.places[versions.from as usize..versions.to as usize].sort_unstable();
         }
         self.ranks = replay(&self, table, snapshots);
-        self.assumed.follow_ranks(&mut self.ranks);
+        self.assumed.follow_ranks(&mut self.ranks, &self.writers);
         for (writers, ordered) in self.writers.iter_mut().zip(&self.ordered_writers) {
             writers[*ordered as usize..].sort_unstable_by_key(|txn| self.ranks[*txn as usize]);
         }

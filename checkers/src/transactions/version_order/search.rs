@@ -240,10 +240,13 @@ impl Search<'_> {
     /// anti-dependencies the rules can be ignored: their own dependencies were searched for cycles,
     /// and every topological order of these satisfies the model.
     fn check_assumed(&mut self, solver: &mut Solver) -> Proposal {
-        let arcs = self.facts.assumed.contradictions(
+        let reversed = self.facts.assumed.contradictions(
             |key, txn| self.place(key, txn),
             |key, a, b| self.comes_first(key, a, b),
         );
+        let (kind, observation) = (DependencyKind::Ww, NO_WRITER);
+        let arc = |(key, to, from)| Arc { from, to, kind, key, observation };
+        let arcs: Vec<Arc> = reversed.into_iter().map(arc).collect();
         if arcs.is_empty() || !self.rule.looks_for_anti_dependencies() {
             return Proposal::Accept;
         }

@@ -77,6 +77,23 @@ fn an_element_that_all_nodes_have_is_stable() {
 }
 
 #[test]
+fn overlapping_last_reads_that_agree_only_on_an_old_value_decide_nothing() {
+    let text = format!(
+        "{ADDED}
+        heal
+        2 invoke read s null @n1
+        3 invoke read s null @n1
+        4 invoke read s null @n2
+        5 invoke read s null @n2
+        2 ok read s 0 @n1
+        3 ok read s 1 @n1
+        4 ok read s 0 @n2
+        5 ok read s 3 @n2"
+    );
+    expect(counter::check, Valid::Unknown, &[], &text);
+}
+
+#[test]
 fn element_on_one_node_of_three_is_missing_in_any_read_order() {
     for order in [["n1", "n2", "n3"], ["n3", "n2", "n1"], ["n2", "n3", "n1"]] {
         let reads: Vec<String> = order

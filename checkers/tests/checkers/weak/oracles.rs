@@ -58,6 +58,25 @@ impl Tally {
         }
     }
 
+    /// Counts a verdict like [`Self::compare`]. `excused` says for each choice of last reads
+    /// whether crashed changes explain it. If all do, "invalid" must become "unknown". If only some
+    /// do, it may.
+    fn compare_late(
+        &mut self,
+        seed: u64,
+        expected: Option<bool>,
+        excused: &[bool],
+        report: &CheckerReport,
+        history: &History,
+    ) {
+        let is_open = report.valid == Valid::Unknown || !excused.contains(&false);
+        if expected == Some(false) && excused.contains(&true) && is_open {
+            self.expect(seed, Valid::Unknown, report, history);
+        } else {
+            self.compare(seed, expected, report, history);
+        }
+    }
+
     /// Asserts that no verdict was wrong, and that both valid and invalid ones are common.
     pub(crate) fn check(&self, least: u32) {
         let verdicts = &self.verdicts;
@@ -164,11 +183,72 @@ fn set(history: &History, elements: &[Value]) -> Option<bool> {
     settled.then_some(false)
 }
 
-/// Accepts "unknown" in place of "invalid" if a crashed change may have taken effect during the
-/// last reads. `unusual.txt` has the cases on both sides of this line.
-fn unless_late(expected: Option<bool>, report: &CheckerReport) -> Option<bool> {
-    let is_late = report.why.as_ref().is_some_and(|why| why.contains("during the last reads"));
-    expected.filter(|valid| *valid || !is_late)
+/// Returns all ways to choose one of the last reads of each node.
+fn choices<'a>(finals: &[OpView<'a>]) -> Vec<Vec<OpView<'a>>> {
+    let node = |op: &OpView<'_>| op.invoke.node().map(ToString::to_string);
+    let mut choices: Vec<Vec<OpView<'a>>> = vec![Vec::new()];
+    for name in finals.iter().map(node).collect::<BTreeSet<_>>() {
+        let here: Vec<OpView<'a>> = finals.iter().copied().filter(|op| node(op) == name).collect();
+        let mut longer = Vec::new();
+        for read in here.iter().filter(|read| !here.iter().any(|next| precedes(read, next))) {
+            longer.extend(choices.iter().map(|choice| [choice.as_slice(), &[*read]].concat()));
+        }
+        choices = longer;
+    }
+    choices
+}
+
+fn precedes(one: &OpView<'_>, other: &OpView<'_>) -> bool {
+    interval(one).1 < interval(other).0
+}
+
+/// Returns the most changes of state in a chain of successive reads. Tries every subset of the
+/// reads, which are sorted by invocation.
+fn alternations(reads: &[(OpView<'_>, bool)]) -> usize {
+    let changes = |subset: usize| {
+        let chain: Vec<usize> = (0..reads.len()).filter(|at| (subset >> at) & 1 == 1).collect();
+        let follows = |pair: &[usize]| {
+            let (one, next) = (&reads[pair[0]], &reads[pair[1]]);
+            precedes(&one.0, &next.0) && one.1 != next.1
+        };
+        chain.windows(2).all(follows).then(|| chain.len() - 1)
+    };
+    (1..1_usize << reads.len()).filter_map(changes).max().unwrap_or(0)
+}
+
+/// Returns the number of crashed operations with this name and argument.
+fn crashed(history: &History, f: &str, input: &Value) -> usize {
+    let crashed = history.ops().filter(|op| op.outcome == EventType::Info);
+    crashed.filter(|op| op.f().as_str() == f && op.input() == input).count()
+}
+
+/// Returns whether these last reads show no violation for an element, given that crashed changes
+/// may take effect between them.
+fn is_excused(history: &History, element: &Value, last: &[OpView<'_>]) -> bool {
+    let (finals, [may_go, may_stay]) = (final_reads(history), fate(history, element));
+    let states: Vec<_> = finals.iter().map(|read| (*read, has(read, element))).collect();
+    let showing = |there: bool| last.iter().filter(move |read| has(read, element) == there);
+    let (present, absent) = (showing(true).count() > 0, showing(false).count() > 0);
+    let may_change = history.nemesis().next().is_none() && states.iter().any(|s| s.1 != present);
+    if !may_go && !may_stay {
+        return false;
+    } else if may_change || !present && may_go {
+        return true;
+    } else if present && !(may_stay && absent) {
+        return may_stay;
+    }
+    let may_become = |there: bool| {
+        let mut shown = states.iter().filter(|(_, state)| *state == there);
+        !shown.any(|(read, _)| showing(!there).any(|old| precedes(read, old)))
+    };
+    let was_known = history.ops().any(|op| {
+        let is_add = op.f().as_str() == "add" && op.input() == element;
+        let shows = op.outcome == EventType::Ok && (is_add || has(&op, element));
+        shows && showing(false).any(|old| precedes(&op, old))
+    });
+    let [adds, removes] = ["add", "remove"].map(|f| crashed(history, f, element));
+    adds > 0 && (may_go || !was_known) && may_become(true)
+        || removes > 0 && (may_become(false) || adds > 0 && alternations(&states) <= adds + removes)
 }
 
 fn elements(rng: &mut ChaCha8Rng, of: &[Value]) -> Value {
@@ -199,7 +279,11 @@ fn sets_agree_with_all_orders_in_real_time() {
         };
         let history = history(rng, shape, draw_op, answer);
         let report = replicated_set::check(&history);
-        tally.compare(seed, unless_late(set(&history, &all), &report), &report, &history);
+        let excused: Vec<bool> = choices(&final_reads(&history))
+            .iter()
+            .map(|last| all.iter().all(|element| is_excused(&history, element, last)))
+            .collect();
+        tally.compare_late(seed, set(&history, &all), &excused, &report, &history);
     }
     tally.check(3_000);
 }
@@ -218,7 +302,8 @@ fn sums<'a>(adds: impl Iterator<Item = (OpView<'a>, bool)>) -> BTreeSet<i64> {
     sums
 }
 
-fn counted(history: &History) -> Option<bool> {
+/// Returns whether a counter is valid, and whether each node has a last read with a possible sum.
+fn counted(history: &History) -> (Option<bool>, bool) {
     let adds = || {
         let adds = history.ops().filter(|op| op.f().as_str() == "add");
         adds.filter(|op| op.outcome != EventType::Fail)
@@ -231,15 +316,14 @@ fn counted(history: &History) -> Option<bool> {
     let finals = final_reads(history);
     let healed = history.nemesis().next().is_some();
     if !bounded || finals.is_empty() || !healed {
-        return (!bounded).then_some(false);
+        return ((!bounded).then_some(false), false);
     }
     let exact = sums(adds().map(|add| (add, add.outcome == EventType::Ok)));
     let possible = |value: &Value| exact.contains(&value.as_int().unwrap());
     let answers = last_answers(&finals);
-    Some(match &agreed(&answers)[..] {
-        [] => answers.iter().all(|values| values.iter().any(possible)),
-        agreed => agreed.iter().any(possible),
-    })
+    let each = answers.iter().all(|values| values.iter().any(possible));
+    let agreed = agreed(&answers);
+    (Some(if agreed.is_empty() { each } else { agreed.iter().any(possible) }), each)
 }
 
 #[test]
@@ -262,7 +346,8 @@ fn counters_agree_with_all_subsets() {
             _ => value.clone(),
         };
         let history = history(rng, shape, draw_op, answer);
-        tally.compare(seed, counted(&history), &counter::check(&history), &history);
+        let (expected, each) = counted(&history);
+        tally.compare_late(seed, expected, &[each], &counter::check(&history), &history);
     }
     tally.check(3_000);
 }
@@ -279,6 +364,16 @@ fn converged(history: &History) -> Option<bool> {
     let answers: BTreeSet<_> = finals.iter().filter_map(OpView::output).collect();
     let answered: BTreeSet<_> = finals.into_iter().map(nodes).collect();
     (answers.len() == 1 && answered == all).then_some(true)
+}
+
+/// Returns whether a crashed write may have taken effect between two last reads that differ.
+fn is_late(history: &History, old: &OpView<'_>, new: &OpView<'_>) -> bool {
+    let writes = |read: &OpView<'_>| crashed(history, "write", read.output().unwrap());
+    let finals = final_reads(history);
+    let states: Vec<_> = finals.iter().map(|read| (*read, read.output() == new.output())).collect();
+    let was_shown = states.iter().any(|(read, is_new)| *is_new && precedes(read, old));
+    let may_alternate = writes(old) > 0 && alternations(&states) <= writes(old) + writes(new);
+    writes(new) > 0 && (!was_shown || may_alternate)
 }
 
 #[test]
@@ -299,7 +394,14 @@ fn convergence_agrees_with_all_last_reads() {
         };
         let history = history(rng, shape, draw_op, answer);
         let report = convergence::check(&history);
-        tally.compare(seed, unless_late(converged(&history), &report), &report, &history);
+        let excused: Vec<bool> = choices(&final_reads(&history))
+            .iter()
+            .map(|last| match last.as_slice() {
+                [one, other] => is_late(&history, one, other) || is_late(&history, other, one),
+                _ => false,
+            })
+            .collect();
+        tally.compare_late(seed, converged(&history), &excused, &report, &history);
     }
     tally.check(500);
 }

@@ -47,6 +47,8 @@ struct Replay<'a> {
     last: Vec<u32>,
     /// For each key, its observations by transactions in progress, and by some that are done.
     open: Vec<Vec<Observation>>,
+    /// For each key, its writers in progress that have a given rank, and some that are done.
+    ranked: Vec<Vec<u32>>,
     order: Vec<u32>,
     steps: u64,
 }
@@ -67,6 +69,7 @@ pub(super) fn replay(facts: &VersionFacts, table: &Table, snapshots: bool) -> Ve
         has_read: vec![false; table.len()],
         last: vec![NO_WRITER; table.keys()],
         open: vec![Vec::new(); table.keys()],
+        ranked: vec![Vec::new(); table.keys()],
         order: Vec::with_capacity(table.len()),
         steps: STEPS_MAX,
     };
@@ -95,6 +98,11 @@ impl Replay<'_> {
     fn begin(&mut self, txn: u32) {
         if self.stages[txn as usize] == Stage::Future {
             self.stages[txn as usize] = Stage::Open;
+        }
+        if self.facts.assumed.rank(txn).is_some() {
+            for write in &self.writes[txn as usize] {
+                self.ranked[write.key as usize].push(txn);
+            }
         }
         for observation in self.facts.observations_of(txn) {
             self.open[self.facts.seen(observation).0 as usize].push(*observation);
@@ -133,8 +141,20 @@ impl Replay<'_> {
         }
         let mut waiting = self.writes[txn as usize].iter().map(|write| write.before);
         let waiting = waiting.find(|before| self.is_open(*before));
+        let waiting = waiting.or_else(|| self.ranked_lower(txn));
         let source = waiting.or_else(|| self.sources(txn)?.first().copied());
         source.or_else(|| self.overtaken(txn))
+    }
+
+    /// Returns a transaction in progress that writes the same key as `txn`, and has a lower rank.
+    fn ranked_lower(&mut self, txn: u32) -> Option<u32> {
+        let assumed = &self.facts.assumed;
+        let rank = assumed.rank(txn)?;
+        self.writes[txn as usize].iter().find_map(|write| {
+            let writers = &mut self.ranked[write.key as usize];
+            writers.retain(|writer| self.stages[*writer as usize] == Stage::Open);
+            writers.iter().copied().find(|writer| assumed.rank(*writer) < Some(rank))
+        })
     }
 
     /// Returns the transactions in progress whose writes `txn` read and which have not taken
