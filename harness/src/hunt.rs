@@ -20,7 +20,7 @@ use novelty::Corpus;
 use parameters::FixedParameters;
 use quorate_checkers::verdict::Valid;
 use quorate_targets::seed::Seed;
-use quorate_targets::sim::{CoverageCounters, Detail};
+use quorate_targets::sim::Detail;
 use serde::{Deserialize, Serialize};
 use shard::Shard;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 use trial::Failure;
 
 /// The number of plans that are made before their results are processed.
-const BATCH: usize = 32;
+const BATCH: u64 = 32;
 
 /// The maximum number of failures kept.
 pub const FAILURES_MAX: usize = 1_000;
@@ -104,21 +104,6 @@ pub struct Tally {
     pub failures: Vec<FailedRun>,
 }
 
-/// The result of one run.
-#[derive(Default)]
-struct Outcome {
-    failure: Option<Failure>,
-    /// Why a checker could not decide.
-    undecided: Option<String>,
-    is_valid: bool,
-    is_starved: bool,
-    end: u64,
-    events: u64,
-    operations: u64,
-    coverage: CoverageCounters,
-    windows: Vec<u64>,
-}
-
 /// Hunts for failures. Calls `report` with the results after each batch; `interrupt` ends the hunt
 /// early.
 pub fn hunt(
@@ -137,8 +122,7 @@ pub fn hunt(
         if left == 0 || late || interrupt.load(Ordering::Relaxed) {
             return Ok(tally);
         }
-        let runs = (tally.runs..).take(BATCH.min(usize::try_from(left).unwrap_or(BATCH)));
-        let plans = runs
+        let plans = (tally.runs..tally.runs + left.min(BATCH))
             .map(|run| {
                 let fresh = parameters::random_plan(&options.fixed, seed(run))?;
                 Ok(match options.strategy {
@@ -147,13 +131,13 @@ pub fn hunt(
                 })
             })
             .collect::<Result<Vec<Plan>>>()?;
-        let outcomes = batch(&plans, options, interrupt);
-        for (plan, outcome) in plans.into_iter().zip(outcomes) {
+        for (plan, outcome) in plans.iter().zip(batch(tally.runs, &plans, options, interrupt)) {
             let Some(outcome) = outcome else { return Ok(tally) };
-            let failed = outcome.failure.is_some();
-            corpus.learn(&plan, &outcome.windows, failed);
-            tally.add(options.shard.number(tally.runs), plan, outcome);
-            if failed && options.first {
+            let (is_passed, known) = (outcome.failures.is_empty(), tally.situations.len());
+            tally.merge(outcome);
+            if is_passed {
+                corpus.learn(plan, tally.situations.len() - known);
+            } else if options.first {
                 return Ok(tally);
             }
         }
@@ -176,7 +160,7 @@ impl Tally {
         self.coverage.iter().filter(|(_, count)| **count == 0).map(|(state, _)| state.as_str())
     }
 
-    /// Adds the results of another shard.
+    /// Adds the results of another run or shard.
     fn merge(&mut self, other: Tally) {
         self.runs += other.runs;
         self.valid += other.valid;
@@ -195,49 +179,34 @@ impl Tally {
         self.failures.sort_by_key(|failed| failed.number);
         self.failures.truncate(FAILURES_MAX);
     }
-
-    fn add(&mut self, number: u64, plan: Plan, outcome: Outcome) {
-        self.runs += 1;
-        self.valid += u64::from(outcome.is_valid);
-        if let Some(why) = outcome.undecided {
-            self.undecided += 1;
-            self.starved += u64::from(outcome.is_starved);
-            self.first_undecided.get_or_insert_with(|| (number, plan.command.clone(), why));
-        }
-        self.virtual_ns += u128::from(outcome.end);
-        self.events += outcome.events;
-        self.operations += outcome.operations;
-        for (state, count) in outcome.coverage.iter() {
-            *self.coverage.entry(state.to_owned()).or_default() += count;
-        }
-        self.situations.extend(outcome.windows);
-        if let Some(failure) = outcome.failure
-            && self.failures.len() < FAILURES_MAX
-        {
-            self.failures.push(FailedRun { number, plan, failure });
-        }
-    }
 }
 
-/// Runs plans on all threads and returns the outcomes in the order of the plans. Runs skipped
-/// after an interrupt are `None`, and so are those after a failure if only the first one matters.
-fn batch(plans: &[Plan], options: &Options, interrupt: &AtomicBool) -> Vec<Option<Outcome>> {
+/// Runs plans on all threads and returns the outcomes in the order of the plans. The shard has
+/// `done` runs before them. Runs skipped after an interrupt are `None`, and so are those after a
+/// failure if only the first one matters.
+fn batch(
+    done: u64,
+    plans: &[Plan],
+    options: &Options,
+    interrupt: &AtomicBool,
+) -> Vec<Option<Tally>> {
     let next = AtomicUsize::new(0);
     let first_failure = AtomicUsize::new(usize::MAX);
-    let outcomes: Vec<OnceLock<Outcome>> = plans.iter().map(|_| OnceLock::new()).collect();
+    let outcomes: Vec<OnceLock<Tally>> = plans.iter().map(|_| OnceLock::new()).collect();
     std::thread::scope(|scope| {
         for _ in 0..options.threads.max(1) {
             scope.spawn(|| {
                 loop {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(plan) = plans.get(number) else { return };
+                    let place = next.fetch_add(1, Ordering::Relaxed);
+                    let Some(plan) = plans.get(place) else { return };
                     let is_unneeded =
-                        options.first && first_failure.load(Ordering::Relaxed) < number;
+                        options.first && first_failure.load(Ordering::Relaxed) < place;
                     if is_unneeded || interrupt.load(Ordering::Relaxed) {
                         return;
                     }
-                    if outcomes[number].get_or_init(|| outcome(plan)).failure.is_some() {
-                        first_failure.fetch_min(number, Ordering::Relaxed);
+                    let number = options.shard.number(done + place as u64);
+                    if !outcomes[place].get_or_init(|| outcome(number, plan)).failures.is_empty() {
+                        first_failure.fetch_min(place, Ordering::Relaxed);
                     }
                 }
             });
@@ -247,22 +216,28 @@ fn batch(plans: &[Plan], options: &Options, interrupt: &AtomicBool) -> Vec<Optio
 }
 
 /// Simulates a plan. If that is not possible, the run counts as undecided, and the hunt continues.
-fn outcome(plan: &Plan) -> Outcome {
+fn outcome(number: u64, plan: &Plan) -> Tally {
+    let one_run = |undecided: Option<String>| Tally {
+        runs: 1,
+        undecided: u64::from(undecided.is_some()),
+        first_undecided: undecided.map(|why| (number, plan.command.clone(), why)),
+        ..Tally::default()
+    };
     let trial = match trial::carry_out(plan, Detail::Digest) {
         Ok(trial) => trial,
-        Err(error) => {
-            return Outcome { undecided: Some(format!("{error:#}")), ..Outcome::default() };
-        }
+        Err(error) => return one_run(Some(format!("{error:#}"))),
     };
-    Outcome {
-        failure: trial.failure(),
-        undecided: trial.undecided(),
-        is_valid: trial.verdict.valid == Valid::True,
-        is_starved: trial.is_starved(),
-        end: trial.end.0,
+    let undecided = trial.undecided();
+    let failed = trial.failure().map(|failure| FailedRun { number, plan: plan.clone(), failure });
+    Tally {
+        valid: u64::from(trial.verdict.valid == Valid::True),
+        starved: u64::from(undecided.is_some() && trial.is_starved()),
+        virtual_ns: u128::from(trial.end.0),
         events: trial.counts.events,
         operations: trial.history.operations().len() as u64,
-        coverage: trial.coverage,
-        windows: trial.windows,
+        coverage: trial.coverage.iter().map(|(state, count)| (state.to_owned(), count)).collect(),
+        situations: trial.windows.into_iter().collect(),
+        failures: failed.into_iter().collect(),
+        ..one_run(undecided)
     }
 }

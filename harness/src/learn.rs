@@ -13,11 +13,10 @@ use crate::run::results::{self, VerdictFile, file};
 use crate::run::{Run, remarks};
 use anyhow::{Context, Result};
 use exercise::Exercise;
-use quorate_checkers::verdict::Verdict;
 use std::path::Path;
 
 /// Runs a plan in `folder` and removes everything that names the bug.
-pub fn run_hidden(exercise: &Exercise, run: Run, folder: &Path) -> Result<Verdict> {
+pub fn run_hidden(exercise: &Exercise, run: Run, folder: &Path) -> Result<()> {
     std::fs::create_dir_all(folder)
         .with_context(|| format!("cannot create {}", folder.display()))?;
     let done = run.carry_out(folder.to_owned(), true)?;
@@ -28,6 +27,5 @@ pub fn run_hidden(exercise: &Exercise, run: Run, folder: &Path) -> Result<Verdic
     verdict.notes = remarks::of(&done.history, Some(&shown));
     results::write_json(&folder.join(file::PLAN), &shown)?;
     VerdictFile::of(&verdict, &shown, folder).write(&shown)?;
-    report::write(folder, &shown, &done.history, &verdict)?;
-    Ok(verdict)
+    report::write(folder, &shown, &done.history, &verdict)
 }

@@ -106,6 +106,34 @@ pub struct External {
     /// Where its nodes are, unless they are on this machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remote: Option<Remote>,
+    /// How results present it. This follows from `file`, so it is not stored.
+    #[serde(skip)]
+    pub presentation: Presentation,
+}
+
+/// What the terminal and the report need to know from a target file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Presentation {
+    /// The name of the database in headlines, if the file sets one.
+    pub name: Option<String>,
+    /// Whether its client speaks SQL.
+    pub speaks_sql: bool,
+}
+
+/// The kind of system that a plan tests. Unlike a [`Subject`](subject::Subject), it needs only the
+/// plan, so it is also known for a run that is read from its folder.
+#[derive(Clone, Copy, Debug)]
+pub enum SubjectKind<'a> {
+    /// A database that is not bundled.
+    External(&'a External),
+    /// Nodes that speak Maelstrom's protocol.
+    Maelstrom(&'a Maelstrom),
+    /// A bundled database in virtual time.
+    Simulated(&'a Conditions),
+    /// A bundled database whose nodes are processes.
+    Bundled,
+    /// A map inside the harness, without nodes.
+    Null,
 }
 
 /// The moment after which a simulation continues with other randomness.
@@ -221,6 +249,32 @@ impl Plan {
         }
     }
 
+    /// Returns the kind of system under test. Everything else asks this, not the optional fields.
+    pub fn subject_kind(&self) -> SubjectKind<'_> {
+        match (&self.external, &self.maelstrom, &self.conditions) {
+            (Some(external), _, _) => SubjectKind::External(external),
+            (None, Some(nodes), _) => SubjectKind::Maelstrom(nodes),
+            (None, None, Some(conditions)) => SubjectKind::Simulated(conditions),
+            (None, None, None) if self.nodes == 0 => SubjectKind::Null,
+            (None, None, None) => SubjectKind::Bundled,
+        }
+    }
+
+    /// Returns whether the run is in virtual time.
+    pub fn is_simulated(&self) -> bool {
+        matches!(self.subject_kind(), SubjectKind::Simulated(_))
+    }
+
+    /// Returns whether the nodes speak Maelstrom's protocol.
+    pub fn is_maelstrom(&self) -> bool {
+        matches!(self.subject_kind(), SubjectKind::Maelstrom(_))
+    }
+
+    /// Returns whether the target has nodes.
+    pub fn has_nodes(&self) -> bool {
+        !matches!(self.subject_kind(), SubjectKind::Null)
+    }
+
     /// Draws the schedule from the seed. Omits the kinds for which the cluster is too small.
     pub fn draw_faults(&mut self, kinds: &[FaultKind]) {
         let (interval, length) = (self.nemesis_interval, self.time_limit);
@@ -244,8 +298,10 @@ impl Plan {
         kinds
     }
 
-    /// Checks the numbers, whether they come from a command line or from a file.
+    /// Checks the numbers, whether they come from a command line or from a file, and that there is
+    /// only one system under test.
     pub fn validate(&self) -> Result<(), String> {
+        let kinds = [self.external.is_some(), self.maelstrom.is_some(), self.conditions.is_some()];
         Err(if !self.rate.is_finite() || self.rate < 0.0 {
             format!("--rate {} is not a valid number of operations per second", self.rate)
         } else if !(1..=CONCURRENCY_MAX).contains(&self.concurrency) {
@@ -256,6 +312,8 @@ impl Plan {
             "--nemesis-interval must be at least 10ms".into()
         } else if self.limits.recovery.is_zero() {
             "--recovery must be greater than 0".into()
+        } else if kinds.into_iter().filter(|is_set| *is_set).count() > 1 {
+            format!("{} cannot be simulated", self.target)
         } else {
             return Ok(());
         })
@@ -263,16 +321,16 @@ impl Plan {
 
     /// Returns the members of the cluster.
     pub fn members(&self) -> Vec<NodeId> {
-        match &self.maelstrom {
-            Some(maelstrom) => maelstrom.members.clone(),
-            None => (1..=self.nodes).map(NodeId).collect(),
+        match self.subject_kind() {
+            SubjectKind::Maelstrom(maelstrom) => maelstrom.members.clone(),
+            _ => (1..=self.nodes).map(NodeId).collect(),
         }
     }
 
     /// Returns whether there is no load, so that the user can watch the nodes on their own, like
     /// Maelstrom at rate 0.
     pub fn has_no_load(&self) -> bool {
-        self.maelstrom.is_some() && self.rate <= 0.0
+        self.is_maelstrom() && self.rate <= 0.0
     }
 
     /// Returns the name of the folder that holds the runs of this target and workload.

@@ -102,7 +102,7 @@ impl Run {
         }
         let check = object.filter(|_| self.plan.fail_fast || !quiet).map(LiveCheck::new);
         let mut recorder = Recorder::create(folder.join(file::HISTORY), check)?;
-        let logs = (!self.subject.is_simulated()).then(|| LogLimit::start(&folder)).transpose()?;
+        let logs = (!self.plan.is_simulated()).then(|| LogLimit::start(&folder)).transpose()?;
         let Remains { messages, sent, links, trace, leftovers } =
             self.record(&folder, &mut recorder, &mut progress)?;
         // Masks the passwords in the logs, before the report quotes them.
@@ -144,15 +144,17 @@ impl Run {
             progress.show_waiting("starting the database and its clients");
         }
         let mut world = world::open(&self.subject, &self.plan, self.workload.as_ref(), folder)?;
-        if !self.subject.is_simulated() {
+        if !self.plan.is_simulated() {
             results::write_json(&folder.join(file::BEGAN), &Began::before_now(world.now().0))?;
         }
+        let has_nodes = self.plan.has_nodes();
         let mut interpreter = Interpreter::new(self, world.as_mut(), recorder);
         if interpreter.await_service()? {
             let ms = begun.elapsed().as_millis();
-            progress.print_line(&match nodes {
-                0 => "no cluster to start".into(),
-                _ => format!("{} ready after {ms} ms", text::count_plain(nodes.into(), "node")),
+            progress.print_line(&if has_nodes {
+                format!("{} ready after {ms} ms", text::count_plain(nodes.into(), "node"))
+            } else {
+                "no cluster to start".into()
             });
             interpreter.drive(&mut |state, recorder| {
                 let leader = describe_leader(&state.statuses);

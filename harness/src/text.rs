@@ -81,15 +81,9 @@ pub(crate) fn count_plain(n: usize, one: &str) -> String {
 
 /// Formats `1234567` as `1,234,567`.
 pub(crate) fn thousands(n: u64) -> String {
-    let digits = n.to_string();
-    let mut out = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            out.push(',');
-        }
-        out.push(digit);
-    }
-    out
+    let digits: Vec<char> = n.to_string().chars().collect();
+    let groups: Vec<String> = digits.rchunks(3).rev().map(|group| group.iter().collect()).collect();
+    groups.join(",")
 }
 
 /// Formats a duration with three significant digits and a fitting unit, as in `1.25 ms`.
@@ -125,6 +119,11 @@ pub(crate) fn moment(ns: u64) -> String {
     format!("{:.3} s", ns as f64 / 1e9)
 }
 
+/// Formats a time with the precision that messages and logs need: `1.234567 s`.
+pub(crate) fn precise_moment(ns: u64) -> String {
+    format!("{:.6} s", ns as f64 / 1e9)
+}
+
 /// Formats the time between two moments, as in `1.000 s to 2.500 s`.
 pub(crate) fn period(begin: u64, end: u64) -> String {
     format!("{} to {}", moment(begin), moment(end))
@@ -151,7 +150,7 @@ pub(crate) fn from_url(text: &str) -> String {
     while let [first, after @ ..] = rest {
         let escaped = (*first == b'%').then(|| after.split_at_checked(2)).flatten();
         let byte = escaped.and_then(|(digits, behind)| {
-            let digits = std::str::from_utf8(digits).ok()?;
+            let digits = std::str::from_utf8(digits).ok().filter(|it| !it.starts_with('+'))?;
             Some((u8::from_str_radix(digits, 16).ok()?, behind))
         });
         let plain = if *first == b'+' { b' ' } else { *first };

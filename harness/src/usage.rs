@@ -1,19 +1,11 @@
 //! Errors of the user: wrong arguments or input. The program then exits with code 254.
 
-use std::fmt;
 use std::io;
 
 /// An error of the user. The message says what is wrong and what to do.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub struct UsageError(pub String);
-
-impl fmt::Display for UsageError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for UsageError {}
 
 /// Creates an error that blames the arguments or the input.
 pub fn usage_error(message: impl Into<String>) -> anyhow::Error {

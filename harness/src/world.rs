@@ -69,7 +69,7 @@ pub trait World {
 }
 
 /// An operation for a client, which sends it in the form that it understands.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Operation {
     /// The node to send it to.
     pub node: NodeId,

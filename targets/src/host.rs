@@ -310,15 +310,10 @@ impl Host {
         let peers = Arc::new(config.peers().collect());
         let checksum = Checksum::of(options.authorization.as_deref());
         tasks.spawn(peers::listen(sockets.peer, peers, checksum, database.frame, sender.clone()));
-        let access = http::Access(options.authorization.clone());
         let help = http::help(options.id, &database.apis, sockets.client_addr);
-        let router = http::router(database, help, access, sender, clock.clone());
-        let serve = http::serve(sockets.client, router);
-        tasks.spawn(async {
-            if let Err(error) = serve.await {
-                tracing::error!("stopped serving clients: {error}");
-            }
-        });
+        let router =
+            http::router(database, help, options.authorization.clone(), sender, clock.clone());
+        tasks.spawn(http::serve(sockets.client, router));
         let rng = options.seed.stream(&format!("node/{}", options.id));
         let id = (options.id, checksum);
         let node_loop = NodeLoop::new(id, node, journal, clock, rng, outboxes);

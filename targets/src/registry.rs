@@ -217,7 +217,35 @@ pub const TARGETS: &[Target] = &[
         ],
         workload_defaults: &[("log", "subscribe", "0"), ("log", "txn", "0")],
     }),
-    EVENTUAL,
+    Target::new::<Eventual, eventual::invariants::Invariants>(TargetInfo {
+        name: "eventual",
+        description: "an eventually consistent store like Dynamo and Cassandra",
+        workloads: &["set", "g-counter", "pn-counter", "session", "register"],
+        nodes: 5,
+        hunt_options: &[
+            ("anti-entropy-ms", &["", "", "300"]),
+            ("compact-every", &["", "50", "500"]),
+            ("suspect-after", &["", "", "3", "30"]),
+        ],
+        rare_options: &[
+            ("clock-skew-ms", &["2000"]),
+            ("grace-ms", &["20000"]),
+            ("read-quorum", &["1", "3"]),
+            ("replicas", &["2"]),
+            ("resolve", &["vector-clock"]),
+            ("sessions", &["2"]),
+            ("sloppy", &["off"]),
+            ("write-quorum", &["1", "3"]),
+            ("virtual-nodes", &["1"]),
+            ("gossip-ms", &["20", "1000"]),
+            ("handoff-ms", &["50"]),
+            ("sweep-ms", &["50"]),
+            ("patience-ms", &["10"]),
+            ("timeout-ms", &["200", "2000"]),
+        ],
+        // Compare-and-set needs consensus, which this store does not have.
+        workload_defaults: &[("register", "cas", "0")],
+    }),
     Target::new::<SagaOrders, SagaInvariants>(TargetInfo {
         name: "saga-orders",
         description: "order processing by five services; each order is a saga",
@@ -258,36 +286,6 @@ const SPANNER: Target =
         rare_options: &[],
         workload_defaults: &[],
     });
-
-const EVENTUAL: Target = Target::new::<Eventual, eventual::invariants::Invariants>(TargetInfo {
-    name: "eventual",
-    description: "an eventually consistent store like Dynamo and Cassandra",
-    workloads: &["set", "g-counter", "pn-counter", "session", "register"],
-    nodes: 5,
-    hunt_options: &[
-        ("anti-entropy-ms", &["", "", "300"]),
-        ("compact-every", &["", "50", "500"]),
-        ("suspect-after", &["", "", "3", "30"]),
-    ],
-    rare_options: &[
-        ("clock-skew-ms", &["2000"]),
-        ("grace-ms", &["20000"]),
-        ("read-quorum", &["1", "3"]),
-        ("replicas", &["2"]),
-        ("resolve", &["vector-clock"]),
-        ("sessions", &["2"]),
-        ("sloppy", &["off"]),
-        ("write-quorum", &["1", "3"]),
-        ("virtual-nodes", &["1"]),
-        ("gossip-ms", &["20", "1000"]),
-        ("handoff-ms", &["50"]),
-        ("sweep-ms", &["50"]),
-        ("patience-ms", &["10"]),
-        ("timeout-ms", &["200", "2000"]),
-    ],
-    // Compare-and-set needs consensus, which this store does not have.
-    workload_defaults: &[("register", "cas", "0")],
-});
 
 /// The service that [`crate::storm`] simulates. It stores nothing, so it is not among [`TARGETS`].
 pub const STORM: Target = Target::new::<ServiceNode, Discards>(TargetInfo {

@@ -43,7 +43,7 @@ pub(crate) fn workload(
         return Err(OptionError::Conflict("the weights `add` and `read` are both 0"));
     }
     let (keys, mut rng) = (options.number(&KEYS, 0, 1_000)?, seed.stream("main"));
-    let load = from_fn(move |_| {
+    let load = from_fn(move |_, _| {
         let number = rng.random_range(0..keys.max(1));
         let key = (keys > 0).then(|| format!("c{number}").into());
         if rng.random_range(0..add + read) >= add {

@@ -6,11 +6,11 @@
 //! table needs only two queries. [`quorate_checkers::invariants::feed`] defines the operations.
 
 use crate::completion::{error, failed, mismatch, ok, unanswered};
-use crate::finale::{FinalPhase, Progress, Task};
+use crate::finale::{FinalPhase, Progress, Task, repeated};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
+use crate::options::{OptionSpec, Options};
+use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::{Event, EventType, Events, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::api::events::{self, Append, Op, Response};
@@ -38,44 +38,34 @@ pub(crate) const FEED: &str = "f0";
 const READERS: usize = 3;
 
 /// The feed workload.
-#[derive(Clone, Debug)]
-pub struct Feed {
-    streams: usize,
-    has_versions: bool,
-    has_views: bool,
-    has_tokens: bool,
-    seed: Seed,
+#[derive(Debug)]
+struct Feed {
+    load: Load,
     nodes: Vec<NodeId>,
 }
 
-impl Feed {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Feed, OptionError> {
-        options.expect_only(OPTIONS)?;
-        Ok(Feed {
-            streams: options.number(&STREAMS, 1, 100_000)? as usize,
-            has_versions: options.switch(&VERSIONS)?,
-            has_views: options.switch(&VIEWS)?,
-            has_tokens: options.switch(&TOKENS)?,
-            seed,
-            nodes: nodes.to_vec(),
-        })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let load = Load {
+        streams: options.number(&STREAMS, 1, 100_000)? as usize,
+        has_versions: options.switch(&VERSIONS)?,
+        has_views: options.switch(&VIEWS)?,
+        has_tokens: options.switch(&TOKENS)?,
+        rng: seed.stream("feed"),
+        turn: RoundRobin::default(),
+        // So that nobody mistakes an event for its position.
+        appended: 1000,
+        newest: 0,
+        positions: [0; READERS],
+        versions: BTreeMap::new(),
+    };
+    Ok(Box::new(Feed { load, nodes: nodes.to_vec() }))
 }
 
 impl Workload for Feed {
     fn main(&mut self) -> Box<dyn Generator> {
-        Load {
-            feed: self.clone(),
-            rng: self.seed.stream("feed"),
-            turn: RoundRobin::default(),
-            // So that nobody mistakes an event for its position.
-            appended: 1000,
-            newest: 0,
-            positions: [0; READERS],
-            versions: BTreeMap::new(),
-        }
-        .boxed()
+        self.load.clone().boxed()
     }
 
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
@@ -84,12 +74,12 @@ impl Workload for Feed {
             .filter_map(|end| Some((field(end.value(), "event")?, field(end.value(), "position"))))
             .collect();
         let newest = missing.values().max().copied().flatten().unwrap_or(0);
-        let view = |node: &NodeId| Box::new(AwaitView { node: *node, newest }) as Box<dyn Task>;
+        let view = |node: &NodeId| await_view(*node, newest);
         let read = |node: &NodeId| {
             Box::new(ReadAll { node: *node, after: 0, missing: missing.clone() }) as Box<dyn Task>
         };
         // The views come first, so that the polls return all events that they include.
-        let views = self.nodes.iter().filter(|_| self.has_views).map(view).collect();
+        let views = self.nodes.iter().filter(|_| self.load.has_views).map(view).collect();
         FinalPhase::new(vec![views, self.nodes.iter().map(read).collect()])
     }
 
@@ -189,8 +179,12 @@ fn polled(result: &Value) -> impl Iterator<Item = (i64, i64)> {
 }
 
 /// The generator of the main phase, which never ends.
+#[derive(Clone, Debug)]
 struct Load {
-    feed: Feed,
+    streams: usize,
+    has_versions: bool,
+    has_views: bool,
+    has_tokens: bool,
     rng: ChaCha8Rng,
     turn: RoundRobin,
     /// The last event.
@@ -206,8 +200,8 @@ struct Load {
 impl Load {
     fn append(&mut self) -> Invocation {
         self.appended += 1;
-        let stream = Value::from(format!("s{}", self.rng.random_range(0..self.feed.streams)));
-        let is_conditional = self.feed.has_versions && self.rng.random_ratio(1, 2);
+        let stream = Value::from(format!("s{}", self.rng.random_range(0..self.streams)));
+        let is_conditional = self.has_versions && self.rng.random_ratio(1, 2);
         let version = self.versions.get(&stream).copied().unwrap_or(0);
         let fields = [("event", self.appended.into()), ("stream", stream)].into_iter();
         let expected = is_conditional.then(|| ("expected", version.into()));
@@ -224,8 +218,8 @@ impl Generator for Load {
             return Next::Op { thread, invocation };
         }
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
-        let invocation = if self.feed.has_views && self.rng.random_ratio(1, 4) {
-            let has_token = self.feed.has_tokens && self.rng.random_ratio(1, 4);
+        let invocation = if self.has_views && self.rng.random_ratio(1, 4) {
+            let has_token = self.has_tokens && self.rng.random_ratio(1, 4);
             Invocation::new("view").value(if has_token { self.newest } else { 0 })
         } else {
             self.append()
@@ -248,23 +242,13 @@ impl Generator for Load {
 }
 
 /// Reads the view on one node until it has reached the newest acknowledged position.
-struct AwaitView {
-    node: NodeId,
-    newest: i64,
-}
-
-impl Task for AwaitView {
-    fn next(&mut self, _: Process) -> Invocation {
-        Invocation::new("view").key(FEED).value(0).at(self.node)
-    }
-
-    fn update(&mut self, event: &Event) -> Progress {
-        match event.value.as_list() {
-            Some([position, _]) if position.as_int() < Some(self.newest) => Progress::Same,
-            Some(_) => Progress::Complete,
-            None => Progress::Failed,
-        }
-    }
+fn await_view(node: NodeId, newest: i64) -> Box<dyn Task> {
+    let view = Invocation::new("view").key(FEED).value(0).at(node);
+    repeated(view, move |event| match event.value.as_list() {
+        Some([position, _]) if position.as_int() < Some(newest) => Progress::Same,
+        Some(_) => Progress::Complete,
+        None => Progress::Failed,
+    })
 }
 
 /// Reads the feed on one node from its beginning to its end.

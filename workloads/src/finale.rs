@@ -55,16 +55,19 @@ pub trait Task: Send {
     }
 }
 
-/// Runs an operation until it succeeds.
-struct UntilOk(Invocation);
+/// The task that [`repeated`] returns.
+struct Repeated<F> {
+    operation: Invocation,
+    progress: F,
+}
 
-impl Task for UntilOk {
+impl<F: FnMut(&Event) -> Progress + Send> Task for Repeated<F> {
     fn next(&mut self, _: Process) -> Invocation {
-        self.0.clone()
+        self.operation.clone()
     }
 
     fn update(&mut self, event: &Event) -> Progress {
-        if event.kind == EventType::Ok { Progress::Complete } else { Progress::Failed }
+        (self.progress)(event)
     }
 }
 
@@ -273,9 +276,20 @@ impl Generator for FinalPhase {
     }
 }
 
+/// Returns a task that always runs the same operation. `progress` interprets each completion.
+pub(crate) fn repeated(
+    operation: Invocation,
+    progress: impl FnMut(&Event) -> Progress + Send + 'static,
+) -> Box<dyn Task> {
+    Box::new(Repeated { operation, progress })
+}
+
 /// Returns a task that runs an operation until it succeeds.
 pub(crate) fn until_ok(operation: Invocation) -> Box<dyn Task> {
-    Box::new(UntilOk(operation))
+    repeated(operation, |event| match event.kind {
+        EventType::Ok => Progress::Complete,
+        _ => Progress::Failed,
+    })
 }
 
 /// Returns a read of each key that the main phase used.

@@ -17,47 +17,33 @@ use quorate_targets::api::{self, Outcome};
 /// The label of a cas that found another value.
 pub const PRECONDITION_FAILED: &str = "precondition-failed";
 
-/// The kind of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    Read,
-    Write,
-    Cas,
-}
-
-fn kind(invocation: &Invocation) -> Kind {
-    match (&*invocation.f, invocation.value.as_list()) {
-        ("write", _) => Kind::Write,
-        ("cas", Some([_, _])) => Kind::Cas,
-        _ => Kind::Read,
+/// Converts an operation to one of the target.
+fn operation(invocation: &Invocation) -> Op {
+    let (key, value) = (invocation.key_name(), &invocation.value);
+    match (&*invocation.f, value.as_list()) {
+        ("write", _) => Op::Write { key, value: value.into() },
+        ("cas", Some([old, new])) => Op::Cas { key, old: old.into(), new: new.into() },
+        _ => Op::Read { key },
     }
 }
 
 /// Converts an operation to a request. Any operation that is neither a `write` nor a well-formed
 /// `cas` becomes a read.
 pub fn encode(invocation: &Invocation, session: Session) -> api::Request {
-    let key = invocation.key_name();
-    let value = &invocation.value;
-    let op = match (kind(invocation), value.as_list()) {
-        (Kind::Write, _) => Op::Write { key, value: value.into() },
-        (Kind::Cas, Some([old, new])) => Op::Cas { key, old: old.into(), new: new.into() },
-        _ => Op::Read { key },
-    };
-    api::Request::Kv(Request { op, session: Some(session) })
+    api::Request::Kv(Request { op: operation(invocation), session: Some(session) })
 }
 
 /// Converts the outcome of an operation to its completion.
 pub fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
-    let kind = kind(invocation);
     // Other workloads use this function for operations of their own, such as `acquire`.
     let uncertain = uncertain(invocation.f.as_str() == "read");
     let Outcome::Answered(api::Response::Kv(response)) = outcome else {
         return unanswered(invocation, uncertain, outcome);
     };
-    match (kind, response) {
-        (Kind::Read, Response::Value { value }) => ok(value),
-        (Kind::Write | Kind::Cas, Response::Done) => ok(invocation.value.clone()),
-        (Kind::Cas, Response::Mismatch { seen }) => {
+    match (operation(invocation), response) {
+        (Op::Read { .. }, Response::Value { value }) => ok(value),
+        (Op::Write { .. } | Op::Cas { .. }, Response::Done) => ok(invocation.value.clone()),
+        (Op::Cas { .. }, Response::Mismatch { seen }) => {
             precondition_failed(invocation, seen.map(Value::from))
         }
         (_, Response::Error { definite, reason }) => error(invocation, uncertain, definite, reason),

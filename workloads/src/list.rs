@@ -11,12 +11,12 @@
 
 use crate::completion::{error, ok, unanswered, uncertain};
 use crate::finale::FinalPhase;
-use crate::generator::source::RoundRobin;
-use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::options::{OptionError, OptionSpec, Options};
+use crate::generator::source::from_fn;
+use crate::generator::{Combine, Generator, Invocation};
+use crate::options::{OptionSpec, Options};
 use crate::txn::keys::{KEY_COUNT, KeyOptions, Keys};
-use crate::workload::{Completion, Workload};
-use quorate_checkers::history::{Event, Events};
+use crate::workload::{Completion, Constructed, Workload};
+use quorate_checkers::history::Events;
 use quorate_checkers::value::Value;
 use quorate_targets::api::log::{self, Response};
 use quorate_targets::api::{self, Outcome, Request, kv::Session};
@@ -24,32 +24,39 @@ use quorate_targets::chunks::POLL_MIN;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
 
 /// The options of this workload.
 pub const OPTIONS: &[OptionSpec] = &[KEY_COUNT];
 
 /// The list workload.
 #[derive(Debug)]
-pub struct List {
+struct List {
     keys: KeyOptions,
     seed: Seed,
     nodes: Vec<NodeId>,
 }
 
-impl List {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<List, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let keys = KeyOptions::from_options(options)?.with_writes(POLL_MIN as i64);
-        Ok(List { keys, seed, nodes: nodes.to_vec() })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let keys = KeyOptions::from_options(options)?.with_writes(POLL_MIN as i64);
+    Ok(Box::new(List { keys, seed, nodes: nodes.to_vec() }))
 }
 
 impl Workload for List {
     fn main(&mut self) -> Box<dyn Generator> {
-        let (keys, rng) = (Keys::new(self.keys), self.seed.stream("main"));
-        Load { keys, rng, turn: RoundRobin::default(), readers: self.nodes.len() }.boxed()
+        let (mut keys, mut rng) = (Keys::new(self.keys), self.seed.stream("main"));
+        // The number of threads that only read: the first ones, but at most half of all.
+        let readers = self.nodes.len();
+        let load = from_fn(move |context, thread| {
+            let place = keys.draw(&mut rng);
+            if thread < readers.min(context.threads.len() / 2) || rng.random_ratio(1, 3) {
+                return Some(Invocation::new("read").key(format!("f{}", keys.at(place))));
+            }
+            let (key, value) = keys.write(place);
+            Some(Invocation::new("append").key(format!("f{key}")).value(value))
+        });
+        load.boxed()
     }
 
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
@@ -79,30 +86,4 @@ impl Workload for List {
             other => unanswered(invocation, uncertain(is_read), other),
         }
     }
-}
-
-/// The generator of the main phase, which never ends.
-struct Load {
-    keys: Keys,
-    rng: ChaCha8Rng,
-    turn: RoundRobin,
-    /// The number of threads that only read: the first ones, but at most half of all.
-    readers: usize,
-}
-
-impl Generator for Load {
-    fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
-        let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
-        let place = self.keys.draw(&mut self.rng);
-        let is_reader = thread < self.readers.min(context.threads.len() / 2);
-        let read = Invocation::new("read").key(format!("f{}", self.keys.at(place)));
-        if is_reader || self.rng.random_ratio(1, 3) {
-            return Next::Op { thread, invocation: read };
-        }
-        let (key, value) = self.keys.write(place);
-        let invocation = Invocation::new("append").key(format!("f{key}")).value(Value::Int(value));
-        Next::Op { thread, invocation }
-    }
-
-    fn update(&mut self, _: &Context<'_>, _: usize, _: &Event) {}
 }

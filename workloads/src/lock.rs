@@ -13,8 +13,8 @@ use crate::finale::FinalPhase;
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::kv;
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
+use crate::options::{OptionSpec, Options};
+use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::{Event, EventType, Events};
 use quorate_targets::api::{self, Outcome, Request, kv::Session, lock};
 use quorate_targets::node::NodeId;
@@ -31,23 +31,21 @@ pub const OPTIONS: &[OptionSpec] = &[LOCKS, LEASE, WRITES];
 
 /// The lock workload.
 #[derive(Debug)]
-pub struct Lock {
+struct Lock {
     load: Load,
     lease_ms: u64,
     nodes: Vec<NodeId>,
 }
 
-impl Lock {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Lock, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let locks = options.number(&LOCKS, 1, 10_000)?;
-        let lease_ms = 1000 * options.number(&LEASE, 1, 86_400)?;
-        let writes = options.number(&WRITES, 1, 10_000)?;
-        let (rng, turn) = (seed.stream("lock"), RoundRobin::default());
-        let load = Load { locks, writes, rng, turn, holds: 0, next: Vec::new() };
-        Ok(Lock { load, lease_ms, nodes: nodes.to_vec() })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let locks = options.number(&LOCKS, 1, 10_000)?;
+    let lease_ms = 1000 * options.number(&LEASE, 1, 86_400)?;
+    let writes = options.number(&WRITES, 1, 10_000)?;
+    let (rng, turn) = (seed.stream("lock"), RoundRobin::default());
+    let load = Load { locks, writes, rng, turn, holds: 0, next: Vec::new() };
+    Ok(Box::new(Lock { load, lease_ms, nodes: nodes.to_vec() }))
 }
 
 impl Workload for Lock {

@@ -64,7 +64,7 @@ fn grow(f: &str, rng: &mut ChaCha8Rng, next: &mut i64) -> Invocation {
 impl Workload for SingleObject {
     fn main(&mut self) -> Box<dyn Generator> {
         let (draw, mut rng, mut next) = (self.draw, self.seed.stream("main"), 0);
-        from_fn(move |_| Some(draw(&mut rng, &mut next))).boxed()
+        from_fn(move |_, _| Some(draw(&mut rng, &mut next))).boxed()
     }
 
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {

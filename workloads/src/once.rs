@@ -11,12 +11,12 @@
 //! | `effects` | the same | | how often the request has taken effect |
 
 use crate::feed::{self, FEED};
-use crate::finale::{FinalPhase, Progress, Task};
+use crate::finale::{FinalPhase, Progress, Task, repeated};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::options::{OptionError, Options};
-use crate::workload::{Completion, Workload};
-use quorate_checkers::history::{Event, EventType, EventView, Events, Process};
+use crate::options::Options;
+use crate::workload::{Completion, Constructed, Workload};
+use quorate_checkers::history::{Event, EventType, EventView, Events};
 use quorate_checkers::value::Value;
 use quorate_targets::api::events::{self, Append, Op};
 use quorate_targets::api::{Outcome, Request, kv::Session};
@@ -31,17 +31,15 @@ const ATTEMPTS_MAX: u8 = 4;
 
 /// The once workload.
 #[derive(Debug)]
-pub struct Once {
+struct Once {
     seed: Seed,
     nodes: Vec<NodeId>,
 }
 
-impl Once {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Once, OptionError> {
-        options.expect_only(&[])?;
-        Ok(Once { seed, nodes: nodes.to_vec() })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(&[])?;
+    Ok(Box::new(Once { seed, nodes: nodes.to_vec() }))
 }
 
 impl Workload for Once {
@@ -54,10 +52,8 @@ impl Workload for Once {
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
         let succeeded = main.iter().filter(|event| event.kind() == EventType::Ok);
         let acknowledged: BTreeSet<&Value> = succeeded.filter_map(EventView::key).collect();
-        let count = |(key, node): (&Value, &NodeId)| {
-            let read = Invocation::new("effects").key(key.clone()).at(*node);
-            Box::new(Count { read, is_acknowledged: acknowledged.contains(key) }) as Box<dyn Task>
-        };
+        let count =
+            |(key, node): (&Value, &NodeId)| count_effects(key, *node, acknowledged.contains(key));
         let keys = main.keys().into_iter().zip(self.nodes.iter().cycle());
         FinalPhase::new(vec![keys.map(count).collect()])
     }
@@ -132,21 +128,11 @@ impl Generator for Load {
 }
 
 /// Counts the effects of a request, and waits for one if the request was acknowledged.
-struct Count {
-    read: Invocation,
-    is_acknowledged: bool,
-}
-
-impl Task for Count {
-    fn next(&mut self, _: Process) -> Invocation {
-        self.read.clone()
-    }
-
-    fn update(&mut self, event: &Event) -> Progress {
-        match (event.kind, event.value.as_int()) {
-            (EventType::Ok, Some(0)) if self.is_acknowledged => Progress::Same,
-            (EventType::Ok, _) => Progress::Complete,
-            _ => Progress::Failed,
-        }
-    }
+fn count_effects(key: &Value, node: NodeId, is_acknowledged: bool) -> Box<dyn Task> {
+    let read = Invocation::new("effects").key(key.clone()).at(node);
+    repeated(read, move |event| match (event.kind, event.value.as_int()) {
+        (EventType::Ok, Some(0)) if is_acknowledged => Progress::Same,
+        (EventType::Ok, _) => Progress::Complete,
+        _ => Progress::Failed,
+    })
 }

@@ -13,15 +13,16 @@ mod shop;
 
 pub use calls::{decode, encode};
 
-use crate::finale::{FinalPhase, Progress, Task, until_ok};
+use crate::finale::{FinalPhase, Progress, Task, repeated, until_ok};
 use crate::generator::{Combine, Generator, Invocation};
 use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
+use crate::workload::{Completion, Constructed, Workload};
 use assignment::ClientAssignment;
-use quorate_checkers::history::{Event, EventType, Events, Process};
+use quorate_checkers::history::{EventType, Events};
 use quorate_checkers::recovery::still_open;
 use quorate_checkers::value::Value;
 use quorate_targets::api::{Outcome, Request, kv::Session};
+use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use shop::{Names, Shop, Weights};
 
@@ -44,52 +45,40 @@ pub const OPTIONS: &[OptionSpec] =
 
 /// The orders workload.
 #[derive(Debug)]
-pub struct Orders(Shop);
+struct Orders(Shop);
 
-impl Orders {
-    /// Creates the workload.
-    pub fn new(options: &Options, seed: Seed) -> Result<Orders, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let weight = |spec| options.weight(spec);
-        let weights =
-            Weights { place: weight(&PLACE)?, cancel: weight(&CANCEL)?, read: weight(&READ)? };
-        if weights.place == 0 {
-            let nothing = "the weight `place` is 0: there would be no orders to read or cancel";
-            return Err(OptionError::Conflict(nothing));
-        }
-        let names = |prefix, at_once, orders| {
-            let at_once = options.number(at_once, 1, 10_000)?;
-            options.number(orders, 1, u64::MAX).map(|orders| Names::new(prefix, at_once, orders))
-        };
-        let customers = names('c', &CUSTOMERS, &ORDERS_PER_CUSTOMER)?;
-        let items = names('i', &ITEMS, &ORDERS_PER_ITEM)?;
-        Ok(Orders(Shop::new(weights, customers, items, seed.stream("main"))))
+/// Creates the workload.
+pub(crate) fn workload(options: &Options, seed: Seed, _: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let weight = |spec| options.weight(spec);
+    let weights =
+        Weights { place: weight(&PLACE)?, cancel: weight(&CANCEL)?, read: weight(&READ)? };
+    if weights.place == 0 {
+        let nothing = "the weight `place` is 0: there would be no orders to read or cancel";
+        return Err(OptionError::Conflict(nothing));
     }
+    let names = |prefix, at_once, orders| {
+        let at_once = options.number(at_once, 1, 10_000)?;
+        options.number(orders, 1, u64::MAX).map(|orders| Names::new(prefix, at_once, orders))
+    };
+    let customers = names('c', &CUSTOMERS, &ORDERS_PER_CUSTOMER)?;
+    let items = names('i', &ITEMS, &ORDERS_PER_ITEM)?;
+    Ok(Box::new(Orders(Shop::new(weights, customers, items, seed.stream("main")))))
 }
 
 /// Waits until no order is in progress. The answer that some are is news if there are fewer than
 /// before. If the number stays the same, they are stuck.
-struct Drain {
-    request: Invocation,
-    open: Option<Value>,
-}
-
-impl Task for Drain {
-    fn next(&mut self, _: Process) -> Invocation {
-        self.request.clone()
-    }
-
-    fn update(&mut self, event: &Event) -> Progress {
-        match still_open(&event.f, event.error.as_ref()) {
-            _ if event.kind == EventType::Ok => Progress::Complete,
-            None => Progress::Failed,
-            open if open == self.open.as_ref() => Progress::Same,
-            open => {
-                self.open = open.cloned();
-                Progress::New
-            }
+fn drain(request: Invocation) -> Box<dyn Task> {
+    let mut before: Option<Value> = None;
+    repeated(request, move |event| match still_open(&event.f, event.error.as_ref()) {
+        _ if event.kind == EventType::Ok => Progress::Complete,
+        None => Progress::Failed,
+        open if open == before.as_ref() => Progress::Same,
+        open => {
+            before = open.cloned();
+            Progress::New
         }
-    }
+    })
 }
 
 impl Workload for Orders {
@@ -104,12 +93,9 @@ impl Workload for Orders {
         let stage = |f: &str, services: &[&'static str]| {
             services.iter().map(|service| until_ok(request(f, service))).collect()
         };
-        let drain = ["orders", "replica"].map(|service| {
-            Box::new(Drain { request: request("drain", service), open: None }) as Box<dyn Task>
-        });
-        let drain = drain.into();
+        let drains = ["orders", "replica"].map(|service| drain(request("drain", service)));
         let (book, audit) = (["orders"], ["payments", "inventory", "shipping"]);
-        FinalPhase::new(vec![drain, stage("book", &book), stage("audit", &audit)])
+        FinalPhase::new(vec![drains.into(), stage("book", &book), stage("audit", &audit)])
     }
 
     fn encode(&self, invocation: &Invocation, _: Session) -> Request {

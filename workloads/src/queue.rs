@@ -19,8 +19,8 @@ use crate::completion::{error, failed, mismatch, ok, unanswered};
 use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Generator, Invocation};
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
+use crate::options::{OptionSpec, Options};
+use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::{Event, EventType, Events, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::api::queue::{self, Response};
@@ -49,7 +49,7 @@ const REDRIVE_ONE_IN: u32 = 8;
 
 /// The queue workload.
 #[derive(Debug)]
-pub struct Queue {
+struct Queue {
     queues: u64,
     dead_letters: bool,
     /// The relative frequencies of enqueues and dequeues.
@@ -58,22 +58,20 @@ pub struct Queue {
     nodes: Vec<NodeId>,
 }
 
-impl Queue {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Queue, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let dead_letters = options.number(&DEAD_LETTERS, 0, 1)? == 1;
-        let queues = options.number(&QUEUES, 1, 1000)?;
-        let weights = [options.number(&ENQUEUE, 1, 1_000_000)? as u32, options.weight(&DEQUEUE)?];
-        Ok(Queue { queues, dead_letters, weights, seed, nodes: nodes.to_vec() })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let dead_letters = options.number(&DEAD_LETTERS, 0, 1)? == 1;
+    let queues = options.number(&QUEUES, 1, 1000)?;
+    let weights = [options.number(&ENQUEUE, 1, 1_000_000)? as u32, options.weight(&DEQUEUE)?];
+    Ok(Box::new(Queue { queues, dead_letters, weights, seed, nodes: nodes.to_vec() }))
 }
 
 impl Workload for Queue {
     fn main(&mut self) -> Box<dyn Generator> {
         let (queues, mut rng, mut sent) = (self.queues, self.seed.stream("queue"), 0);
         let [enqueue, dequeue] = self.weights;
-        from_fn(move |_| {
+        from_fn(move |_, _| {
             let key = format!("q{}", rng.random_range(0..queues));
             Some(if rng.random_ratio(enqueue, enqueue + dequeue) {
                 sent += 1;

@@ -21,7 +21,7 @@ use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::kv;
 use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::Workload;
+use crate::workload::{Constructed, Workload};
 use quorate_checkers::history::{Event, Events};
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
@@ -64,7 +64,7 @@ const NEWEST_OF_TEN: u32 = 8;
 
 /// The register workload.
 #[derive(Debug)]
-pub struct Register {
+struct Register {
     bounds: KeyBounds,
     roles: Roles,
     seed: Seed,
@@ -80,25 +80,24 @@ struct Roles {
     weights: [u32; 3],
 }
 
-impl Register {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Register, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let bounds = KeyBounds {
-            keys_at_once: options.number(&KEYS, 1, 10_000)? as usize,
-            operations_per_key: options.number(&OPS_PER_KEY, 0, u64::MAX)?,
-            crashes_per_key: options.number(&CRASHES_PER_KEY, 0, u64::MAX)?,
-        };
-        let readers = match options.text(&READERS) {
-            "n" => nodes.len(),
-            _ => options.number(&READERS, 0, 100_000)? as usize,
-        };
-        let weights = [options.weight(&READ)?, options.weight(&WRITE)?, options.weight(&CAS)?];
-        if weights == [0; 3] {
-            return Err(OptionError::Conflict("the weights `read`, `write` and `cas` are all 0"));
-        }
-        Ok(Register { bounds, roles: Roles { readers, weights }, seed, nodes: nodes.to_vec() })
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let bounds = KeyBounds {
+        keys_at_once: options.number(&KEYS, 1, 10_000)? as usize,
+        operations_per_key: options.number(&OPS_PER_KEY, 0, u64::MAX)?,
+        crashes_per_key: options.number(&CRASHES_PER_KEY, 0, u64::MAX)?,
+    };
+    let readers = match options.text(&READERS) {
+        "n" => nodes.len(),
+        _ => options.number(&READERS, 0, 100_000)? as usize,
+    };
+    let weights = [options.weight(&READ)?, options.weight(&WRITE)?, options.weight(&CAS)?];
+    if weights == [0; 3] {
+        return Err(OptionError::Conflict("the weights `read`, `write` and `cas` are all 0"));
     }
+    let roles = Roles { readers, weights };
+    Ok(Box::new(Register { bounds, roles, seed, nodes: nodes.to_vec() }))
 }
 
 impl Workload for Register {

@@ -1,22 +1,13 @@
 //! The table of all workloads. To add a workload, add its entry here.
 
 use crate::counter::{self, Steps};
-use crate::feed::{self, Feed};
-use crate::list::{self, List};
-use crate::lock::{self, Lock};
 use crate::log::{self, Log};
 use crate::maelstrom::{self, WithoutFinalPhase};
-use crate::once::Once;
 use crate::options::{OptionSpec, Options};
-use crate::orders::{self, Orders};
-use crate::queue::{self, Queue};
-use crate::register::{self, Register};
-use crate::txn::bank::{self, Bank};
 use crate::txn::random::{self, Style};
-use crate::txn::{causal_reverse, closed_predicate, g2, long_fork, monotonic, write_skew};
-use crate::watch::{self, Watch};
+use crate::txn::{bank, causal_reverse, closed_predicate, g2, long_fork, monotonic, write_skew};
 use crate::workload::{Check, Constructed};
-use crate::{session, set, storm};
+use crate::{feed, list, lock, once, orders, queue, register, session, set, storm, watch};
 use quorate_checkers::checker;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::Model;
@@ -53,7 +44,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "reads, writes and compare-and-set on several registers",
         options: register::OPTIONS,
         checks: &[Check::Linearizable(ModelKind::Register), STATS],
-        construct: |options, seed, nodes| Ok(Box::new(Register::new(options, seed, nodes)?)),
+        construct: register::workload,
     },
     Entry {
         name: "append",
@@ -88,7 +79,7 @@ pub const WORKLOADS: &[Entry] = &[
             Check::At(&[Model::ConsistentView, Model::RepeatableRead], &checker::BANK),
             STATS,
         ],
-        construct: |options, seed, nodes| Ok(Box::new(Bank::new(options, seed, nodes)?)),
+        construct: bank::workload,
     },
     Entry {
         name: "long-fork",
@@ -149,19 +140,38 @@ pub const WORKLOADS: &[Entry] = &[
         about: "customers place, cancel and read orders for a few items",
         options: orders::OPTIONS,
         checks: &[Check::By(&checker::ORDERS), STATS],
-        construct: |options, seed, _| Ok(Box::new(Orders::new(options, seed)?)),
+        construct: orders::workload,
     },
-    SET,
+    Entry {
+        name: "set",
+        api: "kv",
+        about: "adds to sets (with type=or-set also removes), which must reach every node",
+        options: set::OPTIONS,
+        checks: &[Check::By(&checker::SET), CONVERGENCE, STATS],
+        construct: set::workload,
+    },
     G_COUNTER,
-    PN_COUNTER,
-    SESSION,
+    Entry {
+        name: "pn-counter",
+        about: "like g-counter, with decrements",
+        construct: |options, seed, nodes| counter::workload(Steps::UpAndDown, options, seed, nodes),
+        ..G_COUNTER
+    },
+    Entry {
+        name: "session",
+        api: "kv",
+        about: "reads and writes of registers, with session tokens",
+        options: session::OPTIONS,
+        checks: &[Check::By(&checker::SESSION), CONVERGENCE, STATS],
+        construct: session::workload,
+    },
     Entry {
         name: "queue",
         api: "queue",
         about: "messages sent to queues, which must all be delivered at least once",
         options: queue::OPTIONS,
         checks: &[Check::By(&checker::TOTAL_QUEUE), STATS],
-        construct: |options, seed, nodes| Ok(Box::new(Queue::new(options, seed, nodes)?)),
+        construct: queue::workload,
     },
     Entry {
         name: "log",
@@ -177,7 +187,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "appends to short files and reads of them, which must be linearizable",
         options: list::OPTIONS,
         checks: &[Check::Linearizable(ModelKind::AppendList), STATS],
-        construct: |options, seed, nodes| Ok(Box::new(List::new(options, seed, nodes)?)),
+        construct: list::workload,
     },
     Entry {
         name: "feed",
@@ -185,7 +195,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "events in an outbox or an event store, which readers must not skip",
         options: feed::OPTIONS,
         checks: &[Check::By(&checker::FEED), STATS],
-        construct: |options, seed, nodes| Ok(Box::new(Feed::new(options, seed, nodes)?)),
+        construct: feed::workload,
     },
     Entry {
         name: "once",
@@ -193,7 +203,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "repeated requests with an idempotency key, which must take effect exactly once",
         options: &[],
         checks: &[Check::By(&checker::EXACTLY_ONCE), STATS],
-        construct: |options, seed, nodes| Ok(Box::new(Once::new(options, seed, nodes)?)),
+        construct: once::workload,
     },
     Entry {
         name: "lock",
@@ -201,7 +211,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "writes under a lock with a lease, which only one client may hold at a time",
         options: lock::OPTIONS,
         checks: &[Check::By(&checker::LOCK), STATS],
-        construct: |options, seed, nodes| Ok(Box::new(Lock::new(options, seed, nodes)?)),
+        construct: lock::workload,
     },
     Entry {
         name: "watch",
@@ -209,7 +219,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "watchers must see every change once, in order, and without gaps",
         options: watch::OPTIONS,
         checks: &[Check::By(&checker::WATCH), STATS],
-        construct: |options, seed, nodes| Ok(Box::new(Watch::new(options, seed, nodes)?)),
+        construct: watch::workload,
     },
     Entry {
         name: "storm",
@@ -220,13 +230,48 @@ pub const WORKLOADS: &[Entry] = &[
         construct: storm::workload,
     },
     ECHO,
-    UNIQUE_IDS,
+    Entry {
+        name: "unique-ids",
+        about: "nodes generate unique identifiers",
+        checks: &[Check::By(&checker::UNIQUE_IDS), STATS],
+        construct: |options, seed, _| maelstrom::workload(maelstrom::GENERATE, options, seed, &[]),
+        ..ECHO
+    },
     BROADCAST,
-    G_SET,
-    LIN_KV,
+    Entry {
+        name: "g-set",
+        about: "adds to one set, which must reach every node",
+        construct: |options, seed, nodes| maelstrom::workload(maelstrom::ADD, options, seed, nodes),
+        ..BROADCAST
+    },
+    Entry {
+        name: "lin-kv",
+        about: "reads, writes and compare-and-set on several registers",
+        options: register::OPTIONS,
+        checks: &[Check::Linearizable(ModelKind::Register), STATS],
+        construct: |options, seed, nodes| {
+            Ok(Box::new(WithoutFinalPhase(register::workload(options, seed, nodes)?)))
+        },
+        ..ECHO
+    },
     TXN_LIST_APPEND,
-    TXN_RW_REGISTER,
-    KAFKA,
+    Entry {
+        name: "txn-rw-register",
+        about: "transactions that read and write registers",
+        checks: &[Check::Transactions(Transactions::Register), STATS],
+        construct: |options, seed, nodes| {
+            Ok(Box::new(WithoutFinalPhase(random::workload(Style::Wr, options, seed, nodes)?)))
+        },
+        ..TXN_LIST_APPEND
+    },
+    Entry {
+        name: "kafka",
+        about: "messages appended to logs, which consumers must read in order and without gaps",
+        options: log::MAELSTROM_OPTIONS,
+        checks: &[Check::By(&checker::LOG)],
+        construct: |options, seed, nodes| Ok(Box::new(Log::maelstrom(options, seed, nodes)?)),
+        ..ECHO
+    },
 ];
 
 /// The API of nodes that speak Maelstrom's protocol. They share the workloads `g-counter` and
@@ -242,39 +287,12 @@ const ECHO: Entry = Entry {
     construct: |options, seed, _| maelstrom::workload(maelstrom::ECHO, options, seed, &[]),
 };
 
-const UNIQUE_IDS: Entry = Entry {
-    name: "unique-ids",
-    about: "nodes generate unique identifiers",
-    checks: &[Check::By(&checker::UNIQUE_IDS), STATS],
-    construct: |options, seed, _| maelstrom::workload(maelstrom::GENERATE, options, seed, &[]),
-    ..ECHO
-};
-
 const BROADCAST: Entry = Entry {
     name: "broadcast",
     about: "nodes forward messages, which must reach every node",
     checks: &[Check::By(&checker::SET), CONVERGENCE, STATS],
     construct: |options, seed, nodes| {
         maelstrom::workload(maelstrom::BROADCAST, options, seed, nodes)
-    },
-    ..ECHO
-};
-
-const G_SET: Entry = Entry {
-    name: "g-set",
-    about: "adds to one set, which must reach every node",
-    construct: |options, seed, nodes| maelstrom::workload(maelstrom::ADD, options, seed, nodes),
-    ..BROADCAST
-};
-
-const LIN_KV: Entry = Entry {
-    name: "lin-kv",
-    about: "reads, writes and compare-and-set on several registers",
-    options: register::OPTIONS,
-    checks: &[Check::Linearizable(ModelKind::Register), STATS],
-    construct: |options, seed, nodes| {
-        let register = Register::new(options, seed, nodes)?;
-        Ok(Box::new(WithoutFinalPhase(Box::new(register))))
     },
     ..ECHO
 };
@@ -290,29 +308,10 @@ const TXN_LIST_APPEND: Entry = Entry {
     ..ECHO
 };
 
-const TXN_RW_REGISTER: Entry = Entry {
-    name: "txn-rw-register",
-    about: "transactions that read and write registers",
-    checks: &[Check::Transactions(Transactions::Register), STATS],
-    construct: |options, seed, nodes| {
-        Ok(Box::new(WithoutFinalPhase(random::workload(Style::Wr, options, seed, nodes)?)))
-    },
-    ..TXN_LIST_APPEND
-};
-
 /// Checks that operations of each kind succeed.
 const STATS: Check = Check::By(&checker::STATS);
 /// Checks that all replicas converge.
 const CONVERGENCE: Check = Check::By(&checker::CONVERGENCE);
-
-const SET: Entry = Entry {
-    name: "set",
-    api: "kv",
-    about: "adds to sets (with type=or-set also removes), which must reach every node",
-    options: set::OPTIONS,
-    checks: &[Check::By(&checker::SET), CONVERGENCE, STATS],
-    construct: set::workload,
-};
 
 const G_COUNTER: Entry = Entry {
     name: "g-counter",
@@ -321,31 +320,6 @@ const G_COUNTER: Entry = Entry {
     options: counter::OPTIONS,
     checks: &[Check::By(&checker::COUNTER), CONVERGENCE, STATS],
     construct: |options, seed, nodes| counter::workload(Steps::Up, options, seed, nodes),
-};
-
-const PN_COUNTER: Entry = Entry {
-    name: "pn-counter",
-    about: "like g-counter, with decrements",
-    construct: |options, seed, nodes| counter::workload(Steps::UpAndDown, options, seed, nodes),
-    ..G_COUNTER
-};
-
-const SESSION: Entry = Entry {
-    name: "session",
-    api: "kv",
-    about: "reads and writes of registers, with session tokens",
-    options: session::OPTIONS,
-    checks: &[Check::By(&checker::SESSION), CONVERGENCE, STATS],
-    construct: session::workload,
-};
-
-const KAFKA: Entry = Entry {
-    name: "kafka",
-    about: "messages appended to logs, which consumers must read in order and without gaps",
-    options: log::MAELSTROM_OPTIONS,
-    checks: &[Check::By(&checker::LOG)],
-    construct: |options, seed, nodes| Ok(Box::new(Log::maelstrom(options, seed, nodes)?)),
-    ..ECHO
 };
 
 /// Finds the workload called `name`.

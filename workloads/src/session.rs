@@ -7,16 +7,14 @@
 //! begins without a token. With `tokens=off` no tokens are sent, and the store guarantees
 //! nothing.
 
-use crate::generator::source::RoundRobin;
-use crate::generator::{Context, Generator, Invocation, Next};
+use crate::generator::Invocation;
+use crate::generator::source::from_fn;
 use crate::options::{OptionSpec, Options};
 use crate::store::{Object, Store};
 use crate::workload::Constructed;
-use quorate_checkers::history::Event;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
 
 const TOKENS: OptionSpec = OptionSpec::new("tokens", "on", "whether clients send session tokens");
 const KEYS_MAX: OptionSpec =
@@ -32,49 +30,22 @@ pub const OPTIONS: &[OptionSpec] = &[TOKENS, KEYS_MAX, OWN, WRITE];
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
     options.expect_only(OPTIONS)?;
     let has_tokens = options.switch(&TOKENS)?;
-    let load = Load {
-        // Limited because a token contains every key that was seen.
-        keys_max: options.number(&KEYS_MAX, 1, 200)?,
-        own: options.number(&OWN, 0, 100)? as u32,
-        write: options.number(&WRITE, 0, 100)? as u32,
-        rng: seed.stream("main"),
-        turn: RoundRobin::default(),
-        written: 0,
-    };
-    Ok(Box::new(Store::new(Object::Register, load, nodes).with_tokens(has_tokens)))
-}
-
-/// The generator of the main phase, which never ends.
-#[derive(Clone, Debug)]
-struct Load {
-    keys_max: u64,
-    own: u32,
-    write: u32,
-    rng: ChaCha8Rng,
-    turn: RoundRobin,
-    /// The last written value. Each is unique.
-    written: i64,
-}
-
-impl Load {
-    fn draw(&mut self, thread: usize, threads: usize) -> Invocation {
-        let keys = (threads as u64).clamp(1, self.keys_max);
-        let own = self.rng.random_range(0..100) < self.own;
-        let number = if own { thread as u64 % keys } else { self.rng.random_range(0..keys) };
+    // Limited because a token contains every key that was seen.
+    let keys_max = options.number(&KEYS_MAX, 1, 200)?;
+    let own = options.number(&OWN, 0, 100)? as u32;
+    let write = options.number(&WRITE, 0, 100)? as u32;
+    // Each written value is unique.
+    let (mut rng, mut written) = (seed.stream("main"), 0_i64);
+    let load = from_fn(move |context, thread| {
+        let keys = (context.threads.len() as u64).clamp(1, keys_max);
+        let is_own = rng.random_range(0..100) < own;
+        let number = if is_own { thread as u64 % keys } else { rng.random_range(0..keys) };
         let key = format!("x{number}");
-        if self.rng.random_range(0..100) >= self.write {
-            return Invocation::new("read").key(&*key);
+        if rng.random_range(0..100) >= write {
+            return Some(Invocation::new("read").key(key));
         }
-        self.written += 1;
-        Invocation::new("write").key(&*key).value(self.written)
-    }
-}
-
-impl Generator for Load {
-    fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
-        let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
-        Next::Op { thread, invocation: self.draw(thread, context.threads.len()) }
-    }
-
-    fn update(&mut self, _: &Context<'_>, _: usize, _: &Event) {}
+        written += 1;
+        Some(Invocation::new("write").key(key).value(written))
+    });
+    Ok(Box::new(Store::new(Object::Register, load, nodes).with_tokens(has_tokens)))
 }

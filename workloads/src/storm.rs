@@ -38,7 +38,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
 impl Workload for Storm {
     fn main(&mut self) -> Box<dyn Generator> {
         let (keys, nodes, mut rng) = (self.keys, self.nodes.clone(), self.seed.stream("storm"));
-        let reads = from_fn(move |_| {
+        let reads = from_fn(move |_, _| {
             let node = nodes.get(rng.random_range(0..nodes.len().max(1))).copied();
             Some(Invocation { node, ..Invocation::new("read").key(rng.random_range(0..keys)) })
         });

@@ -11,8 +11,8 @@ use crate::completion::{ok, unanswered, uncertain};
 use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
+use crate::options::{OptionSpec, Options};
+use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::{Event, EventType, Events, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::api::{self, Outcome, Request, kv::Session, watch};
@@ -52,24 +52,22 @@ const FAR: i64 = 20;
 
 /// The watch workload.
 #[derive(Debug)]
-pub struct Watch {
+struct Watch {
     load: Load,
     nodes: Vec<NodeId>,
 }
 
-impl Watch {
-    /// Creates the workload for these nodes.
-    pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Watch, OptionError> {
-        options.expect_only(OPTIONS)?;
-        let watchers = match options.text(&WATCHERS) {
-            "n" => nodes.len(),
-            _ => options.number(&WATCHERS, 1, 100_000)? as usize,
-        };
-        let progress = options.choice(&PROGRESS, [("true", true), ("false", false)])?;
-        let (rng, turn, watches) = (seed.stream("watch"), RoundRobin::default(), Vec::new());
-        let load = Load { watchers, progress, rng, turn, written: 0, newest: 0, watches };
-        Ok(Watch { load, nodes: nodes.to_vec() })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    let watchers = match options.text(&WATCHERS) {
+        "n" => nodes.len(),
+        _ => options.number(&WATCHERS, 1, 100_000)? as usize,
+    };
+    let progress = options.choice(&PROGRESS, [("true", true), ("false", false)])?;
+    let (rng, turn, watches) = (seed.stream("watch"), RoundRobin::default(), Vec::new());
+    let load = Load { watchers, progress, rng, turn, written: 0, newest: 0, watches };
+    Ok(Box::new(Watch { load, nodes: nodes.to_vec() }))
 }
 
 impl Workload for Watch {

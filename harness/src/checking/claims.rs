@@ -14,8 +14,8 @@
 
 use super::Request;
 use super::model_options::levels;
-use crate::plan::Plan;
 use crate::plan::nemesis::FaultKind;
+use crate::plan::{Plan, SubjectKind};
 use crate::usage::usage_error_from;
 use anyhow::Result;
 use quorate_checkers::checker::{Claims, ExpectedEvents, TIMESTAMPS};
@@ -51,19 +51,19 @@ pub(super) fn promised(plan: &Plan, entry: &Entry) -> Result<Claims> {
 /// Returns what the target of a plan promises for a workload. Only Maelstrom's command line can
 /// name several promises. A target file that lacks the workload promises the same as in its run.
 pub(super) fn promises<'a>(plan: &'a Plan, entry: &Entry) -> Vec<&'a str> {
-    if let Some(target) = &plan.external {
-        let other = target.promises.get(entry.name).filter(|_| entry.name != plan.workload);
-        return vec![other.unwrap_or(&target.promise)];
-    }
-    let levels = match (&plan.maelstrom, isolation_option(plan)) {
-        (Some(nodes), _) => nodes.models.iter().map(String::as_str).collect(),
+    let levels = match (plan.subject_kind(), isolation_option(plan)) {
+        (SubjectKind::External(target), _) => {
+            let other = target.promises.get(entry.name).filter(|_| entry.name != plan.workload);
+            return vec![other.unwrap_or(&target.promise)];
+        }
+        (SubjectKind::Maelstrom(nodes), _) => nodes.models.iter().map(String::as_str).collect(),
         // The snapshots of bundled databases are never stale.
-        (None, Some("snapshot")) => vec![Model::StrongSnapshotIsolation.name()],
+        (_, Some("snapshot")) => vec![Model::StrongSnapshotIsolation.name()],
         // True time promises the order in real time only for clocks within their bound.
-        (None, None) if has_true_time(plan) && has_wrong_clocks(plan) => {
+        (_, None) if has_true_time(plan) && has_wrong_clocks(plan) => {
             vec![Model::Serializable.name()]
         }
-        (None, level) => Vec::from_iter(level),
+        (_, level) => Vec::from_iter(level),
     };
     if levels.is_empty() || !has_levels(entry) { vec![default_guarantee(entry)] } else { levels }
 }
@@ -149,11 +149,14 @@ pub(super) fn with_run(claims: Claims, plan: &Plan) -> Claims {
         // were shrunk may have no faults left. In a storm, a lack of answers is the result.
         expected_events: Some(ExpectedEvents {
             faults: !plan.nemesis.is_empty()
-                && plan.maelstrom.is_none()
+                && !plan.is_maelstrom()
                 && plan.scenario().is_none()
                 && (plan.script.is_none() || !plan.schedule.is_empty()),
         }),
-        min_success_share: plan.maelstrom.as_ref().map(|nodes| nodes.availability.unwrap_or(0.0)),
+        min_success_share: match plan.subject_kind() {
+            SubjectKind::Maelstrom(nodes) => Some(nodes.availability.unwrap_or(0.0)),
+            _ => None,
+        },
         orders: orders::Options { isolated: isolation_option(plan) == Some("semantic-lock") },
         clients: Some(plan.concurrency as u64),
         ..claims
@@ -174,7 +177,8 @@ pub(super) fn transactions_of(entry: &Entry) -> Option<Workload> {
 }
 
 fn has_true_time(plan: &Plan) -> bool {
-    let is_bundled = plan.external.is_none() && plan.maelstrom.is_none();
+    let is_bundled =
+        matches!(plan.subject_kind(), SubjectKind::Simulated(_) | SubjectKind::Bundled);
     is_bundled && spanner::is_selected(&plan.bugs, &plan.target_options)
 }
 

@@ -1,7 +1,7 @@
 //! Summarizes a verdict in one sentence, which the report, the terminal and the live page share.
 
-use crate::checking::{claims, finding, statements, stopped};
-use crate::plan::Plan;
+use crate::checking::{claims, finding, stopped};
+use crate::plan::{Plan, SubjectKind};
 use crate::text;
 use quorate_checkers::models::Family;
 use quorate_checkers::recovery::{self, NODE_DIED};
@@ -187,11 +187,13 @@ pub fn bugs(plan: &Plan) -> Vec<String> {
 
 /// Returns the name of the system under test.
 fn title(plan: &Plan) -> String {
-    if plan.scenario().is_some() {
-        return "The service".to_owned();
+    match plan.subject_kind() {
+        SubjectKind::External(it) => {
+            text::label(it.presentation.name.as_deref().unwrap_or(&plan.target))
+        }
+        _ if plan.scenario().is_some() => "The service".to_owned(),
+        _ => text::label(&plan.target),
     }
-    let name = statements::target_file(plan).and_then(|file| file.name);
-    text::label(name.as_deref().unwrap_or(&plan.target))
 }
 
 /// Returns the noun for a model: `linearizability` for `linearizable`.

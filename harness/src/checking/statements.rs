@@ -3,14 +3,11 @@
 //! The statements are those that the client sent, as if all keys were rows of one table
 //! `kv (k, v)`.
 
-use crate::plan::Plan;
+use crate::plan::{Plan, SubjectKind};
 use crate::text;
-use crate::world::external::file::TargetFile;
-use crate::world::external::schemes;
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
-use std::path::Path;
 
 /// The maximum number of elements shown of a list; earlier ones are omitted.
 const ELEMENTS_MAX: usize = 5;
@@ -21,24 +18,17 @@ const STATEMENTS_MAX: usize = 40;
 /// statements and their results. Returns nothing if the database does not speak SQL, or if an
 /// operation has no equivalent in SQL.
 pub fn of(plan: Option<&Plan>, history: &History, anomaly: &Anomaly) -> Vec<String> {
+    let kind = plan.map(Plan::subject_kind);
+    if !matches!(kind, Some(SubjectKind::External(it)) if it.presentation.speaks_sql) {
+        return Vec::new();
+    }
     let ops = history.ops_at(&anomaly.ops);
     if ops.iter().all(|op| op.outcome == EventType::Fail) {
         // The anomaly is that no operation succeeded; the statements do not matter.
         return Vec::new();
     }
     let each = ops.iter().map(|op| transaction(op, name(op, anomaly)));
-    let lines = each.collect::<Option<Vec<_>>>();
-    lines.filter(|_| plan.is_some_and(is_sql)).unwrap_or_default().concat()
-}
-
-/// Returns the target file as it was when the plan was made.
-pub(super) fn target_file(plan: &Plan) -> Option<TargetFile> {
-    TargetFile::parse(&plan.external.as_ref()?.file, Path::new(&plan.target)).ok()
-}
-
-fn is_sql(plan: &Plan) -> bool {
-    let url = target_file(plan).and_then(|file| file.client_url());
-    url.is_some_and(|(scheme, _)| schemes::is_sql(&scheme))
+    each.collect::<Option<Vec<_>>>().unwrap_or_default().concat()
 }
 
 /// Returns the name that the anomaly's explanation gives to a transaction.

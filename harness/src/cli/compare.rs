@@ -200,7 +200,7 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
         run_options.workload = Some(plan.workload.clone());
-        if plan.nodes > 0 {
+        if plan.has_nodes() {
             run_options.nodes = Some(plans::Nodes::Count(plan.nodes));
         }
         options.extend(plan.workload_options.clone());

@@ -86,10 +86,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         output::write(path, |out| Ok(write!(out, "{}", levels::page(&table))?))?;
     }
     match (&args.show, args.format) {
-        (Some(anomaly), Format::Text) => {
-            let text = levels::transcripts(&table, anomaly).unwrap_or_default();
-            outln!("{}", text.trim_end());
-        }
+        (Some(name), Format::Text) => outln!("{}", levels::transcripts(&table, name).trim_end()),
         (_, Format::Text) => outln!("{}", levels::text(&table).trim_end()),
         (_, Format::Json) => out::json(&table)?,
     }

@@ -1,6 +1,6 @@
 //! `quorate learn`: exercises with reports of buggy databases.
 
-use super::{Cli, Command, Format, usage_error, usage_error_from};
+use super::{Format, sim, usage_error, usage_error_from};
 use crate::learn::answer::{self, Feedback, Question};
 use crate::learn::exercise::{self, Exercise, NONE};
 use crate::learn::progress::{ExerciseProgress, Progress};
@@ -102,12 +102,9 @@ fn run(
     folder: &Path,
     done: &mut ExerciseProgress,
 ) -> Result<()> {
-    let own = ["quorate", "sim"].into_iter().chain(exercise.run.split_whitespace());
-    let cli = Cli::try_parse_from(own)
+    let own = ["sim"].into_iter().chain(exercise.run.split_whitespace());
+    let mut sim = sim::Args::try_parse_from(own)
         .with_context(|| format!("the exercise {} cannot be run", exercise.name))?;
-    let Command::Sim(mut sim) = cli.command else {
-        return Err(usage_error(format!("the exercise {} is not a simulation", exercise.name)));
-    };
     if let Some(options) = options {
         sim.change(options.nemesis.as_deref(), options.seed);
     }

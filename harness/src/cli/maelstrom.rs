@@ -49,7 +49,7 @@ struct Unsupported {
 }
 
 /// Start nodes, send them requests, inject faults, and check the replies.
-#[derive(clap::Args, Clone, Debug)]
+#[derive(clap::Parser, Clone, Debug)]
 #[command(
     args_override_self = true,
     after_help = "Examples:\n  quorate maelstrom test -w echo --bin ./echo.py --node-count 1 --time-limit 10\n  quorate maelstrom test -w unique-ids --bin ./ids --rate 1000 --availability total --nemesis partition\n  quorate maelstrom test -w broadcast --bin ./broadcast --node-count 25 --rate 100 --latency 100\n  quorate maelstrom test -w lin-kv --bin ./raft.py --concurrency 4n --nemesis partition,kill -- --verbose"

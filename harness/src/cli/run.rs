@@ -8,11 +8,10 @@ pub(super) use repeat::Tally;
 
 use super::{Format, exit_code, usage_error};
 use crate::plan::remote::{Description, Remote, Site};
-use crate::plan::{Plan, catalog, defaults, duration};
+use crate::plan::{catalog, defaults, duration};
 use crate::run::results::{self, VerdictFile};
 use crate::run::{FinishedRun, Run, disk, machine};
 use crate::terminal::{ci, out, output, summary};
-use crate::world::external::file::TargetFile;
 use crate::{errln, outln};
 use anyhow::Result;
 use quorate_checkers::verdict::Valid;
@@ -183,8 +182,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         if let Some(limit) = repeat::Limit::of(args)? {
             return repeat::main(args, limit, results);
         }
-        let (plan, file) = args.plan(&args.options)?;
-        let done = args.options.output.run_and_print(Run::new(plan, file)?)?;
+        let done = args.options.output.run_and_print(args.resolve(&args.options)?)?;
         results.add(&done.plan.name(), &done.plan, &done);
         args.keep(&done)?;
         Ok(exit_code(done.verdict.valid))
@@ -192,8 +190,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 }
 
 impl Args {
-    /// Returns the plan of a run of the target with these options, and its target file.
-    fn plan(&self, options: &RunOptions) -> Result<(Plan, Option<TargetFile>)> {
+    /// Returns a run of the target with these options.
+    fn resolve(&self, options: &RunOptions) -> Result<Run> {
         if self.timeout.is_some_and(|timeout| timeout < Duration::from_millis(1)) {
             return Err(usage_error("--timeout must be at least 1ms"));
         }
@@ -202,7 +200,8 @@ impl Args {
         let description = like.or(self.client.clone().map(Description::Client));
         let services =
             if let Some(Nodes::Services(names)) = &options.nodes { &names[..] } else { &[] };
-        match (Site::parse(&self.target, services).map_err(usage_error)?, description) {
+        let site = Site::parse(&self.target, services).map_err(usage_error)?;
+        let (plan, file) = match (site, description) {
             (None, None) => plan(&self.target, options),
             (Some(site), Some(description)) => {
                 plan::of_remote(&self.target, &Remote { site, description }, options)
@@ -216,7 +215,8 @@ impl Args {
                 "--like and --client are for a cluster elsewhere: ssh:h1,h2,h3, compose.yaml or \
                  k8s:NAMESPACE/STATEFULSET",
             )),
-        }
+        }?;
+        Run::new(plan, file)
     }
 
     /// Saves the plan of an invalid run, if the user wants that.

@@ -1,9 +1,9 @@
 //! `quorate serve`: shows runs and reports in a web browser.
 
-use super::{file_error, usage_error};
+use super::usage_error;
 use crate::outln;
 use crate::serve::Server;
-use crate::terminal::interrupt;
+use crate::terminal::{interrupt, output};
 use anyhow::{Context, Result};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -30,8 +30,7 @@ pub struct Args {
 pub fn main(args: &Args) -> Result<ExitCode> {
     // The default folder may not exist yet.
     if args.results == Path::new(DEFAULT_RESULTS) && !args.results.exists() {
-        std::fs::create_dir(&args.results)
-            .map_err(|error| file_error(error, format!("cannot create {DEFAULT_RESULTS}")))?;
+        output::create_folder(Path::new(DEFAULT_RESULTS))?;
     }
     if !args.results.is_dir() {
         return Err(usage_error(format!("{}: no such folder", args.results.display())));

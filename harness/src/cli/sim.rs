@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Simulate a run in virtual time, reproducible from its seed.
-#[derive(clap::Args, Debug)]
+#[derive(clap::Parser, Debug)]
 #[command(
     after_help = "Examples:\n  quorate sim raft-kv --seed 7\n  quorate sim raft-kv --seed 7 --conditions random    with random latency and message loss\n  quorate sim --plan results/latest/minimal.plan.json"
 )]
@@ -94,7 +94,7 @@ fn read(path: &Path) -> Result<Run> {
     let mut plan = results::parse_plan(path, fs::read_to_string(path))?;
     // A simulation's plan already has the command that repeats it. The command of a real run
     // would not simulate it.
-    if plan.conditions.is_none() {
+    if !plan.is_simulated() {
         plan.conditions = Some(default_conditions());
         plan.command = command::simulate(path);
     }

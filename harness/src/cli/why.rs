@@ -51,7 +51,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let Some((plan, folder)) = loaded.run() else {
         return Err(usage_error("`quorate why` needs the folder of a run, with its plan.json"));
     };
-    let is_explained = if plan.conditions.is_some() {
+    let is_explained = if plan.is_simulated() {
         simulated(args, &loaded, plan, folder)?
     } else {
         real(args, plan, folder)?
@@ -173,8 +173,9 @@ fn print_comparison(comparison: &Comparison, plan: &Plan) {
     };
     outln!("{}", wrap(&format!("{reason} {advice}"), 0));
     let command = plan.command.replace(&format!(" --seed {}", plan.seed.0), "");
-    match plan.maelstrom {
-        Some(_) => outln!("  for run in $(seq 50); do {command}; done"),
-        None => outln!("  {command} --repeat 50 --all"),
+    if plan.is_maelstrom() {
+        outln!("  for run in $(seq 50); do {command}; done");
+    } else {
+        outln!("  {command} --repeat 50 --all");
     }
 }

@@ -42,13 +42,9 @@ struct Route {
 
 /// Simulates a plan and describes the run.
 pub fn of_plan(plan: &Plan) -> Result<String> {
-    Ok(describe(plan, &trial::carry_out(plan, Detail::Payloads)?))
-}
-
-/// Describes a run. Its trace must contain the payloads of the messages.
-pub fn describe(plan: &Plan, trial: &Trial) -> String {
+    let trial = trial::carry_out(plan, Detail::Payloads)?;
     let mut lines: Vec<Line> = from_trace(trial.trace.entries());
-    lines.extend(from_history(trial));
+    lines.extend(from_history(&trial));
     lines.sort_by_key(|line| line.time);
     let mut lines = merge_messages(lines);
     let all = lines.len();
@@ -57,7 +53,7 @@ pub fn describe(plan: &Plan, trial: &Trial) -> String {
     }
     let cut = lines.len().saturating_sub(LINES_MAX);
     lines.drain(..cut);
-    let mut out = headline(plan, trial);
+    let mut out = headline(plan, &trial);
     if lines.len() < all {
         let _ = writeln!(out, "({} of {all} lines are omitted)\n", all - lines.len());
     }
@@ -70,7 +66,7 @@ pub fn describe(plan: &Plan, trial: &Trial) -> String {
     if let Some(failure) = trial.failure() {
         let _ = writeln!(out, "\n{}", failure.why);
     }
-    out
+    Ok(out)
 }
 
 /// Merges equal messages that have the same time.
@@ -132,12 +128,14 @@ fn from_history(trial: &Trial) -> Vec<Line> {
         text: describe_event(event, is_in_anomaly(event)),
     };
     // The event with the outcome of a fault repeats everything in the event that announced it.
-    let announced = |event: &EventView<'_>| {
-        event.process() == Process::Nemesis
-            && !matches!(windows::fault_event(event.f()), FaultEvent::Other)
-            && windows::outcome(*event).is_none()
-    };
-    trial.history.events().iter().filter(|event| !announced(event)).map(line).collect()
+    trial.history.events().iter().filter(|event| !announces_fault(*event)).map(line).collect()
+}
+
+/// Checks whether an event announces an action that begins or ends a fault.
+pub(crate) fn announces_fault(event: EventView<'_>) -> bool {
+    event.process() == Process::Nemesis
+        && !matches!(windows::fault_event(event.f()), FaultEvent::Other)
+        && windows::outcome(event).is_none()
 }
 
 /// Describes an event of the history.
@@ -146,6 +144,7 @@ fn describe_event(event: EventView<'_>, is_in_anomaly: bool) -> String {
     let key = event.key().map_or_else(String::new, |key| format!(" {key}"));
     let error = event.error().map_or_else(String::new, |error| format!(" {error}"));
     let node = event.node().unwrap_or("?");
+    let what = format!("{}{key} {}", event.f(), event.value());
     match (event.process(), event.kind()) {
         (Process::Nemesis, _) => {
             let outcome = windows::outcome(event).unwrap_or_default();
@@ -158,15 +157,10 @@ fn describe_event(event: EventView<'_>, is_in_anomaly: bool) -> String {
             format!("nemesis   {} {value} {outcome}{error}", event.f()).trim_end().to_owned()
         }
         (process, EventType::Invoke) => {
-            format!(
-                "client {process:<2} sends to {node}: {}{key} {}{mark}",
-                event.f(),
-                event.value()
-            )
+            format!("client {process:<2} sends to {node}: {what}{mark}")
         }
         (process, kind) => {
-            let what = format!("{}{key} {}{error}", event.f(), event.value());
-            format!("client {process:<2} receives from {node}: {kind} {what}{mark}")
+            format!("client {process:<2} receives from {node}: {kind} {what}{error}{mark}")
         }
     }
 }

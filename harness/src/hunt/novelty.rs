@@ -13,18 +13,16 @@ use crate::plan::nemesis::{Aim, FaultKind, Pause, Power, Scheduled};
 use quorate_targets::seed::Seed;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeSet;
 
 /// The maximum number of plans kept; the least valuable ones are dropped.
 const KEPT_MAX: usize = 128;
 /// The number of completely random plans among ten new ones.
 const FRESH_OF_TEN: u32 = 3;
 
-/// The situations reached so far, and the plans worth varying.
+/// The plans worth varying.
 #[derive(Debug)]
 pub struct Corpus {
     rng: ChaCha8Rng,
-    seen: BTreeSet<u64>,
     kept: Vec<KeptPlan>,
     /// The kinds of faults that variations may add.
     faults: Vec<FaultKind>,
@@ -40,15 +38,12 @@ struct KeptPlan {
 impl Corpus {
     /// Creates an empty corpus.
     pub fn new(seed: Seed, faults: Vec<FaultKind>) -> Corpus {
-        Corpus { rng: seed.stream("novelty"), seen: BTreeSet::new(), kept: Vec::new(), faults }
+        Corpus { rng: seed.stream("novelty"), kept: Vec::new(), faults }
     }
 
-    /// Records a run, and keeps its plan if it reached a new situation.
-    pub fn learn(&mut self, plan: &Plan, windows: &[u64], failed: bool) {
-        let before = self.seen.len();
-        self.seen.extend(windows);
-        let new = self.seen.len() - before;
-        if new > 0 && !failed {
+    /// Keeps the plan of a run without a failure if it reached new situations; `new` counts them.
+    pub fn learn(&mut self, plan: &Plan, new: usize) {
+        if new > 0 {
             self.kept.push(KeptPlan { plan: plan.clone(), worth: new as f64 });
             self.kept.sort_by(|a, b| b.worth.total_cmp(&a.worth));
             self.kept.truncate(KEPT_MAX);

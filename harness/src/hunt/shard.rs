@@ -6,6 +6,7 @@
 
 use super::{Options, Tally};
 use crate::run::results;
+use crate::terminal::output;
 use crate::usage::{file_error, usage_error, usage_error_from};
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
@@ -129,8 +130,7 @@ impl Record {
 
     /// Writes `shard-K-of-N.json` to a folder, which all shards may share.
     pub fn write(&self, folder: &Path) -> Result<()> {
-        fs::create_dir_all(folder)
-            .map_err(|error| file_error(error, format!("cannot create {}", folder.display())))?;
+        output::create_folder(folder)?;
         let name = format!("shard-{}-of-{}.json", self.part.index + 1, self.part.count);
         results::write_json(&folder.join(name), &ShardFile { shard: self })
     }
@@ -143,9 +143,7 @@ impl Record {
         let why = format!("{name} needs version {} of Quorate", shard.version);
         ensure!(shard.version == env!("CARGO_PKG_VERSION"), usage_error(why));
         // Failures are run again, and other plans could start the programs of a stranger.
-        let simulated = shard.tally.failures.iter().map(|failed| &failed.plan).all(|plan| {
-            plan.conditions.is_some() && plan.external.is_none() && plan.maelstrom.is_none()
-        });
+        let simulated = shard.tally.failures.iter().all(|failed| failed.plan.is_simulated());
         ensure!(simulated, usage_error(format!("{name} contains a run that is not simulated")));
         Ok(shard)
     }

@@ -125,15 +125,13 @@ pub fn shrink(
         shrinker.attempt(Plan { script: Some(script), ..plan.clone() });
     }
     shrinker.end_at_failure(final_phase::main_begin(&trial.history));
-    let mut size = None;
     for round in 0..6 {
+        let size = Size::of(&shrinker.best);
         shrinker.other_seeds = if round == 0 { 0 } else { OTHER_SEEDS };
         shrinker.round();
-        let now = Size::of(&shrinker.best);
-        if round > 0 && size == Some(now) {
+        if round > 0 && size == Size::of(&shrinker.best) {
             break;
         }
-        size = Some(now);
     }
     let Shrinker { mut best, failure, runs, .. } = shrinker;
     "quorate sim --plan minimal.plan.json".clone_into(&mut best.command);
@@ -175,9 +173,7 @@ impl Shrinker<'_> {
             if self.is_over_budget() {
                 return false;
             }
-            if other > 0 {
-                candidate.seed = Seed(first.0.wrapping_add(other));
-            }
+            candidate.seed = Seed(first.0.wrapping_add(other));
             self.runs += 1;
             // A plan with fewer options or nodes may be impossible.
             let trial = trial::carry_out(&candidate, Detail::Digest).ok();
@@ -305,15 +301,12 @@ impl Shrinker<'_> {
         let mut used: Vec<usize> = script.operations.iter().map(|next| next.thread).collect();
         used.sort_unstable();
         used.dedup();
-        for threads in 1..=used.len().max(1) {
-            let mut plan = self.best.clone();
-            plan.concurrency = threads;
-            if let Some(script) = &mut plan.script {
-                for next in &mut script.operations {
-                    next.thread = used.binary_search(&next.thread).unwrap_or(0) % threads;
-                }
+        for threads in (1..self.best.concurrency).take(used.len().max(1)) {
+            let mut plan = Plan { concurrency: threads, ..self.best.clone() };
+            for next in plan.script.iter_mut().flat_map(|script| &mut script.operations) {
+                next.thread = used.binary_search(&next.thread).unwrap_or(0) % threads;
             }
-            if plan.concurrency < self.best.concurrency && self.attempt(plan) {
+            if self.attempt(plan) {
                 return;
             }
         }

@@ -175,7 +175,11 @@ fn windows(history: &History, snapshots: &[Snapshot]) -> Vec<u64> {
         let mut errors = BTreeSet::new();
         while let Some(event) = events.next_if(|event| event.time() <= snapshot.time) {
             if event.process() == Process::Nemesis {
-                update_faults(&mut active, event.f());
+                match windows::fault_event(event.f()) {
+                    FaultEvent::Begins(kind) => active.extend(kind.parse::<FaultKind>().ok()),
+                    FaultEvent::Ends(kind) => active.retain(|fault| fault.name() != kind),
+                    FaultEvent::Other => {}
+                }
             } else if let Some(label) = event.error_label() {
                 errors.insert(format!("{:?} {:?}", event.kind(), label.to_string()));
             }
@@ -192,15 +196,6 @@ fn windows(history: &History, snapshots: &[Snapshot]) -> Vec<u64> {
     let pairs: Vec<u64> = hashes.windows(2).map(|pair| pair[0].rotate_left(17) ^ pair[1]).collect();
     hashes.extend(pairs);
     hashes
-}
-
-fn update_faults(active: &mut BTreeSet<FaultKind>, f: &str) {
-    let known = |name: &str| FaultKind::ALL.iter().copied().find(|kind| kind.name() == name);
-    match windows::fault_event(f) {
-        FaultEvent::Begins(kind) => active.extend(known(&kind)),
-        FaultEvent::Ends(kind) => active.retain(|fault| fault.name() != kind),
-        FaultEvent::Other => {}
-    }
 }
 
 /// Returns the 64-bit FNV-1a hash.

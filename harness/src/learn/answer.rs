@@ -40,10 +40,6 @@ pub struct Feedback {
     pub why: String,
 }
 
-fn feedback(question: Question, right: bool, why: impl Into<String>) -> Feedback {
-    Feedback { question, right, why: why.into() }
-}
-
 /// Checks the name of an anomaly against the exercise and the verdict of the current run.
 pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: &str) -> Feedback {
     let is_reported = verdict.anomaly_types.iter().any(|kind| kind == name);
@@ -67,21 +63,20 @@ pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: 
             "There is no anomaly called {name}. The headings of the report name the anomalies found."
         ),
     };
-    feedback(Question::Broken, right, why)
+    Feedback { question: Question::Broken, right, why }
 }
 
 /// Checks the number of an event against the anomalies of the current run.
 pub(crate) fn check_proof(verdict: &StoredVerdict, event: u32) -> Feedback {
-    match verdict.anomalies.iter().find(|anomaly| anomaly.ops.contains(&event)) {
-        Some(anomaly) => feedback(Question::Proof, true, anomaly.explanation.as_str()),
-        None => feedback(
-            Question::Proof,
-            false,
-            format!(
-                "Event {event} is not part of an anomaly. Below each picture, the report lists the operations involved, with their event numbers."
-            ),
+    let anomaly = verdict.anomalies.iter().find(|anomaly| anomaly.ops.contains(&event));
+    let why = match anomaly {
+        Some(anomaly) => anomaly.explanation.clone(),
+        None => format!(
+            "Event {event} is not part of an anomaly. Below each picture, the report lists the \
+             operations involved, with their event numbers."
         ),
-    }
+    };
+    Feedback { question: Question::Proof, right: anomaly.is_some(), why }
 }
 
 /// Checks the letter of a choice. Returns `None` if there is no such choice.
@@ -89,8 +84,8 @@ pub fn check_defect(exercise: &Exercise, letter: char) -> Option<Feedback> {
     let place = (letter.to_ascii_lowercase() as usize).checked_sub('a' as usize)?;
     let choices = exercise.choices();
     let (_, why_not) = choices.get(place)?;
-    let why = why_not.unwrap_or(&exercise.why);
-    Some(feedback(Question::Defect, why_not.is_none(), why))
+    let why = why_not.unwrap_or(&exercise.why).to_owned();
+    Some(Feedback { question: Question::Defect, right: why_not.is_none(), why })
 }
 
 #[cfg(test)]

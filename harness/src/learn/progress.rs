@@ -39,10 +39,8 @@ impl Progress {
         }
     }
 
-    /// Writes the file.
+    /// Writes the file. Its folder exists, because it contains a run or the earlier file.
     pub fn write(&self, folder: &Path) -> Result<()> {
-        std::fs::create_dir_all(folder)
-            .with_context(|| format!("cannot create {}", folder.display()))?;
         results::write_json(&folder.join(FILE), self)
     }
 

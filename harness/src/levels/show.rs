@@ -87,13 +87,12 @@ fn strictest_violations(table: &Table) -> Option<String> {
     ))
 }
 
-/// Returns the statements and results of an anomaly's scripts at every level, or `None` if there
-/// is no such anomaly.
-pub fn transcripts(table: &Table, anomaly: &str) -> Option<String> {
+/// Returns the statements and results of an anomaly's scripts at every level.
+pub fn transcripts(table: &Table, anomaly: &str) -> String {
     let mut out = String::new();
     for level in &table.levels {
-        let cell =
-            level.anomalies.iter().find(|cell| cell.anomaly.eq_ignore_ascii_case(anomaly))?;
+        let cell = level.anomalies.iter().find(|cell| cell.anomaly.eq_ignore_ascii_case(anomaly));
+        let Some(cell) = cell else { continue };
         for script_result in &cell.scripts {
             let outcome = if script_result.happened { "it happened" } else { "it did not happen" };
             let _ = writeln!(out, "{}, {}: {outcome}", level.name, cell.name);
@@ -108,7 +107,7 @@ pub fn transcripts(table: &Table, anomaly: &str) -> Option<String> {
             out.push('\n');
         }
     }
-    Some(out)
+    out
 }
 
 /// Describes the result of a statement.

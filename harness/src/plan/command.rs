@@ -1,6 +1,6 @@
 //! Converts a plan back to the command line that makes it.
 
-use super::{Plan, defaults};
+use super::{External, Plan, SubjectKind, defaults};
 use crate::plan::duration;
 use crate::plan::nemesis;
 use crate::plan::remote::{Description, Remote};
@@ -12,11 +12,13 @@ impl Plan {
     /// Returns the command line that makes the same plan, without defaults. It cannot express
     /// scripts or modified schedules.
     pub fn command_line(&self) -> String {
-        if let Some(maelstrom) = &self.maelstrom {
-            return maelstrom.command_line(self);
-        }
-        let subcommand = if self.conditions.is_some() { "sim" } else { "run" };
-        let target = self.external.as_ref().map_or(&self.target, |external| &external.argument);
+        let (subcommand, external) = match self.subject_kind() {
+            SubjectKind::Maelstrom(maelstrom) => return maelstrom.command_line(self),
+            SubjectKind::External(external) => ("run", Some(external)),
+            SubjectKind::Simulated(_) => ("sim", None),
+            SubjectKind::Bundled | SubjectKind::Null => ("run", None),
+        };
+        let target = external.map_or(&self.target, |external| &external.argument);
         let mut words = vec!["quorate".to_owned(), subcommand.to_owned(), quote(target)];
         let mut flag = |name: &str, value: String| words.extend([name.to_owned(), quote(&value)]);
         // A target file may have the name of a bundled database.
@@ -26,7 +28,7 @@ impl Plan {
             flag("--workload", self.workload.clone());
         }
         let nodes = info.map_or(0, |info| info.nodes);
-        if let Some(remote) = self.external.iter().find_map(|it| it.remote.as_ref()) {
+        if let Some(remote) = external.and_then(|it| it.remote.as_ref()) {
             remote.add_flags(&mut flag);
         } else if self.nodes != nodes {
             flag("--nodes", self.nodes.to_string());
@@ -42,8 +44,8 @@ impl Plan {
         }
         let faults: Vec<&str> = self.nemesis.iter().map(String::as_str).collect();
         let are_default =
-            faults == defaults::faults(self.external.is_none()) && !self.file_sets("nemesis");
-        if faults.is_empty() && self.nodes > 0 {
+            faults == defaults::faults(external.is_none()) && !file_sets(external, "nemesis");
+        if faults.is_empty() && self.has_nodes() {
             flag("--nemesis", "none".into());
         } else if !are_default && !faults.is_empty() {
             flag("--nemesis", faults.join(","));
@@ -51,7 +53,7 @@ impl Plan {
         if self.nemesis_interval != defaults::INTERVAL {
             flag("--nemesis-interval", duration::format(self.nemesis_interval));
         }
-        self.add_time_flags(&mut flag);
+        self.add_time_flags(external, &mut flag);
         if nemesis::is_aimed_at_leaders(&self.schedule) {
             flag("--nemesis-aim", "leader".into());
         }
@@ -77,24 +79,24 @@ impl Plan {
         words.join(" ")
     }
 
-    /// Checks whether the target file has this key, and so may have another default for its flag.
-    fn file_sets(&self, key: &str) -> bool {
-        let mut lines = self.external.iter().flat_map(|it| it.file.lines());
-        lines.any(|line| line.split('=').next().map(str::trim) == Some(key))
-    }
-
     /// Passes the flags for the times that a target file can set to `flag`.
-    fn add_time_flags(&self, mut flag: impl FnMut(&str, String)) {
-        if !self.nemesis_min.is_zero() || self.file_sets("min") {
+    fn add_time_flags(&self, external: Option<&External>, mut flag: impl FnMut(&str, String)) {
+        if !self.nemesis_min.is_zero() || file_sets(external, "min") {
             flag("--nemesis-min", duration::format(self.nemesis_min));
         }
         if !self.limits.operation.is_zero() {
             flag("--timeout", duration::format(self.limits.operation));
         }
-        if self.limits.recovery != RECOVERY || self.file_sets("recovery") {
+        if self.limits.recovery != RECOVERY || file_sets(external, "recovery") {
             flag("--recovery", duration::format(self.limits.recovery));
         }
     }
+}
+
+/// Checks whether the target file has this key, and so may have another default for its flag.
+fn file_sets(external: Option<&External>, key: &str) -> bool {
+    let mut lines = external.iter().flat_map(|it| it.file.lines());
+    lines.any(|line| line.split('=').next().map(str::trim) == Some(key))
 }
 
 impl Remote {

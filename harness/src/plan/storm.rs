@@ -24,7 +24,7 @@ const RECOVERY: Duration = Duration::from_secs(15);
 impl Plan {
     /// Returns the scenario, if this is the plan of a storm.
     pub fn scenario(&self) -> Option<&'static Scenario> {
-        let is_storm = self.conditions.is_some() && self.workload == WORKLOAD;
+        let is_storm = self.is_simulated() && self.workload == WORKLOAD;
         storm::find(&self.target).ok().filter(|_| is_storm)
     }
 

@@ -1,10 +1,11 @@
-//! The system under test, resolved from the optional parts of a plan.
+//! The system under test, resolved from the names in a plan.
 
 use crate::plan::maelstrom::Maelstrom;
-use crate::plan::{Plan, catalog};
+use crate::plan::{Plan, Presentation, SubjectKind, catalog};
 use crate::secret;
 use crate::usage::{usage_error, usage_error_from};
 use crate::world::external::file::TargetFile;
+use crate::world::external::schemes;
 use anyhow::Result;
 use quorate_targets::registry::{STORM, Target};
 use quorate_targets::sim::Conditions;
@@ -29,8 +30,8 @@ impl Subject {
     /// Returns the subject of a plan with this target file, if it accepts the settings of the plan.
     pub fn of(plan: &Plan, file: Option<TargetFile>) -> Result<Subject> {
         let not_simulated = || usage_error(format!("{} cannot be simulated", plan.target));
-        match (file, &plan.maelstrom, plan.conditions) {
-            (Some(mut file), None, None) => {
+        match (plan.subject_kind(), file) {
+            (SubjectKind::External(_), Some(mut file)) => {
                 if !plan.limits.operation.is_zero() {
                     file.timeout = plan.limits.operation;
                 }
@@ -41,25 +42,18 @@ impl Subject {
                 let options = file.with_options(&options).map_err(usage_error_from)?;
                 Ok(Subject::External(Box::new(file), options))
             }
-            (None, Some(nodes), None) => Ok(Subject::Maelstrom(nodes.clone())),
-            (None, None, Some(conditions)) if plan.scenario().is_some() => {
+            (SubjectKind::Maelstrom(nodes), None) => Ok(Subject::Maelstrom(nodes.clone())),
+            (SubjectKind::Simulated(conditions), None) if plan.scenario().is_some() => {
                 catalog::cluster_size(&plan.target, Some(plan.nodes), 1)?;
                 storm::Options::read(&plan.node_options()).map_err(usage_error)?;
-                Ok(Subject::Simulated(&STORM, conditions))
+                Ok(Subject::Simulated(&STORM, *conditions))
             }
-            (None, None, conditions) if plan.external.is_none() => {
-                let target = catalog::target(&plan.target).map_err(usage_error_from)?;
-                target.workload(&plan.workload).map_err(usage_error_from)?;
-                catalog::cluster_size(target.name, Some(plan.nodes), target.nodes)?;
-                let (members, options) = (plan.members(), &plan.target_options);
-                target.validate(&members, &plan.bugs, options).map_err(usage_error)?;
-                match (target.bundled, conditions) {
-                    (Some(target), Some(conditions)) => Ok(Subject::Simulated(target, conditions)),
-                    (Some(_), None) => Ok(Subject::Bundled),
-                    (None, None) => Ok(Subject::Null),
-                    (None, Some(_)) => Err(not_simulated()),
-                }
+            (SubjectKind::Simulated(conditions), None) => {
+                let target = built_in(plan)?.bundled.ok_or_else(not_simulated)?;
+                Ok(Subject::Simulated(target, *conditions))
             }
+            (SubjectKind::Bundled, None) => built_in(plan).map(|_| Subject::Bundled),
+            (SubjectKind::Null, None) => built_in(plan).map(|_| Subject::Null),
             _ => Err(not_simulated()),
         }
     }
@@ -68,9 +62,21 @@ impl Subject {
     pub fn file(&self) -> Option<&TargetFile> {
         if let Subject::External(file, _) = self { Some(file) } else { None }
     }
+}
 
-    /// Returns whether it runs in virtual time.
-    pub fn is_simulated(&self) -> bool {
-        matches!(self, Subject::Simulated(..))
+/// Finds the built-in target of a plan, if it accepts the settings of the plan.
+fn built_in(plan: &Plan) -> Result<catalog::Target> {
+    let target = catalog::target(&plan.target).map_err(usage_error_from)?;
+    target.workload(&plan.workload).map_err(usage_error_from)?;
+    catalog::cluster_size(target.name, Some(plan.nodes), target.nodes)?;
+    target.validate(&plan.members(), &plan.bugs, &plan.target_options).map_err(usage_error)?;
+    Ok(target)
+}
+
+impl Presentation {
+    /// Returns how results present the database of a target file.
+    pub fn of(file: &TargetFile) -> Presentation {
+        let speaks_sql = file.client_url().is_some_and(|(scheme, _)| schemes::is_sql(&scheme));
+        Presentation { name: file.name.as_deref().map(secret::hide), speaks_sql }
     }
 }

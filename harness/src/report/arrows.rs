@@ -7,7 +7,7 @@ use super::inactivity::Gap;
 use super::parts::Hues;
 use super::statuses::Tenure;
 use super::{ops, text};
-use crate::plan::nemesis::windows::{Window, inactivity};
+use crate::plan::nemesis::windows::{Window, during, inactivity};
 use crate::run::messages::{Fate, Message};
 use crate::why::explanation::Cause;
 use maud::{Markup, html};
@@ -40,11 +40,6 @@ pub(super) struct Scene<'a> {
     pub(super) time: CompressedAxis,
     /// The colours of the kinds of messages. A response has that of its request.
     pub(super) kinds: Hues<'a>,
-}
-
-/// Formats a time with the precision that messages need: `1.234567 s`.
-pub(super) fn moment(ns: u64) -> String {
-    format!("{:.6} s", ns as f64 / 1e9)
 }
 
 pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
@@ -83,7 +78,7 @@ pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
 /// Draws the faults that leave nodes running, such as partitions, behind everything else.
 fn bands(scene: &Scene<'_>, bottom: f64) -> Markup {
     let (first, last) = scene.time.extent();
-    let shown = scene.windows.iter().filter(|w| w.begin <= last && w.end >= first);
+    let shown = during(scene.windows, first, last).into_iter();
     html! {
         @for window in shown.filter(|w| inactivity(&w.kind).is_none()) {
             @let (x, to) = (scene.time.x(window.begin), scene.time.x(window.end));
@@ -211,27 +206,25 @@ fn label_place(
     taken: &mut Vec<(f64, f64, f64)>,
 ) -> Option<(f64, f64)> {
     let half = kind.chars().count() as f64 * CHARACTER / 2.0 + 2.0;
-    let free = |y: f64, taken: &[(f64, f64, f64)]| {
-        !taken
-            .iter()
-            .any(|(other, at, wide)| (other - x).abs() < half + wide && (at - y).abs() < 11.0)
+    let overlaps = |y: f64| {
+        taken.iter().any(|(mid, at, wide)| (mid - x).abs() < half + wide && (at - y).abs() < 11.0)
     };
-    let place = [y, y - 12.0, y + 12.0].into_iter().find(|y| free(*y, taken))?;
+    let place = [y, y - 12.0, y + 12.0].into_iter().find(|y| !overlaps(*y))?;
     taken.push((x, place, half));
     Some((x, place))
 }
 
-pub(super) fn describe(message: &Message) -> String {
+fn describe(message: &Message) -> String {
+    let latency = text::span(message.end() - message.sent);
     let fate = match (message.fate, message.ended) {
-        (Fate::Delivered, Some(at)) => {
-            format!("arrives after {}", text::span(at.max(message.sent) - message.sent))
-        }
+        (Fate::Delivered, Some(_)) => format!("arrives after {latency}"),
         (fate, _) => fate.describe().to_owned(),
     };
     let twice = if message.again.is_some() { ", twice" } else { "" };
     let (from, to) = (text::label(&message.from), text::label(&message.to));
     let (kind, content) = (text::label(&message.kind), text::visible(&message.text));
-    format!("{}  {from} → {to}  {kind}, {fate}{twice}: {content}", moment(message.sent))
+    let sent = text::precise_moment(message.sent);
+    format!("{sent}  {from} → {to}  {kind}, {fate}{twice}: {content}")
 }
 
 /// Returns the kind of request that a response belongs to. Other kinds are returned unchanged.

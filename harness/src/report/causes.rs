@@ -3,13 +3,14 @@
 
 use super::axis::{self, Frame, n, percent};
 use super::{Sources, lamport, parts, text};
+use crate::plan::Plan;
 use crate::plan::nemesis::windows::Window;
 use crate::why::explanation::{Cause, Explanation, Jump, Point};
 use maud::{Markup, html};
 
 /// Renders the section. A simulated run that has not been explained yet gets the command for that.
 pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
-    let is_simulated = sources.plan.is_some_and(|plan| plan.conditions.is_some());
+    let is_simulated = sources.plan.is_some_and(Plan::is_simulated);
     html! {
         @if is_simulated && !sources.verdict.anomalies.is_empty() {
             section id="causes" aria-labelledby="causes-title" {

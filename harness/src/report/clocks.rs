@@ -196,20 +196,18 @@ fn pieces(sources: &Sources<'_>, end: u64) -> Vec<Piece> {
             continue;
         };
         let begun = announced.take().filter(|begun| begun.f() == event.f());
-        let time = event.time().0;
-        let (stops, ends) = match windows::fault_event(event.f()) {
-            FaultEvent::Begins(kind) => {
-                (windows::inactivity(&kind).is_some_and(|what| !what.stays_alive), false)
-            }
-            FaultEvent::Ends(kind) => (false, kind == "clock"),
-            FaultEvent::Other => (false, false),
-        };
-        let stops = stops && !sources.simulated;
-        let nodes = event.value().as_list().unwrap_or_default().iter().map(text::plain);
         if outcome != "installed" {
             continue;
         }
-        if ends || stops {
+        let time = event.time().0;
+        let stops = |kind: &str| windows::inactivity(kind).is_some_and(|what| !what.stays_alive);
+        let ends = match windows::fault_event(event.f()) {
+            FaultEvent::Begins(kind) => stops(&kind) && !sources.simulated,
+            FaultEvent::Ends(kind) => kind == "clock",
+            FaultEvent::Other => false,
+        };
+        let nodes = event.value().as_list().unwrap_or_default().iter().map(text::plain);
+        if ends {
             let ended = nodes.filter_map(|node| open.remove(&node));
             done.extend(ended.map(|piece| Piece { end: time, ..piece }));
         } else if let Some(fault) = begun.and_then(fault_of) {

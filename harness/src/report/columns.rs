@@ -13,8 +13,9 @@
 
 use super::ops;
 use quorate_checkers::history::{EventView, OpView, Process};
-use quorate_checkers::value::Value;
+use quorate_checkers::value::{Name, Value};
 use serde::Serialize;
+use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum length of a text in bytes; longer ones are truncated.
@@ -107,7 +108,10 @@ pub(super) fn encode<'a>(
             return None;
         }
     }
-    Some(encoder.finish(count))
+    let Encoder { lanes, columns, f, keys, nodes, texts, .. } = encoder;
+    let (f, keys, nodes) = (f.texts, keys.texts, nodes.texts);
+    let names = Names { count, columns: COLUMNS, threads, lanes, f, keys, nodes };
+    Some((names, packed(&columns, &texts.texts)))
 }
 
 #[derive(Default)]
@@ -153,7 +157,8 @@ impl Encoder {
     /// Returns the flags, the duration, the distance in events, the result and the error of an
     /// operation.
     fn completion(&mut self, op: &OpView<'_>) -> (u64, u64, u64, u64, u64) {
-        let extra = Some(op.invoke.extra()).filter(|extra| !extra.is_empty()).map(pairs_text);
+        let extra = Some(op.invoke.extra()).filter(|extra| !extra.is_empty());
+        let extra = extra.map(|extra| Json::Object(extra.iter().map(field).collect()).to_string());
         let extra_flag = if extra.is_some() { flag::EXTRA } else { 0 };
         let Some(event) = op.complete else {
             let error = extra.map_or(0, |text| self.text(&text));
@@ -198,21 +203,7 @@ impl Encoder {
         }
         let kept: String = text.chars().take(TEXT_MAX / 4).collect();
         let note = format!("{kept}… ({} bytes; history.jsonl has all)", text.len());
-        3 + 2 * self.texts.number(&serde_json::Value::from(note).to_string())
-    }
-
-    fn finish(self, count: usize) -> (Names, Vec<u8>) {
-        let out = packed(&self.columns, &self.texts.texts);
-        let names = Names {
-            count,
-            columns: COLUMNS,
-            threads: self.threads,
-            lanes: self.lanes,
-            f: self.f.texts,
-            keys: self.keys.texts,
-            nodes: self.nodes.texts,
-        };
-        (names, out)
+        3 + 2 * self.texts.number(&Json::from(note).to_string())
     }
 }
 
@@ -245,7 +236,6 @@ fn fits(invoke: EventView<'_>, event: EventView<'_>) -> bool {
 
 /// Returns an event as one line of JSON.
 fn whole(event: EventView<'_>) -> String {
-    use serde_json::Value as Json;
     let mut map = serde_json::Map::new();
     map.insert("index".into(), event.index.0.into());
     map.insert("time".into(), event.time().0.into());
@@ -260,16 +250,12 @@ fn whole(event: EventView<'_>) -> String {
     map.insert("value".into(), Json::from(event.value()));
     map.extend(event.error().map(|error| ("error".into(), Json::from(error))));
     map.extend(event.node().map(|node| ("node".into(), node.into())));
-    for (name, value) in event.extra() {
-        map.insert(name.to_string(), Json::from(value));
-    }
+    map.extend(event.extra().iter().map(field));
     Json::Object(map).to_string()
 }
 
-fn pairs_text(pairs: &[(quorate_checkers::value::Name, Value)]) -> String {
-    let map: serde_json::Map<String, serde_json::Value> =
-        pairs.iter().map(|(name, value)| (name.to_string(), value.into())).collect();
-    serde_json::Value::Object(map).to_string()
+fn field((name, value): &(Name, Value)) -> (String, Json) {
+    (name.to_string(), Json::from(value))
 }
 
 pub(super) fn zigzag(n: i64) -> u64 {

@@ -57,15 +57,13 @@ impl CompressedAxis {
     fn at_scale(spans: &[(u64, u64)], left: f64, scale: f64) -> CompressedAxis {
         let mut spans = spans.to_vec();
         spans.sort_unstable();
-        let mut merged: Vec<(u64, u64)> = Vec::new();
-        for (begin, end) in spans {
-            match merged.last_mut() {
-                Some(last) if begin.saturating_sub(last.1) as f64 * scale <= GAP_MAX => {
-                    last.1 = last.1.max(end);
-                }
-                _ => merged.push((begin, end)),
+        spans.dedup_by(|next, last| {
+            let is_near = next.0.saturating_sub(last.1) as f64 * scale <= GAP_MAX;
+            if is_near {
+                last.1 = last.1.max(next.1);
             }
-        }
+            is_near
+        });
         let mut x = left;
         let stretch = |(begin, end): (u64, u64)| {
             let to = x + ((end - begin) as f64 * scale).max(STRETCH_MIN);
@@ -73,7 +71,7 @@ impl CompressedAxis {
             x = to + BREAK;
             stretch
         };
-        CompressedAxis { stretches: merged.into_iter().map(stretch).collect() }
+        CompressedAxis { stretches: spans.into_iter().map(stretch).collect() }
     }
 
     /// Returns the stretches from left to right.

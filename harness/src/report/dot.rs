@@ -144,18 +144,10 @@ fn describe(op: &OpView<'_>) -> String {
 
 /// Returns lines as one quoted string of the DOT language, with special characters escaped.
 fn quoted(lines: &[String]) -> String {
-    let mut out = String::from("\"");
-    for (at, line) in lines.iter().enumerate() {
-        out.push_str(if at > 0 { "\\n" } else { "" });
-        for character in line.chars().take(TEXT_MAX) {
-            match character {
-                '"' | '\\' => out.extend(['\\', character]),
-                character if character.is_control() => out.push(' '),
-                character => out.push(character),
-            }
-        }
-        out.push_str(if line.chars().nth(TEXT_MAX).is_some() { "…" } else { "" });
-    }
-    out.push('"');
-    out
+    let escaped = |line: &String| {
+        let kept: String = line.chars().take(TEXT_MAX).collect();
+        let more = if kept.len() < line.len() { "…" } else { "" };
+        kept.replace('\\', "\\\\").replace('"', "\\\"").replace(char::is_control, " ") + more
+    };
+    format!("\"{}\"", lines.iter().map(escaped).collect::<Vec<_>>().join("\\n"))
 }

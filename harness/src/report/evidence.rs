@@ -131,10 +131,11 @@ pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
                     (parts::head(&["step", "operation", "client", "began", "ended", "state after it"]))
                     tbody {
                         @for (at, step) in steps.iter().enumerate().skip(skipped) {
-                            (step_row(history, &step.operation, &(earlier + at + 1).to_string(), Some(&step.state), ""))
+                            @let number = earlier + at + 1;
+                            (step_row(history, &step.operation, Some((number, &step.state))))
                         }
                         @if let Some(failing_op) = &anomaly.evidence.operation {
-                            (step_row(history, failing_op, "✗", None, "wrong"))
+                            (step_row(history, failing_op, None))
                         }
                     }
                 }
@@ -144,22 +145,18 @@ pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
     }
 }
 
-fn step_row(
-    history: &History,
-    operation: &Operation,
-    number: &str,
-    state: Option<&Json>,
-    class: &str,
-) -> Markup {
+/// Renders a step with its number and the state after it, or else the operation that cannot follow.
+fn step_row(history: &History, operation: &Operation, step: Option<(usize, &Json)>) -> Markup {
     let index = operation.index;
+    let class = if step.is_some() { "" } else { "wrong" };
     html! {
         tr class=(class) data-op=(index) {
-            td { (number) }
+            td { (step.map_or_else(|| "✗".into(), |(number, _)| number.to_string())) }
             td.code { a href={ "#op=" (index) } { (describe(history, operation)) } }
             td { (text::label(&operation.process)) }
             td { (text::moment(operation.start)) }
             td { (operation.end.map_or_else(|| "never".into(), text::moment)) }
-            td.code { (state.map_or_else(|| "not possible".into(), shown_state)) }
+            td.code { (step.map_or_else(|| "not possible".into(), |(_, state)| shown_state(state))) }
         }
     }
 }

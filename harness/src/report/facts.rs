@@ -24,7 +24,7 @@ pub(super) fn section(sources: &Sources<'_>) -> Markup {
             @if let Some(decided) = sources.plan {
                 h3 { "Plan" }
                 (command(&decided.command))
-                @if decided.maelstrom.is_some() {
+                @if decided.is_maelstrom() {
                     p.quiet { "A rerun has the same operations and faults, and the same latency and loss for the n-th message on each link. The order in which processes answer may differ." }
                 }
                 (plan(decided))

@@ -3,7 +3,7 @@
 
 use super::axis::{self, Frame, n};
 use super::parts::{fault_key, key};
-use super::rate::{rate_label, round_up};
+use super::rate::{levels, round_up};
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, html};
 use quorate_checkers::history::{EventView, History};
@@ -110,7 +110,7 @@ impl Curves {
                 path class=(CURVES[*at].0) d=(path(*at)) { title { (CURVES[*at].1) } }
             }
         };
-        let levels = [0.0, top / 2.0, top].map(|rate| (y(rate), rate_label(rate)));
+        let levels = levels(&frame, top);
         let title = "Offered load and goodput over time";
         html! {
             figure.storm {

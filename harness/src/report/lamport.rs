@@ -32,7 +32,7 @@ const WIDTH_MAX: f64 = 5_600.0;
 /// Renders the messages of a whole run as a section, for runs with a script (such as shrunk runs)
 /// and runs of Maelstrom nodes. Returns nothing for other runs, or if there are no messages.
 pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
-    let is_of = |plan: &Plan| plan.script.is_some() || plan.maelstrom.is_some();
+    let is_of = |plan: &Plan| plan.script.is_some() || plan.is_maelstrom();
     if sources.messages.is_empty() || !sources.plan.is_some_and(is_of) {
         return html! {};
     }
@@ -88,25 +88,21 @@ fn figure<'a>(
     ops: impl Iterator<Item = OpView<'a>>,
     causes: &'a [Cause],
 ) -> Markup {
-    let spans: Vec<(u64, u64)> = messages
-        .iter()
-        .map(|message| (message.sent, message.end().max(message.again.unwrap_or(0))))
-        .collect();
+    let span = |message: &&Message| (message.sent, message.end().max(message.again.unwrap_or(0)));
     let marked = causes.iter().map(|cause| (cause.at_ns, cause.at_ns));
-    let spans: Vec<(u64, u64)> = spans.into_iter().chain(marked).collect();
+    let mut spans: Vec<(u64, u64)> = messages.iter().map(span).chain(marked).collect();
     let inactive = inactivity::of(sources.history);
     let first = spans.iter().map(|span| span.0).min().unwrap_or(0);
     let last = spans.iter().map(|span| span.1).max().unwrap_or(0);
     let turns = inactive.values().flatten().flat_map(|gap| [Some(gap.begin), gap.end]).flatten();
-    let turns = turns.filter(|at| (first..=last).contains(at)).map(|at| (at, at));
-    let all: Vec<(u64, u64)> = spans.iter().copied().chain(turns).collect();
+    spans.extend(turns.filter(|at| (first..=last).contains(at)).map(|at| (at, at)));
     let is_open =
         |op: &OpView<'_>| ops::start(op) <= last && ops::end(op).is_none_or(|end| end >= first);
     let scene = Scene {
         nodes: participants(sources, &messages),
         kinds: parts::Hues::of(messages.iter().map(|message| request_kind(&message.kind))),
         ops: ops.filter(is_open).take(OPS_MAX).collect(),
-        time: CompressedAxis::new(&all, LEFT, WIDTH_MAX),
+        time: CompressedAxis::new(&spans, LEFT, WIDTH_MAX),
         messages,
         inactive,
         roles: statuses::roles(sources.statuses, u64::MAX),
@@ -146,9 +142,7 @@ fn participants(sources: &Sources<'_>, messages: &[&Message]) -> Vec<String> {
 fn choose_whole<'a>(sources: &Sources<'a>) -> Vec<&'a Message> {
     let all = between_nodes(sources.messages);
     let mut chosen = if all.len() <= WHOLE_MAX { all } else { without_repetitions(sources, &all) };
-    let least = chosen.len().saturating_sub(WHOLE_MAX);
-    chosen.drain(..least);
-    chosen
+    chosen.split_off(chosen.len().saturating_sub(WHOLE_MAX))
 }
 
 /// Returns the messages between two times. If there are too many, repetitions are omitted; if
@@ -225,17 +219,15 @@ fn table(messages: &[&Message]) -> Markup {
 }
 
 fn row(message: &Message) -> Markup {
-    let after = message
-        .ended
-        .map_or_else(|| "—".into(), |at| text::span(at.max(message.sent) - message.sent));
+    let after = message.ended.map(|_| text::span(message.end() - message.sent));
     html! {
         tr {
-            td { (arrows::moment(message.sent)) }
+            td { (text::precise_moment(message.sent)) }
             td { (text::label(&message.from)) }
             td { (text::label(&message.to)) }
             td { (text::label(&message.kind)) }
             td { (message.fate.describe()) @if message.again.is_some() { ", twice" } }
-            td { (after) }
+            td { (after.as_deref().unwrap_or("—")) }
             td.code { (text::visible(&message.text)) }
         }
     }

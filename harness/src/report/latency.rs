@@ -71,15 +71,14 @@ pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Markup {
         let y = scale.y(frame, done - ops::start(&op)) / CELL.1;
         cells[y as usize * COLUMNS + x as usize][ops::outcome(&op)] += 1;
     }
-    let titles = titles(&panels, last);
     axis::plot(
         &frames[last],
         "Latency of every operation over time, logarithmic, coloured by outcome",
         &html! {
-            @for (frame, title) in frames.iter().zip(&titles) {
+            @for (at, frame) in frames.iter().enumerate() {
                 (frame.bands(windows))
                 (axis::grid(&scale.levels(frame)))
-                (axis::heading(frame, &text::label(title)))
+                (axis::heading(frame, &title(&panels, at)))
             }
             (frames[last].times())
             (axis::stretched(&frames[last], &marks(&cells)))
@@ -95,11 +94,9 @@ fn panels(history: &History) -> BTreeMap<&str, usize> {
     names.into_iter().enumerate().map(|(at, name)| (name, at.min(PANELS_MAX - 1))).collect()
 }
 
-fn titles(panels: &BTreeMap<&str, usize>, last: usize) -> Vec<String> {
-    let named = |at: usize| -> Vec<String> {
-        panels.iter().filter(|(_, panel)| **panel == at).map(|(f, _)| (*f).to_owned()).collect()
-    };
-    (0..=last).map(|at| text::list(&named(at))).collect()
+fn title(panels: &BTreeMap<&str, usize>, at: usize) -> String {
+    let names = panels.iter().filter(|(_, panel)| **panel == at).map(|(f, _)| (*f).to_owned());
+    text::label(&text::list(&names.collect::<Vec<String>>()))
 }
 
 /// Draws the marks, as one path for each outcome and shade.
@@ -134,16 +131,11 @@ pub(super) fn quantiles(history: &History, windows: &[Window], end: u64) -> Mark
     let scale = Scale::of(slices.iter().flatten().flatten().copied());
     let line = |quantile: usize| -> String {
         let mut path = String::new();
-        let mut pen_down = false;
         for (at, slice) in slices.iter().enumerate() {
-            let Some(span) = slice[quantile] else {
-                pen_down = false;
-                continue;
-            };
+            let Some(span) = slice[quantile] else { continue };
             let x = frame.x(((at as f64 + 0.5) / SLICES as f64 * end as f64) as u64);
-            let command = if pen_down { 'L' } else { 'M' };
+            let command = if at > 0 && slices[at - 1][quantile].is_some() { 'L' } else { 'M' };
             let _ = write!(path, "{command}{} {}h.1", n(x), n(scale.y(&frame, span)));
-            pen_down = true;
         }
         path
     };

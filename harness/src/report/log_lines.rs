@@ -4,7 +4,7 @@
 //! records when that was. Log lines are stamped with the machine's clock, even if a fault skews
 //! the clock that the node reads. A line without a time belongs to the one before.
 
-use super::{arrows, parts, text};
+use super::{parts, text};
 use crate::run::results::{self, Began, file};
 use anyhow::{Context, Result};
 use chrono::DateTime;
@@ -103,7 +103,7 @@ pub(super) fn around(lines: &[LogLine], (begin, end): (u64, u64)) -> Markup {
                         tbody {
                             @for line in shown {
                                 tr class={ @if (begin..=end).contains(&line.time) { "during" } } {
-                                    td { (arrows::moment(line.time)) }
+                                    td { (text::precise_moment(line.time)) }
                                     td { (text::label(&line.node)) }
                                     td.code { (text::visible(&line.text)) }
                                 }

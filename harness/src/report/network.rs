@@ -156,14 +156,11 @@ pub(super) fn around(sources: &Sources<'_>, (begin, end): (u64, u64)) -> Markup 
             [a + u64::from(*arrived), s + u64::from(*stopped)]
         })
     };
-    let links: Vec<(&LinkTraffic, [u64; 2])> =
-        sources.links.iter().map(|link| (link, sums(link))).collect();
-    let any = sources.messages.is_empty() && links.iter().any(|(_, [_, stopped])| *stopped > 0);
+    let any = sources.messages.is_empty() && sources.links.iter().any(|link| sums(link)[1] > 0);
     let nodes: BTreeSet<(usize, &str)> =
         sources.links.iter().map(|link| (link.from.len(), link.from.as_str())).collect();
     let cell = |from: &str, to: &str| {
-        let link = links.iter().find(|(link, _)| (&*link.from, &*link.to) == (from, to));
-        link.map(|(_, counts)| *counts)
+        sources.links.iter().find(|link| (&*link.from, &*link.to) == (from, to)).map(sums)
     };
     html! {
         @if any {

@@ -38,11 +38,8 @@ struct Placed<'a> {
     level: usize,
 }
 
-struct Lane<'a> {
-    process: Process,
-    placed: Vec<Placed<'a>>,
-    levels: usize,
-}
+/// The operations of each client.
+type Lanes<'a> = BTreeMap<Process, Vec<Placed<'a>>>;
 
 /// Draws operations. `blamed` is the invocation to highlight, `marks` nemesis events, and
 /// `points` the times at which operations took effect, in order.
@@ -59,15 +56,16 @@ pub(super) fn picture(
     let is_large = shown.len() > SMALL_MAX || shown.iter().any(is_long);
     let width = if is_large { LARGE_WIDTH_MIN } else { WIDTH_MIN };
     let lanes = lay_out(&frame, &shown[..shown.len().min(OPS_MAX)], width);
-    let height = |lane: &Lane<'_>| lane.levels as f64 * LABEL + BAR + GAP;
-    frame.height = lanes.iter().map(height).sum::<f64>().max(24.0);
+    let levels = |lane: &[Placed<'_>]| lane.iter().map(|it| it.level + 1).max().unwrap_or(1) as f64;
+    let height = |lane: &[Placed<'_>]| levels(lane) * LABEL + BAR + GAP;
+    frame.height = lanes.values().map(Vec::as_slice).map(height).sum::<f64>().max(24.0);
     let mut top = frame.top;
     let mut bars = BTreeMap::new();
     let body = html! {
-        @for lane in &lanes {
-            @let bar = top + lane.levels as f64 * LABEL + GAP / 2.0;
-            (axis::lane(bar + BAR - 2.0, &format!("client {}", lane.process)))
-            @for placed in &lane.placed {
+        @for (process, lane) in &lanes {
+            @let bar = top + levels(lane) * LABEL + GAP / 2.0;
+            (axis::lane(bar + BAR - 2.0, &format!("client {process}")))
+            @for placed in lane {
                 (operation(&frame, placed, bar, blamed))
                 @let _ = bars.insert(placed.op.invoke.index.0, bar);
             }
@@ -116,11 +114,10 @@ fn extent(shown: &[OpView<'_>], marks: &[EventView<'_>]) -> (u64, u64) {
 }
 
 /// Places the operations. Their labels do not overlap if the picture has at least this width.
-fn lay_out<'a>(frame: &Frame, shown: &[OpView<'a>], width: f64) -> Vec<Lane<'a>> {
-    let mut lanes: BTreeMap<Process, Lane<'a>> = BTreeMap::new();
+fn lay_out<'a>(frame: &Frame, shown: &[OpView<'a>], width: f64) -> Lanes<'a> {
+    let mut lanes: Lanes<'a> = BTreeMap::new();
     for op in shown {
-        let process = op.process();
-        let lane = lanes.entry(process).or_insert(Lane { process, placed: Vec::new(), levels: 1 });
+        let lane = lanes.entry(op.process()).or_default();
         let label = ops::label_with_node(op);
         let x = frame.x(ops::start(op));
         // An operation with an unknown outcome may take effect at any later time.
@@ -135,16 +132,15 @@ fn lay_out<'a>(frame: &Frame, shown: &[OpView<'a>], width: f64) -> Vec<Lane<'a>>
         let label_x = if is_right_aligned { to_px - length } else { from_px };
         let covered = (label_x, label_x + length);
         let overlaps = |level: usize| {
-            lane.placed.iter().any(|other: &Placed<'_>| {
+            lane.iter().any(|other: &Placed<'_>| {
                 other.level == level && other.covered.0 < covered.1 && covered.0 < other.covered.1
             })
         };
         // There is always room on a new level.
-        let level = (0..=lane.levels).find(|level| !overlaps(*level)).unwrap_or(lane.levels);
-        lane.levels = lane.levels.max(level + 1);
-        lane.placed.push(Placed { op: *op, label, x, to, is_right_aligned, covered, level });
+        let level = (0..lane.len()).find(|level| !overlaps(*level)).unwrap_or(lane.len());
+        lane.push(Placed { op: *op, label, x, to, is_right_aligned, covered, level });
     }
-    lanes.into_values().collect()
+    lanes
 }
 
 fn operation(frame: &Frame, placed: &Placed<'_>, bar: f64, blamed: Option<u32>) -> Markup {

@@ -14,7 +14,7 @@ use quorate_checkers::history::History;
 use quorate_checkers::invariants::feed::Feed;
 use quorate_checkers::metastable;
 use rayon::prelude::*;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The height of a node's lane.
 const LANE: f64 = 20.0;
@@ -81,10 +81,8 @@ fn of_operations(history: &History, windows: &[Window], end: u64) -> [Markup; 4]
 fn nodes(statuses: &[StatusLine], windows: &[Window], end: u64) -> Markup {
     let names: BTreeSet<&str> =
         statuses.iter().flat_map(|line| line.nodes.keys().map(String::as_str)).collect();
-    let lanes: BTreeMap<&str, usize> =
-        names.iter().enumerate().map(|(at, name)| (*name, at)).collect();
-    let frame = Frame { top: 4.0, height: lanes.len() as f64 * LANE, begin: 0, end };
-    let y = |node: &str| frame.top + lanes.get(node).map_or(0.0, |at| *at as f64 * LANE);
+    let frame = Frame { top: 4.0, height: names.len() as f64 * LANE, begin: 0, end };
+    let y = |node: &str| frame.top + names.iter().filter(|it| **it < node).count() as f64 * LANE;
     let mut pieces = roles(statuses, end);
     let count = pieces.len();
     if count > PIECES_MAX {

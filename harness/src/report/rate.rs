@@ -1,6 +1,6 @@
 //! Plots the rate of operations over time, by outcome.
 
-use super::axis::{self, Frame, n};
+use super::axis::{self, Frame, Level, n};
 use super::{ops, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
@@ -19,14 +19,13 @@ pub(super) fn plot(history: &History, windows: &[Window], end: u64) -> Markup {
     let per_second = SLICES as f64 / (end as f64 / 1e9);
     let top = round_up(f64::from(most) * per_second);
     let y = |count: u32| frame.bottom() - f64::from(count) * per_second / top * frame.height;
-    let level = |part: f64| (frame.bottom() - part * frame.height, rate_label(top * part));
     let areas = html! {
         @for (at, name) in ops::OUTCOMES.iter().enumerate() {
             path class={ "area " (name) } d=(area(&frame, &slices, at, &y)) { title { (name) } }
         }
     };
     let title = "Operations per second over time, stacked by outcome";
-    frame.plot(title, windows, &[0.0, 0.5, 1.0].map(level), &axis::stretched(&frame, &areas))
+    frame.plot(title, windows, &levels(&frame, top), &axis::stretched(&frame, &areas))
 }
 
 /// Counts the operations with each outcome in equal slices of time.
@@ -70,15 +69,14 @@ pub(super) fn round_up(rate: f64) -> f64 {
         .unwrap_or(10.0 * power)
 }
 
-pub(super) fn rate_label(rate: f64) -> String {
-    if rate == 0.0 {
-        return "0".into();
-    }
-    if rate.fract() == 0.0 {
-        format!("{}/s", text::thousands(rate as u64))
-    } else {
-        format!("{rate:.1}/s")
-    }
+/// Returns the horizontal lines of a plot whose upper edge is at the rate `top`.
+pub(super) fn levels(frame: &Frame, top: f64) -> [Level; 3] {
+    let label = |rate: f64| match rate {
+        0.0 => "0".to_owned(),
+        _ if rate.fract() == 0.0 => format!("{}/s", text::thousands(rate as u64)),
+        _ => format!("{rate:.1}/s"),
+    };
+    [0.0, 0.5, 1.0].map(|part: f64| (frame.bottom() - part * frame.height, label(top * part)))
 }
 
 #[cfg(test)]

@@ -41,12 +41,9 @@ pub(super) fn select(
 /// Returns the position of the first operation that did not begin before a time, or else that of
 /// the last one.
 fn position_at(history: &History, time: u64) -> usize {
-    let (mut low, mut high) = (0, history.ops().len() - 1);
-    while low < high {
-        let middle = low.midpoint(high);
-        if ops::start(&history.op(middle)) < time { low = middle + 1 } else { high = middle }
-    }
-    low
+    let operations = history.operations();
+    let earlier = operations.partition_point(|op| history.event(op.invoke).time().0 < time);
+    earlier.min(operations.len() - 1)
 }
 
 /// Adds a range around each centre to `base`, all with the largest radius that the budget allows.

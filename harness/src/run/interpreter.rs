@@ -87,7 +87,7 @@ impl<'a> Interpreter<'a> {
             if self.world.now() >= deadline {
                 // The random conditions of a simulation may prevent it forever.
                 ensure!(
-                    self.run.subject.is_simulated(),
+                    self.run.plan.is_simulated(),
                     "the nodes started, but none was ready to serve requests within {}; their logs \
                      are in {NODES}",
                     duration::format(limit)
@@ -285,7 +285,7 @@ impl<'a> Interpreter<'a> {
         let now = self.world.now();
         // The clock of the schedule pauses during an action. Otherwise a database that restarts
         // slowly would be killed again as soon as it is up. Simulated nodes restart at once.
-        if !self.run.subject.is_simulated() {
+        if !self.run.plan.is_simulated() {
             self.delay += Duration::from_nanos(now.0 - begin.0);
         }
         let (word, value, why) = match outcome {

@@ -10,6 +10,7 @@ use anyhow::{Context, Result};
 use quorate_checkers::history::{
     Builder, Event, EventType, Events, History, Nanos, Process, jsonl,
 };
+use quorate_checkers::stats::Counts;
 use quorate_checkers::value::Value;
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -20,19 +21,6 @@ pub fn nemesis(time: Nanos, f: &str, value: Value) -> Event {
     Event { time, ..Event::new(Process::Nemesis, EventType::Info, f.into(), value) }
 }
 
-/// Counts of the operations of a run so far.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counts {
-    /// Operations invoked.
-    pub invoked: u64,
-    /// Operations that ended `ok`.
-    pub ok: u64,
-    /// Operations that ended `fail`.
-    pub fail: u64,
-    /// Operations that ended `info`.
-    pub info: u64,
-}
-
 /// The recorder of one run. The default one writes no file.
 #[derive(Default)]
 pub struct Recorder {
@@ -40,6 +28,7 @@ pub struct Recorder {
     out: Option<jsonl::Writer<BufWriter<File>>>,
     /// The events so far.
     builder: Builder,
+    /// The operations so far. Unfinished ones have no outcome yet.
     pub(super) counts: Counts,
     faults: ActiveFaults,
     check: Option<LiveCheck>,
@@ -65,7 +54,7 @@ impl Recorder {
         self.builder.push(event.clone()).context("the recorded history is not well-formed")?;
         match (event.process, event.kind) {
             (Process::Nemesis, _) => self.faults.update(&event),
-            (_, EventType::Invoke) => self.counts.invoked += 1,
+            (_, EventType::Invoke) => self.counts.count += 1,
             (_, EventType::Ok) => self.counts.ok += 1,
             (_, EventType::Fail) => self.counts.fail += 1,
             (_, EventType::Info) => self.counts.info += 1,

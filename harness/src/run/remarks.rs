@@ -4,8 +4,7 @@
 
 use super::results;
 use crate::checking::Request;
-use crate::plan::Plan;
-use crate::plan::nemesis;
+use crate::plan::{Plan, SubjectKind, nemesis};
 use crate::text;
 use crate::world::cluster::{logs, node_folder};
 use crate::world::external::shell::RESTARTS;
@@ -38,7 +37,7 @@ pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
 
 /// Returns a remark if `restart` in the target file has started nodes again. No checker sees that.
 pub fn restarts(plan: &Plan, folder: &Path) -> Option<String> {
-    plan.external.as_ref()?;
+    let SubjectKind::External(_) = plan.subject_kind() else { return None };
     let nodes = plan.members().into_iter().filter_map(|node| {
         let log = results::open(&node_folder(folder, node).join(logs::STDERR)).ok()?;
         let lines = BufReader::new(log).split(b'\n').map_while(Result::ok);

@@ -1,8 +1,9 @@
 //! Run folders: `results/<target>-<workload>/<start>/`, and `results/latest`, a link to the
 //! newest run.
 
-use crate::plan::Plan;
+use crate::plan::{Plan, Presentation};
 use crate::usage::{file_error, usage_error};
+use crate::world::external::file::TargetFile;
 use anyhow::{Context, Result, bail};
 use chrono::{DateTime, TimeDelta, Utc};
 use quorate_checkers::verdict::{Valid, Verdict};
@@ -69,7 +70,7 @@ impl<'a> VerdictFile<'a> {
     /// Writes `verdict.json`.
     pub fn write(self, plan: &Plan) -> Result<()> {
         let Some(folder) = self.folder else { return Ok(()) };
-        let named = self.folder.filter(|_| plan.conditions.is_none());
+        let named = self.folder.filter(|_| !plan.is_simulated());
         write_json(&folder.join(file::VERDICT), &VerdictFile { folder: named, ..self })
     }
 }
@@ -242,11 +243,19 @@ pub fn read(path: &Path) -> io::Result<String> {
     Ok(text)
 }
 
-/// Parses the plan that was read from a path. Errors name the path.
+/// Parses the plan that was read from a path, and the target file as it was when the plan was made.
+/// Errors name the path.
 pub fn parse_plan(path: &Path, text: io::Result<String>) -> Result<Plan> {
     let blame = |why: String| usage_error(format!("{}: {why}", path.display()));
     let text = text.map_err(|error| blame(format!("cannot be read: {error}")))?;
-    serde_json::from_str(&text).map_err(|error| blame(format!("not a plan: {error}")))
+    let mut plan: Plan =
+        serde_json::from_str(&text).map_err(|error| blame(format!("not a plan: {error}")))?;
+    if let Some(external) = &mut plan.external
+        && let Ok(file) = TargetFile::parse(&external.file, Path::new(&plan.target))
+    {
+        external.presentation = Presentation::of(&file);
+    }
+    Ok(plan)
 }
 
 /// Checks whether a path is a run folder: a folder with a history.

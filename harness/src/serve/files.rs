@@ -29,10 +29,8 @@ pub(super) struct Root(PathBuf);
 
 impl Root {
     pub(super) fn open(results: &Path) -> Result<Root> {
-        let root = results
-            .canonicalize()
-            .with_context(|| format!("cannot open the results folder {}", results.display()))?;
-        Ok(Root(root))
+        let message = || format!("cannot open the results folder {}", results.display());
+        Ok(Root(results.canonicalize().with_context(message)?))
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -60,19 +58,15 @@ impl Root {
 
     /// Checks whether all links in a folder stay inside the results folder.
     fn is_contained(&self, folder: &Path, depth: usize) -> bool {
-        let Ok(entries) = std::fs::read_dir(folder) else { return false };
-        depth < DEPTH_MAX
-            && entries.into_iter().all(|entry| {
-                let Ok(entry) = entry else { return false };
-                match entry.file_type() {
-                    Ok(kind) if kind.is_symlink() => {
-                        entry.path().canonicalize().is_ok_and(|full| full.starts_with(&self.0))
-                    }
-                    Ok(kind) if kind.is_dir() => self.is_contained(&entry.path(), depth + 1),
-                    Ok(_) => true,
-                    Err(_) => false,
-                }
-            })
+        let is_inside = |entry: std::fs::DirEntry| match entry.file_type() {
+            Ok(kind) if kind.is_symlink() => {
+                entry.path().canonicalize().is_ok_and(|full| full.starts_with(&self.0))
+            }
+            Ok(kind) => !kind.is_dir() || self.is_contained(&entry.path(), depth + 1),
+            Err(_) => false,
+        };
+        let Ok(mut entries) = std::fs::read_dir(folder) else { return false };
+        depth < DEPTH_MAX && entries.all(|entry| entry.is_ok_and(is_inside))
     }
 }
 
@@ -87,12 +81,8 @@ pub(super) async fn file(
     let Some(full) = state.root.find(&path) else { return missing() };
     if full.is_dir() {
         let report = format!("{}/{}", path.trim_end_matches('/'), results::file::REPORT);
-        return match state.root.find(&report) {
-            Some(_) => {
-                Redirect::to(&format!("/runs/{}", crate::text::url(&report))).into_response()
-            }
-            None => missing(),
-        };
+        let redirect = Redirect::to(&format!("/runs/{}", crate::text::url(&report)));
+        return state.root.find(&report).map_or_else(missing, |_| redirect.into_response());
     }
     match query.filter(|_| full.ends_with(results::file::HISTORY)) {
         Some(query) => blocking(move || history::page(&full, &path, &query)).await,

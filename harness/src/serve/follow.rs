@@ -107,7 +107,7 @@ pub(super) struct RunState {
 
 /// Follows the history of one run.
 pub(super) struct Follower {
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
     /// The number of bytes read from the history, up to the last complete line.
     read: u64,
     watch: Option<LiveCheck>,
@@ -137,10 +137,6 @@ impl Follower {
             faults: ActiveFaults::default(),
             state,
         }
-    }
-
-    pub(super) fn folder(&self) -> &Path {
-        &self.folder
     }
 
     /// Reads the new events and returns the current state of the run.

@@ -91,7 +91,7 @@ fn row(event: &Json) -> Markup {
         Some(Json::String(text)) => text::visible(&text::cut(text, CELL_MAX)),
         Some(other) => text::visible(&text::cut(&other.to_string(), CELL_MAX)),
     };
-    let time = event["time"].as_u64().map(|ns| format!("{:.6} s", ns as f64 / 1e9));
+    let time = event["time"].as_u64().map(text::precise_moment);
     html! {
         tr {
             th scope="row" { (cell("index")) }

@@ -66,7 +66,7 @@ impl LatestRun {
         let root = self.shared.root.path();
         let latest = root.join("latest").canonicalize().ok();
         let latest = latest.filter(|run| run.starts_with(root) && results::is_run(run))?;
-        if self.follower.as_ref().is_none_or(|follower| follower.folder() != latest) {
+        if self.follower.as_ref().is_none_or(|follower| follower.folder != latest) {
             self.follower = Some(Follower::new(root, latest));
         }
         self.follower.as_mut().map(Follower::advance)

@@ -86,16 +86,12 @@ fn is_dumb() -> bool {
 
 /// Replaces the marks by our own colours, and makes all other text visible.
 fn shown(text: &str) -> String {
-    let mut parts = text.split(MARK.as_str());
-    let mut out = visible(parts.next().unwrap_or_default());
     // Marks come in pairs, with the code of a colour between them.
-    while let Some(code) = parts.next() {
-        out.push_str("\x1b[");
-        out.push_str(code);
-        out.push('m');
-        out.push_str(&visible(parts.next().unwrap_or_default()));
-    }
-    out
+    let parts = text.split(MARK.as_str()).zip([false, true].into_iter().cycle());
+    let show = |(part, is_code): (&str, bool)| {
+        if is_code { format!("\x1b[{part}m") } else { visible(part) }
+    };
+    parts.map(show).collect()
 }
 
 /// Text styles. They have no effect if stdout is not a terminal with colours, or if `NO_COLOR` is

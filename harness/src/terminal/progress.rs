@@ -2,10 +2,10 @@
 //! elsewhere, or nothing with `--quiet`.
 
 use crate::errln;
-use crate::run::recorder::Counts;
 use crate::terminal::out;
 use crate::text;
 use indicatif::{ProgressBar, ProgressStyle};
+use quorate_checkers::stats::Counts;
 use std::time::{Duration, Instant};
 
 /// The interval between lines if stderr is not a terminal.
@@ -68,13 +68,13 @@ impl Progress {
         let (then, invoked) = self.last;
         let passed = now.duration_since(then).as_secs_f64();
         if passed >= 0.5 {
-            self.rate = (counts.invoked - invoked) as f64 / passed;
-            self.last = (now, counts.invoked);
+            self.rate = (counts.count - invoked) as f64 / passed;
+            self.last = (now, counts.count);
         }
         let text = format!(
             "{phase} {:>3.0} s  {} ops, {:.0}/s  ok {} fail {} info {}{}{extra}",
             now.duration_since(self.began).as_secs_f64(),
-            counts.invoked,
+            counts.count,
             self.rate,
             counts.ok,
             counts.fail,
@@ -88,13 +88,11 @@ impl Progress {
     pub fn show(&mut self, text: &str) {
         let now = Instant::now();
         match &mut self.shown {
-            ProgressOutput::Nothing => {}
-            ProgressOutput::Lines { next } => {
-                if now >= *next {
-                    *next = now + LINE_INTERVAL;
-                    errln!("{text}");
-                }
+            ProgressOutput::Lines { next } if now >= *next => {
+                *next = now + LINE_INTERVAL;
+                errln!("{text}");
             }
+            ProgressOutput::Nothing | ProgressOutput::Lines { .. } => {}
             ProgressOutput::Bar(bar) => {
                 bar.disable_steady_tick();
                 bar.set_message(text::visible(text));

@@ -54,7 +54,7 @@ pub fn print(
     if let Some((plan, folder)) = run {
         outln!("  {}  {}", style.dim("rerun "), plan.command);
         outln!("  {}  {}", style.dim("report"), folder.join(file::REPORT).display());
-        if plan.conditions.is_some() && verdict.valid == Valid::False {
+        if plan.is_simulated() && verdict.valid == Valid::False {
             outln!("  {}  {}", style.dim("causes"), command::why(folder));
         }
         outln!();

@@ -77,7 +77,7 @@ struct Bar {
 impl Scene {
     fn of(history: &History, events: &[OpIndex]) -> Option<Scene> {
         let ops = history.ops_at(events);
-        if ops.is_empty() || ops.len() > SHOWN_MAX {
+        if ops.len() > SHOWN_MAX {
             return None;
         }
         let from = ops.iter().map(|op| op.invoke.time().0).min()?;
@@ -133,11 +133,9 @@ impl Scene {
     /// Returns a row for each kind of fault that was active.
     fn faults(&self, history: &History) -> BTreeMap<String, Vec<char>> {
         let mut rows: BTreeMap<String, Vec<char>> = BTreeMap::new();
-        for window in windows::windows(history) {
-            if window.begin > self.to || window.end < self.from {
-                continue;
-            }
-            let row = rows.entry(window.kind).or_insert_with(|| vec![' '; TIME]);
+        let all = windows::windows(history);
+        for window in windows::during(&all, self.from, self.to) {
+            let row = rows.entry(window.kind.clone()).or_insert_with(|| vec![' '; TIME]);
             let cells = &mut row[self.column(window.begin)..=self.column(window.end)];
             cells.fill(if window.certain { '=' } else { '~' });
         }
@@ -146,15 +144,10 @@ impl Scene {
 }
 
 impl Bar {
-    /// Returns the first and last column of the bar with its text.
-    fn span(&self) -> (usize, usize) {
-        let label_end = (self.label_at + self.label.len()).saturating_sub(1);
-        (self.from.min(self.label_at), self.to.max(label_end))
-    }
-
-    /// Checks whether the row is free at the bar's columns and next to them.
+    /// Checks whether the row is free at the columns of the bar with its text, and next to them.
     fn fits(&self, row: &[char]) -> bool {
-        let (from, to) = self.span();
+        let label_end = (self.label_at + self.label.len()).saturating_sub(1);
+        let (from, to) = (self.from.min(self.label_at), self.to.max(label_end));
         row[from.saturating_sub(GAP)..(to + 1 + GAP).min(TIME)].iter().all(|cell| *cell == ' ')
     }
 

@@ -1,8 +1,9 @@
 //! Lists and describes the events of a run that may have caused its violation.
 
 use super::explanation::{Cause, CauseKind};
+use crate::hunt::events::announces_fault;
 use crate::hunt::trial::Trial;
-use crate::plan::nemesis::windows::{self, FaultEvent, Window};
+use crate::plan::nemesis::windows::{self, Window};
 use crate::run::messages::{Fate, Message};
 use crate::{text, world};
 use quorate_checkers::history::{EventView, History, OpView};
@@ -36,8 +37,7 @@ pub(super) fn between(events: &[Cause], begin: u64, end: u64) -> &[Cause] {
 
 /// Returns the events that announce fault actions. They have the order of the schedule.
 pub(super) fn announcements(history: &History) -> Vec<EventView<'_>> {
-    let is_action = |f| !matches!(windows::fault_event(f), FaultEvent::Other);
-    history.nemesis().filter(|it| is_action(it.f()) && windows::outcome(*it).is_none()).collect()
+    history.nemesis().filter(|event| announces_fault(*event)).collect()
 }
 
 fn fault(trial: &Trial, window: &Window, announced: &[EventView<'_>], end: u64) -> [Cause; 2] {

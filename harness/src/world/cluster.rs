@@ -154,17 +154,6 @@ impl ActionResult {
     }
 }
 
-/// The parts of a world that must know where nodes listen and whether they are alive.
-#[derive(Clone, Debug)]
-pub struct ClusterContext {
-    /// The network between nodes.
-    pub network: Arc<Proxies>,
-    /// The addresses that clients use.
-    pub book: AddressBook,
-    /// Receives nodes that exited unexpectedly.
-    pub exits: UnboundedSender<UnexpectedExit>,
-}
-
 /// The processes of the nodes.
 pub struct Cluster {
     launch: Arc<dyn Launch>,
@@ -174,11 +163,10 @@ pub struct Cluster {
 
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").field("nodes", &self.nodes).finish_non_exhaustive()
+        f.debug_struct("Cluster").field("members", &self.members()).finish_non_exhaustive()
     }
 }
 
-#[derive(Debug)]
 struct Member {
     child: Child,
     paused: bool,
@@ -187,9 +175,14 @@ struct Member {
 }
 
 impl Cluster {
-    /// Starts the nodes of a bundled database.
-    pub async fn start(setup: Setup, context: ClusterContext) -> Result<Cluster, ClusterError> {
-        let ClusterContext { network, book, exits } = context;
+    /// Starts the nodes of a bundled database. Publishes their addresses to the `network` between
+    /// them and to the `book` of the clients. `exits` receives nodes that exit unexpectedly.
+    pub async fn start(
+        setup: Setup,
+        network: Proxies,
+        book: AddressBook,
+        exits: UnboundedSender<UnexpectedExit>,
+    ) -> Result<Cluster, ClusterError> {
         let token = format!("{:032x}", rand::random::<u128>());
         Cluster::launch(Arc::new(bundled::Bundled { setup, network, book, token }), exits).await
     }

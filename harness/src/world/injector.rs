@@ -60,40 +60,15 @@ impl Network {
     }
 }
 
-/// The links between the nodes, and how many messages faults have affected.
-pub(super) struct FaultyLinks {
-    network: Network,
-    /// The unit of counting: `messages` or `packets`.
-    unit: &'static str,
-    /// The number of affected messages when the current fault of each kind began.
-    before: BTreeMap<&'static str, u64>,
-}
-
-impl FaultyLinks {
-    pub(super) fn new(network: Network, unit: &'static str) -> FaultyLinks {
-        FaultyLinks { network, unit, before: BTreeMap::new() }
-    }
-
-    /// Begins to count for a fault of this kind.
-    fn begin(&mut self, kind: &'static str) -> &mut Network {
-        self.before.insert(kind, self.network.affected());
-        &mut self.network
-    }
-
-    /// Returns the value of healing a fault. It contains the number of messages that faults of
-    /// any kind affected while this one was active; 0 means that this fault had no effect.
-    fn end(&mut self, kind: &'static str) -> serde_json::Value {
-        let now = self.network.affected();
-        let messages = self.before.remove(kind).map_or(0, |before| now.saturating_sub(before));
-        serde_json::json!({ self.unit: messages })
-    }
-}
-
 /// Applies faults to a cluster, which it owns.
 pub(super) struct Injector {
     pub(super) cluster: Cluster,
     /// The links between the nodes, if Quorate controls them.
-    pub(super) network: Option<FaultyLinks>,
+    pub(super) network: Option<Network>,
+    /// What the network counts: `messages` or `packets`.
+    pub(super) unit: &'static str,
+    /// The number of affected messages when the current fault of each kind began.
+    pub(super) before: BTreeMap<&'static str, u64>,
     pub(super) status_source: Arc<StatusSource>,
     pub(super) events: Sender<WorldEvent>,
 }
@@ -134,8 +109,16 @@ impl Injector {
     }
 
     fn remote(&mut self) -> Option<&mut Faults> {
-        let Network::Remote(faults) = &mut self.network.as_mut()?.network else { return None };
+        let Some(Network::Remote(faults)) = &mut self.network else { return None };
         Some(faults)
+    }
+
+    /// Returns the value of healing a fault. It contains the number of messages that faults of
+    /// any kind affected while this one was active; 0 means that this fault had no effect.
+    fn end_count(&mut self, kind: &'static str) -> serde_json::Value {
+        let now = self.network.as_ref().map_or(0, Network::affected);
+        let messages = self.before.remove(kind).map_or(0, |before| now.saturating_sub(before));
+        serde_json::json!({ self.unit: messages })
     }
 
     async fn apply(&mut self, action: &Action) -> FaultOutcome {
@@ -180,27 +163,31 @@ impl FaultActions for Injector {
     }
 
     async fn partition(&mut self, grudge: &Grudge) -> FaultOutcome {
-        let Some(links) = &mut self.network else { return no_network() };
-        let done = links.begin("partition").partition(grudge).await;
+        let Some(network) = &mut self.network else { return no_network() };
+        self.before.insert("partition", network.affected());
+        let done = network.partition(grudge).await;
         proved(&self.events, done.map(|()| grudge_json(grudge)))
     }
 
     async fn heal(&mut self) -> FaultOutcome {
-        let Some(links) = &mut self.network else { return no_network() };
-        let done = links.network.partition(&Grudge::new()).await;
-        proved(&self.events, done.map(|()| links.end("partition")))
+        let Some(network) = &mut self.network else { return no_network() };
+        let done = network.partition(&Grudge::new()).await;
+        let value = done.map(|()| self.end_count("partition"));
+        proved(&self.events, value)
     }
 
     async fn shape(&mut self, nodes: &[NodeId], packet: Packet) -> FaultOutcome {
-        let Some(links) = &mut self.network else { return no_network() };
-        let done = links.begin("packet").shape(nodes, packet).await;
+        let Some(network) = &mut self.network else { return no_network() };
+        self.before.insert("packet", network.affected());
+        let done = network.shape(nodes, packet).await;
         proved(&self.events, done.map(|()| nodes_json(nodes)))
     }
 
     async fn unshape(&mut self) -> FaultOutcome {
-        let Some(links) = &mut self.network else { return no_network() };
-        let done = links.network.shape(&[], Packet::default()).await;
-        proved(&self.events, done.map(|()| links.end("packet")))
+        let Some(network) = &mut self.network else { return no_network() };
+        let done = network.shape(&[], Packet::default()).await;
+        let value = done.map(|()| self.end_count("packet"));
+        proved(&self.events, value)
     }
 
     /// The outcome omits nodes that are down or paused, because they do not answer in time.

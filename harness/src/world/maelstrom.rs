@@ -16,6 +16,7 @@ mod transmission;
 
 use crate::plan::Plan;
 use crate::plan::maelstrom::Maelstrom;
+use crate::sync::locked;
 use crate::world::cluster::{Cluster, ClusterError, preflight};
 use crate::world::network::Links;
 use crate::world::processes::{NodeKind, Processes, StartError};
@@ -59,7 +60,7 @@ pub(super) fn start(plan: Maelstrom, run: &Plan, folder: &Path) -> Result<Proces
         Ok(cluster) => {
             // Nodes report nothing about themselves, so the status only says that they started.
             let ready = |node: &_| (*node, Status { ready: true, ..Status::default() });
-            world.statuses.lock().extend(cluster.members().iter().map(ready));
+            locked(&world.statuses).extend(cluster.members().iter().map(ready));
             world.control(cluster, exit_events, Arc::new(StatusSource::Unavailable));
         }
         Err(error) => {

@@ -100,23 +100,23 @@ impl Links {
 
     /// Returns the traffic counters of each link.
     pub fn counters(&self) -> BTreeMap<LinkId, Counters> {
-        self.0.iter().map(|(id, link)| (*id, link.traffic.counters())).collect()
+        self.0.iter().map(|(id, link)| (*id, link.traffic.lock().counters)).collect()
     }
 
     /// Returns how much each link has carried over time.
     pub(crate) fn flows(&self) -> BTreeMap<LinkId, Flow> {
-        self.0.iter().map(|(id, link)| (*id, link.traffic.flow())).collect()
+        self.0.iter().map(|(id, link)| (*id, link.traffic.lock().flow.clone())).collect()
     }
 
     /// Returns how many messages faults have lost, delayed, duplicated or changed so far.
     pub fn disturbed(&self) -> u64 {
-        self.0.values().map(|link| link.traffic.counters().disturbed).sum()
+        self.0.values().map(|link| link.traffic.lock().counters.disturbed).sum()
     }
 
     /// Returns the newest messages of all links, ordered by time.
     pub fn messages(&self) -> Vec<Message> {
         let mut messages: Vec<Message> =
-            self.0.values().flat_map(|link| link.traffic.messages()).collect();
+            self.0.values().flat_map(|link| link.traffic.lock().messages.clone()).collect();
         messages.sort_by_key(|message| (message.time, message.from, message.to));
         messages
     }
@@ -124,6 +124,6 @@ impl Links {
     /// Resets everything that was recorded.
     #[cfg(target_os = "linux")]
     pub(super) fn forget(&self) {
-        self.0.values().for_each(|link| link.traffic.forget());
+        self.0.values().for_each(|link| *link.traffic.lock() = traffic::TrafficState::default());
     }
 }

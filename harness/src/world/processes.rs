@@ -8,19 +8,20 @@ use crate::plan::Plan;
 use crate::plan::nemesis::windows::{MESSAGES, PACKETS};
 use crate::plan::nemesis::{Action, FaultOutcome};
 use crate::run::{link_traffic, messages};
+use crate::sync::locked;
 use crate::terminal::interrupt;
 use crate::usage::with_sources;
 use crate::world::client_threads::{Caller, ClientThreads};
 use crate::world::cluster::{
-    Cluster, ClusterContext, ClusterError, PreflightError, Setup, UnexpectedExit, preflight,
+    Cluster, ClusterError, PreflightError, Setup, UnexpectedExit, preflight,
 };
 use crate::world::external::deployment::Deployment;
-use crate::world::injector::{Command, FaultyLinks, Injector, Network};
+use crate::world::injector::{Command, Injector, Network};
 use crate::world::maelstrom::simulated_network::SimulatedNetwork;
 use crate::world::network::{Counters, LinkId, Links};
 use crate::world::proxy::{NetworkError, Proxies};
 use crate::world::remote::Faults;
-use crate::world::statuses::{StatusSource, Statuses};
+use crate::world::statuses::{self, StatusSource, Statuses};
 use crate::world::{Answer, Leftovers, Operation, Remains, State, World, WorldEvent};
 use quorate_checkers::history::Nanos;
 use quorate_checkers::value::Value;
@@ -129,13 +130,13 @@ impl Processes {
         };
         let book = AddressBook::default();
         let (exits, exit_events) = mpsc::unbounded_channel();
-        let context = ClusterContext { network: Arc::new(network), book: book.clone(), exits };
-        let cluster = world.launch(Cluster::start(setup, context))??;
+        let cluster = world.launch(Cluster::start(setup, network, book.clone(), exits))??;
         for _ in 0..plan.concurrency {
             world.threads.add([Client::new(book.clone(), Policy::default())?]);
         }
         let source = Arc::new(StatusSource::Nodes(Client::new(book, Policy::default())?));
-        world.threads.runtime.spawn(world.statuses.clone().poll(Arc::clone(&source), members));
+        let polling = statuses::poll(Arc::clone(&world.statuses), Arc::clone(&source), members);
+        world.threads.runtime.spawn(polling);
         world.control(cluster, exit_events, source);
         Ok(world)
     }
@@ -163,9 +164,8 @@ impl Processes {
     ) {
         let remote = self.remote_faults.take().map(|faults| Network::Remote(Box::new(faults)));
         let network = remote.or(self.links.clone().map(Network::Local));
-        let network = network.map(|network| FaultyLinks::new(network, self.unit()));
-        let events = self.threads.sender.clone();
-        let injector = Injector { cluster, network, status_source, events };
+        let (unit, before, events) = (self.unit(), BTreeMap::new(), self.threads.sender.clone());
+        let injector = Injector { cluster, network, unit, before, status_source, events };
         let (sender, commands) = mpsc::unbounded_channel();
         self.threads.runtime.spawn(injector.run(commands, exits));
         self.injector = Some(sender);
@@ -222,7 +222,7 @@ impl World for Processes {
     }
 
     fn state(&mut self) -> State<'_> {
-        let statuses = self.statuses.last();
+        let statuses = locked(&self.statuses).clone();
         // Healing has waited for the restarts, except for those of external nodes.
         let serves = self.is_healed || statuses.values().any(|status| status.ready);
         let (is_ready, sent) = match &self.nodes {

@@ -9,7 +9,7 @@ use quorate_targets::client::Client;
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::{NodeId, Status};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -54,10 +54,7 @@ impl StatusSource {
         match self {
             StatusSource::Nodes(client) => client.status(node).await,
             StatusSource::BuiltIn(client) => client.status(node).await,
-            StatusSource::Commands(deployment) => {
-                let role = if deployment.is_leader(node).await? { "leader" } else { "follower" };
-                Some(Status { role: role.into(), ready: true, ..Status::default() })
-            }
+            StatusSource::Commands(deployment) => deployment.status(node).await,
             StatusSource::Unavailable => None,
         }
     }
@@ -74,29 +71,17 @@ impl StatusSource {
     }
 }
 
-/// The latest status of each node. Clones share it.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Statuses(Arc<Mutex<BTreeMap<NodeId, Status>>>);
+/// The latest status of each node. Nodes that did not answer the last time are missing.
+pub(super) type Statuses = Arc<Mutex<BTreeMap<NodeId, Status>>>;
 
-impl Statuses {
-    /// Returns the latest statuses. Nodes that did not answer the last time are missing.
-    pub(super) fn last(&self) -> BTreeMap<NodeId, Status> {
-        self.lock().clone()
-    }
-
-    /// Asks all members repeatedly. Never returns.
-    pub(super) async fn poll(self, source: Arc<StatusSource>, members: Vec<NodeId>) {
-        let mut ticks = interval(if source.is_slow() { SLOW_POLL_INTERVAL } else { POLL_INTERVAL });
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            ticks.tick().await;
-            let answers = query(&source, &members).await;
-            *self.lock() = answers;
-        }
-    }
-
-    pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Status>> {
-        locked(&self.0)
+/// Asks all members repeatedly. Never returns.
+pub(super) async fn poll(statuses: Statuses, source: Arc<StatusSource>, members: Vec<NodeId>) {
+    let mut ticks = interval(if source.is_slow() { SLOW_POLL_INTERVAL } else { POLL_INTERVAL });
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        let answers = query(&source, &members).await;
+        *locked(&statuses) = answers;
     }
 }
 

@@ -8,22 +8,21 @@ use crate::plan::Plan;
 use crate::terminal::interrupt::AtExit;
 use crate::usage::{usage_error, with_sources};
 use crate::world::cluster::{Cluster, ClusterError, UnexpectedExit, preflight};
-use crate::world::external::client::{CommandClient, CommandError, Job, with_log};
+use crate::world::external::client::{CommandClient, CommandError, with_log};
 use crate::world::external::deployment::{Deployment, Probe};
 use crate::world::external::run_keys::RunKeys;
 use crate::world::external::{builtin, shell};
 use crate::world::injector::unproved;
 use crate::world::processes::{NodeKind, Processes, StartError};
 use crate::world::remote::{Faults, Fleet};
-use crate::world::statuses::StatusSource;
-use crate::world::{Answer, Leftovers, WorldEvent};
+use crate::world::statuses::{self, StatusSource};
+use crate::world::{Answer, Leftovers, Operation, WorldEvent};
 use futures_util::future::try_join_all;
 use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
+use quorate_targets::api::Outcome;
 use quorate_targets::api::kv::Session;
-use quorate_targets::api::{Outcome, Request};
 use quorate_targets::node::NodeId;
-use quorate_workloads::generator::Invocation;
 use quorate_workloads::workload::Workload;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -124,9 +123,10 @@ fn start(
     world.nodes = NodeKind::External(deployment.clone());
     world.links = deployment.links().cloned();
     let (exits, mut exit_events) = mpsc::unbounded_channel();
-    let (probe, run_keys) = (workload.probe(), keys.clone());
-    let request = workload.encode(&probe, Session { client: 0, seq: 0 });
-    let factory = ClientFactory { run_keys, workload: plan.workload.clone(), probe, request };
+    let invocation = workload.probe();
+    let request = workload.encode(&invocation, Session { client: 0, seq: 0 });
+    let probe = Operation { node: members[0], process: 0, invocation, request };
+    let factory = ClientFactory { run_keys: keys.clone(), workload: plan.workload.clone(), probe };
     let (launch, nodes) = (deployment.clone(), members.clone());
     let (cluster, clients, exit_events) = world.launch(async move {
         let cluster = if launch.file().starts_nodes() || launch.fleet().is_some() {
@@ -165,7 +165,7 @@ fn start(
         Some(client) if !deployment.reports_leader() => StatusSource::BuiltIn(client),
         _ => StatusSource::Commands(deployment.clone()),
     });
-    world.threads.runtime.spawn(world.statuses.clone().poll(Arc::clone(&source), members));
+    world.threads.runtime.spawn(statuses::poll(world.statuses.clone(), source.clone(), members));
     if let Some(cluster) = cluster {
         world.control(cluster, exit_events, source);
     }
@@ -184,9 +184,8 @@ enum Client {
 struct ClientFactory {
     run_keys: Option<RunKeys>,
     workload: String,
-    /// An operation that changes nothing, and its request.
-    probe: Invocation,
-    request: Request,
+    /// An operation that changes nothing.
+    probe: Operation,
 }
 
 impl ClientFactory {
@@ -199,8 +198,8 @@ impl ClientFactory {
         if let Some(client) = builtin::Client::of(deployment, nodes, self.run_keys.as_ref())? {
             return Ok(Client::BuiltIn(Box::new(client)));
         }
-        let ClientFactory { run_keys, workload, probe, request } = self.clone();
-        let probe = Job::new(thread as u64, probe, request);
+        let ClientFactory { run_keys, workload, mut probe } = self.clone();
+        probe.process = thread as u64;
         let client = CommandClient::new(deployment.clone(), run_keys, workload, probe);
         Ok(Client::Command(Box::new(client)))
     }
@@ -232,7 +231,7 @@ impl ClientFactory {
                 if let Some(why) = client.permanent_error(node).await {
                     first_operation.retry((why, true)).await?;
                 }
-                while let Err(why) = client.first(node, self.request.clone()).await {
+                while let Err(why) = client.first(node, self.probe.request.clone()).await {
                     first_operation.retry((why, false)).await?;
                 }
             }
@@ -250,7 +249,9 @@ impl ClientFactory {
         let Ok(mut client) = self.create(&deployment, &[node], 0) else { return };
         while deployment.is_starting(node) {
             let has_served = match &mut client {
-                Client::BuiltIn(client) => client.first(node, self.request.clone()).await.is_ok(),
+                Client::BuiltIn(client) => {
+                    client.first(node, self.probe.request.clone()).await.is_ok()
+                }
                 Client::Command(client) => {
                     client.try_probe(node).await.is_ok_and(|answer| failure_of(&answer).is_none())
                 }

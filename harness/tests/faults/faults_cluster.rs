@@ -1,14 +1,13 @@
 //! Nodes that do not start: the error says why, and no process is left. The nodes are shell
 //! scripts that misbehave in various ways.
 
-use quorate::world::cluster::{Cluster, ClusterContext, ClusterError, Setup};
+use quorate::world::cluster::{Cluster, ClusterError, Setup};
 use quorate::world::proxy::Proxies;
 use quorate_targets::client::AddressBook;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -36,9 +35,7 @@ fn setup(folder: &Path, script: &str, program: &str) -> Setup {
 async fn start(setup: Setup) -> Result<Cluster, ClusterError> {
     let network = Proxies::open(&setup.members, setup.seed, Instant::now()).await.unwrap();
     let (deaths, _) = unbounded_channel();
-    let around =
-        ClusterContext { network: Arc::new(network), book: AddressBook::default(), exits: deaths };
-    Cluster::start(setup, around).await
+    Cluster::start(setup, network, AddressBook::default(), deaths).await
 }
 
 /// Returns the error of a cluster that cannot start because n3 runs the script `bad`.

@@ -5,7 +5,7 @@ use quorate::hunt::parameters::{FixedParameters, random_plan};
 use quorate::hunt::trial::carry_out;
 use quorate::plan::nemesis::FaultKind;
 use quorate::plan::script::Script;
-use quorate::plan::{External, Plan, catalog};
+use quorate::plan::{External, Plan, Presentation, catalog};
 use quorate::run::remarks;
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Valid;
@@ -148,6 +148,7 @@ fn another_workload_is_checked_against_what_the_target_file_promises() {
         file: String::new(),
         promise: "read-committed".to_owned(),
         promises: promises.into(),
+        presentation: Presentation::default(),
     };
     let plan = random_plan(&short("raft-kv", "wr"), Seed(1)).unwrap();
     let plan = Plan { external: Some(external), ..plan };

@@ -17,7 +17,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::serve::ListenerExt;
 use axum::{Router, middleware};
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -35,14 +34,10 @@ struct ServerState {
     help: String,
 }
 
-/// The `authorization` header that requests need; `None` if they need none.
-#[derive(Clone, Debug)]
-pub(super) struct Access(pub(super) Option<String>);
-
-/// Refuses requests without the right header.
-async fn authorize(State(access): State<Access>, request: Request, next: Next) -> Response {
+/// Refuses requests without the `authorization` header `needed`; `None` if they need none.
+async fn authorize(State(needed): State<Option<String>>, request: Request, next: Next) -> Response {
     let given = request.headers().get(header::AUTHORIZATION).map(HeaderValue::as_bytes);
-    if access.0.is_some() && access.0.as_deref().map(str::as_bytes) != given {
+    if needed.is_some_and(|needed| Some(needed.as_bytes()) != given) {
         let why = "this node only serves the run that started it\n";
         return (StatusCode::UNAUTHORIZED, why).into_response();
     }
@@ -52,7 +47,7 @@ async fn authorize(State(access): State<Access>, request: Request, next: Next) -
 pub(super) fn router(
     database: &Database,
     help: String,
-    access: Access,
+    authorization: Option<String>,
     inbox: mpsc::Sender<InboxItem>,
     clock: SharedClock,
 ) -> Router {
@@ -64,17 +59,19 @@ pub(super) fn router(
         .route("/", get(help.clone()))
         .fallback((StatusCode::NOT_FOUND, help.clone()))
         .with_state(Arc::new(ServerState { inbox, waiting, clock, parse, help }))
-        .layer(middleware::from_fn_with_state(access, authorize))
+        .layer(middleware::from_fn_with_state(authorization, authorize))
 }
 
 /// Serves clients. Returns only if the listener itself fails.
-pub(super) async fn serve(listener: TcpListener, router: Router) -> io::Result<()> {
+pub(super) async fn serve(listener: TcpListener, router: Router) {
     let listener = listener.tap_io(|stream| {
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!("cannot set TCP_NODELAY on a client's connection: {error}");
         }
     });
-    axum::serve(listener, router).await
+    if let Err(error) = axum::serve(listener, router).await {
+        tracing::error!("stopped serving clients: {error}");
+    }
 }
 
 /// Passes a request to the node and waits for the response, as long as the client does.

@@ -1,7 +1,6 @@
 //! Scheduled events, events that the caller observes, and errors that end a simulation.
 
 use super::time::Nanos;
-use super::trace::EventKind;
 use crate::erased::{AnyTimer, Payload};
 use crate::node::NodeId;
 
@@ -44,19 +43,6 @@ pub enum Output<R> {
         /// The reason, as text.
         why: String,
     },
-}
-
-impl<R> Output<R> {
-    /// Returns the trace label, the node, and the number for the trace.
-    pub(super) fn label(&self) -> (EventKind, Option<NodeId>, u64) {
-        match self {
-            Output::Response { token, node, .. }
-            | Output::Refused { token, node }
-            | Output::Lost { token, node } => (EventKind::Answer, Some(*node), token.0),
-            Output::Wake(number) => (EventKind::Wake, None, *number),
-            Output::Stopped { node, .. } => (EventKind::Stop, Some(*node), 0),
-        }
-    }
 }
 
 /// A message in transit. Nodes are indexes from 0.

@@ -65,7 +65,8 @@ pub struct RoleChange {
 pub struct MessageLog {
     limit: usize,
     messages: VecDeque<MessageRecord>,
-    role_changes: Vec<RoleChange>,
+    /// The changes of role or term that the caller has not taken yet, in order.
+    pub(super) role_changes: Vec<RoleChange>,
 }
 
 impl MessageLog {
@@ -85,11 +86,6 @@ impl MessageLog {
         if self.role_changes.len() < self.limit {
             self.role_changes.push(RoleChange { time, node, status });
         }
-    }
-
-    /// Returns the role and term changes since the last call, in order.
-    pub(super) fn take_role_changes(&mut self) -> Vec<RoleChange> {
-        std::mem::take(&mut self.role_changes)
     }
 
     /// Returns the recorded messages in the order of sending.
@@ -128,10 +124,8 @@ impl MessageLog {
 
     /// Records the outcome of a message, if the message is still kept.
     pub(super) fn end(&mut self, number: u64, at: Nanos, outcome: MessageOutcome) {
-        let index = self.messages.binary_search_by_key(&number, |message| message.number);
-        let Some(message) = index.ok().and_then(|index| self.messages.get_mut(index)) else {
-            return;
-        };
+        let Ok(index) = self.messages.binary_search_by_key(&number, |it| it.number) else { return };
+        let message = &mut self.messages[index];
         match (message.outcome, outcome) {
             (MessageOutcome::Delivered, MessageOutcome::Delivered) => message.again = Some(at),
             (MessageOutcome::Delivered, _) => {}
@@ -145,14 +139,10 @@ fn debug_text(message: &dyn Debug) -> String {
     struct Truncated(String);
     impl Write for Truncated {
         fn write_str(&mut self, part: &str) -> fmt::Result {
-            let room = TEXT_MAX - self.0.len();
-            if part.len() <= room {
-                self.0.push_str(part);
-                return Ok(());
-            }
-            let end = (0..=room).rev().find(|end| part.is_char_boundary(*end)).unwrap_or(0);
+            let end = part.floor_char_boundary(TEXT_MAX - self.0.len());
             self.0.push_str(&part[..end]);
-            Err(fmt::Error) // no need to format the rest
+            // After a cut, there is no need to format the rest.
+            if end == part.len() { Ok(()) } else { Err(fmt::Error) }
         }
     }
     let mut text = Truncated(String::new());

@@ -213,22 +213,19 @@ impl<M> Network<M> {
     ) -> Vec<(Nanos, M)> {
         let link = self.link_state(from, to);
         link.gate = gate;
+        let mut released = Vec::new();
         match gate {
-            Gate::Held => Vec::new(),
-            Gate::Cut => {
-                link.held.clear();
-                Vec::new()
-            }
+            Gate::Held => {}
+            Gate::Cut => link.held.clear(),
             Gate::Open => {
-                let mut released = Vec::with_capacity(link.held.len());
-                while let Some(held) = link.held.pop_front() {
+                for held in link.held.drain(..) {
                     let word = link.rng.next_u64();
                     link.last = link.last.max(now + link.link.delay.draw(word));
                     released.push((link.last, held));
                 }
-                released
             }
         }
+        released
     }
 
     /// Changes the behaviour of a link. It counts as a new connection: messages sent from now on

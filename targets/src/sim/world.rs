@@ -269,7 +269,7 @@ impl Simulation {
 
     /// Returns the changes of role or term since the last call, if messages are recorded.
     pub fn take_role_changes(&mut self) -> Vec<RoleChange> {
-        self.message_log.take_role_changes()
+        std::mem::take(&mut self.message_log.role_changes)
     }
 
     /// Returns the event counters.
@@ -290,8 +290,13 @@ impl Simulation {
 
     fn record_output(&mut self, observed: &Output<Payload>) {
         self.counts.events += 1;
-        let (kind, node, number) = observed.label();
-        let node = node.and_then(|node| self.index(node));
+        let (kind, node, number) = match observed {
+            Output::Response { token, node, .. }
+            | Output::Refused { token, node }
+            | Output::Lost { token, node } => (EventKind::Answer, self.index(*node), token.0),
+            Output::Wake(number) => (EventKind::Wake, None, *number),
+            Output::Stopped { node, .. } => (EventKind::Stop, self.index(*node), 0),
+        };
         self.trace.record(self.now, kind, node, None, number, Some(observed));
     }
 

@@ -32,26 +32,26 @@ pub struct FromFn<F> {
 }
 
 /// Creates operations with a function until it returns `None`. The function is called exactly
-/// once for each operation, and only if a free thread can take it.
+/// once for each operation, with the free thread that takes it.
 ///
 /// So the source only notices that it is done when it is asked with a free thread.
 pub fn from_fn<F>(make: F) -> FromFn<F>
 where
-    F: FnMut(&Context<'_>) -> Option<Invocation> + Send,
+    F: FnMut(&Context<'_>, usize) -> Option<Invocation> + Send,
 {
     FromFn { make, turn: RoundRobin::default(), done: false }
 }
 
 impl<F> Generator for FromFn<F>
 where
-    F: FnMut(&Context<'_>) -> Option<Invocation> + Send,
+    F: FnMut(&Context<'_>, usize) -> Option<Invocation> + Send,
 {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         if self.done {
             return Next::Done;
         }
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
-        let invocation = (self.make)(context);
+        let invocation = (self.make)(context, thread);
         self.done = invocation.is_none();
         invocation.map_or(Next::Done, |invocation| Next::Op { thread, invocation })
     }
@@ -61,5 +61,5 @@ where
 
 /// Repeats the same operation forever.
 pub fn repeat(invocation: Invocation) -> impl Generator + Clone {
-    from_fn(move |_| Some(invocation.clone()))
+    from_fn(move |_, _| Some(invocation.clone()))
 }

@@ -21,8 +21,8 @@ use crate::generator::mix::mix;
 use crate::generator::opening::opening;
 use crate::generator::source::{from_fn, repeat};
 use crate::generator::{Combine, Generator, Invocation};
-use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Completion, Workload};
+use crate::options::{OptionSpec, Options};
+use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::{EventType, Events};
 use quorate_checkers::value::Value;
 use quorate_targets::api::txn::{Kind, MicroOp};
@@ -47,7 +47,7 @@ const OPENING_EVERY: Duration = Duration::from_millis(100);
 
 /// The bank workload.
 #[derive(Debug)]
-pub(crate) struct Bank {
+struct Bank {
     accounts: i64,
     total: i64,
     transfer_max: i64,
@@ -56,24 +56,20 @@ pub(crate) struct Bank {
     nodes: Vec<NodeId>,
 }
 
-impl Bank {
-    /// Creates the workload for these nodes.
-    pub(crate) fn new(
-        options: &Options,
-        seed: Seed,
-        nodes: &[NodeId],
-    ) -> Result<Bank, OptionError> {
-        options.expect_only(OPTIONS)?;
-        Ok(Bank {
-            accounts: options.number(&ACCOUNTS, 2, 10_000)? as i64,
-            total: options.number(&TOTAL, 0, 1 << 40)? as i64,
-            transfer_max: options.number(&MAX_TRANSFER, 1, 1 << 40)? as i64,
-            negative: options.choice(&NEGATIVE, [("yes", true), ("no", false)])?,
-            seed,
-            nodes: nodes.to_vec(),
-        })
-    }
+/// Creates the workload for these nodes.
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+    options.expect_only(OPTIONS)?;
+    Ok(Box::new(Bank {
+        accounts: options.number(&ACCOUNTS, 2, 10_000)? as i64,
+        total: options.number(&TOTAL, 0, 1 << 40)? as i64,
+        transfer_max: options.number(&MAX_TRANSFER, 1, 1 << 40)? as i64,
+        negative: options.choice(&NEGATIVE, [("yes", true), ("no", false)])?,
+        seed,
+        nodes: nodes.to_vec(),
+    }))
+}
 
+impl Bank {
     fn opening(&self) -> Invocation {
         let fields = [
             ("total", Value::Int(self.total)),
@@ -116,7 +112,7 @@ impl Workload for Bank {
     fn main(&mut self) -> Box<dyn Generator> {
         let (accounts, most) = (self.accounts, self.transfer_max);
         let mut rng = self.seed.stream("transfers");
-        let transfers = from_fn(move |_| {
+        let transfers = from_fn(move |_, _| {
             let from = rng.random_range(0..accounts);
             // Any account but `from`.
             let to = (from + rng.random_range(1..accounts)) % accounts;

@@ -28,7 +28,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
     options.expect_only(OPTIONS)?;
     let rows = options.number(&ROWS, 1, 100_000)? as i64;
     let (mut rng, mut written) = (seed.stream("causal-reverse"), 0_i64);
-    let load = from_fn(move |_| {
+    let load = from_fn(move |_, _| {
         let (table, row) = (written / rows, written);
         if rng.random_bool(0.5) {
             return Some(Invocation::new("read").key(table));

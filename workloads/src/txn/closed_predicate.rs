@@ -46,7 +46,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
     let (mut rng, mut fresh) = (seed.stream("closed-predicate"), 0);
     // Whether each row was deleted, which happens only once.
     let mut gone = vec![false; rows as usize];
-    let load = from_fn(move |_| {
+    let load = from_fn(move |_, _| {
         let mut ops = transaction(&mut rng, &mut fresh, rows);
         ops.retain(|op| match op.as_list() {
             Some([kind, Value::Int(row), _]) if kind.as_str() == Some("delete") => {

@@ -22,8 +22,9 @@ use quorate_targets::seed::Seed;
 pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Constructed {
     options.expect_only(&[])?;
     let mut rows = 0_i64..;
-    let load =
-        from_fn(move |_| rows.next().map(|row| Invocation::new("insert").key(row / 2).value(row)));
+    let load = from_fn(move |_, _| {
+        rows.next().map(|row| Invocation::new("insert").key(row / 2).value(row))
+    });
     let workload = Transactions::new(load, nodes, |_| vec![Invocation::new("read").key(0)]);
     Ok(Box::new(workload.with_keys(ops, rows_or_argument)))
 }

@@ -33,7 +33,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
     options.expect_only(OPTIONS)?;
     let size = options.number(&GROUP, 2, 100)? as i64;
     let (mut rng, mut fresh) = (seed.stream("long-fork"), 0_i64);
-    let load = from_fn(move |_| {
+    let load = from_fn(move |_, _| {
         // One operation in three is a write, so that groups are read while they are written.
         if fresh == 0 || rng.random_ratio(1, 3) {
             fresh += 1;

@@ -28,7 +28,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
     options.expect_only(OPTIONS)?;
     let counters = options.number(&COUNTERS, 1, 10_000)? as i64;
     let mut rng = seed.stream("monotonic");
-    let load = from_fn(move |_| {
+    let load = from_fn(move |_, _| {
         let f = if rng.random_bool(0.5) { "read" } else { "inc" };
         Some(Invocation::new(f).key(rng.random_range(0..counters)))
     });

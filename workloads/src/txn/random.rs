@@ -69,7 +69,7 @@ pub(crate) fn workload(
         return Err(OptionError::Conflict("`min-txn-length` is above `max-txn-length`"));
     }
     let (mut keys, mut rng) = (Keys::new(KeyOptions::from_options(options)?), seed.stream("txn"));
-    let load = from_fn(move |_| {
+    let load = from_fn(move |_, _| {
         let length = rng.random_range(least..=most);
         Some(Invocation::new("txn").value(match style {
             Style::Append => mixed("append", length, &mut keys, &mut rng),

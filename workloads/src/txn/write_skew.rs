@@ -31,7 +31,7 @@ pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Construc
     options.expect_only(OPTIONS)?;
     let mut next_slow = if options.switch(&LONG)? { 0 } else { u64::MAX };
     let mut fresh = 0_i64;
-    let load = from_fn(move |context| {
+    let load = from_fn(move |context, _| {
         let pair = [fresh - fresh % 2, fresh - fresh % 2 + 1];
         let ops = vec![read_value(pair[0]), read_value(pair[1]), value_of("w", fresh, 1)];
         let is_slow = fresh % 2 == 0 && context.time.0 >= next_slow;

@@ -66,7 +66,7 @@ fn queues_are_drained_until_every_message_has_come() {
         let mut queue = Late { message: None, is_dead, refused, empty };
         let setup = Setup::clients(2);
         let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
-        let main = simulate(&mut from_fn(move |_| sent.take()), &setup, &mut queue);
+        let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut queue);
         let mut finale = workload.finale(recorded(&main).events());
         let events = simulate(&mut finale, &setup, &mut queue);
         let case = (given, is_dead, refused, empty);
@@ -122,7 +122,7 @@ fn replicas_are_read_until_they_have_converged() {
     for (learns_at, seconds) in [(0, 3..5), (40, 5..20), (usize::MAX, 30..33)] {
         let mut set = Lazy { elements: Vec::new(), reads: 0, learns_at };
         let mut adds = (1..9).map(|element| Invocation::new("add").key("s").value(element));
-        let main = simulate(&mut from_fn(move |_| adds.next()), &Setup::clients(3), &mut set);
+        let main = simulate(&mut from_fn(move |_, _| adds.next()), &Setup::clients(3), &mut set);
         let mut finale = construct("set", &[], &nodes).finale(recorded(&main).events());
         let reads = simulate(&mut finale, &Setup::clients(3), &mut set);
         let last = reads.last().unwrap().time.0 / 1_000_000_000;
@@ -153,7 +153,7 @@ fn finale_after(
     answer: impl FnMut(&Invocation) -> Option<Value>,
 ) -> Vec<Event> {
     let (setup, echo) = (Setup::clients(1), |sent: &Invocation| Some(sent.value.clone()));
-    let main = simulate(&mut from_fn(move |_| main.next()), &setup, &mut Answers(echo));
+    let main = simulate(&mut from_fn(move |_, _| main.next()), &setup, &mut Answers(echo));
     let mut finale = construct(workload, &[], &[NodeId(1)]).finale(recorded(&main).events());
     simulate(&mut finale, &setup, &mut Answers(answer))
 }
@@ -163,7 +163,7 @@ fn an_element_is_awaited_although_somebody_failed_to_remove_it() {
     let setup = Setup::clients(1);
     let mut ops = ["add", "remove"].into_iter().map(|f| Invocation::new(f).key("s").value(1));
     let only_adds = |sent: &Invocation| (sent.f.as_str() == "add").then(|| sent.value.clone());
-    let main = simulate(&mut from_fn(move |_| ops.next()), &setup, &mut Answers(only_adds));
+    let main = simulate(&mut from_fn(move |_, _| ops.next()), &setup, &mut Answers(only_adds));
     let mut set = Lazy { elements: vec![1.into()], reads: 0, learns_at: 40 };
     let reads = simulate(
         &mut construct("set", &[], &[NodeId(1)]).finale(recorded(&main).events()),

@@ -48,7 +48,7 @@ fn op(f: &str) -> Box<dyn Generator> {
 /// Returns operations `f` with the values 0, 1, 2, ... below `end`.
 fn counted(f: &'static str, end: i64) -> Box<dyn Generator> {
     let mut values = 0..end;
-    from_fn(move |_| Some(Invocation::new(f).value(values.next()?))).boxed()
+    from_fn(move |_, _| Some(Invocation::new(f).value(values.next()?))).boxed()
 }
 
 /// Returns a random combination of generators, nested up to `depth`.

@@ -216,24 +216,13 @@ fn registers(history: &History, options: &linearizable::Options<'_>) -> Results 
         Family::Registers.models().partition(|model| model.decided_by() == DecidedBy::Guarantees);
     let results = ConsistencyChecker::new(history, *options).all(&models);
     let anomaly = |j: &ModelResult| Some((j.model, j.anomaly.clone()?));
-    let mut anomalies = results.iter().filter_map(anomaly).collect();
-    let mut cells = results.iter().map(|j| (j.model, Cell::of(j))).collect();
-    add_guarantees(history, options, &guarantees, &mut cells, &mut anomalies);
-    (cells, anomalies)
-}
-
-/// Adds the session guarantees, running their checker only if other results do not imply them.
-fn add_guarantees(
-    history: &History,
-    options: &linearizable::Options<'_>,
-    guarantees: &[Model],
-    cells: &mut BTreeMap<Model, Cell>,
-    anomalies: &mut BTreeMap<Model, Anomaly>,
-) {
+    let mut anomalies: BTreeMap<Model, Anomaly> = results.iter().filter_map(anomaly).collect();
+    let mut cells: BTreeMap<Model, Cell> = results.iter().map(|j| (j.model, Cell::of(j))).collect();
+    // The checker of the session guarantees runs only if these results do not imply them.
     let result = |(model, cell): (&Model, &Cell)| (*model, cell.valid);
     let decided: Vec<(Model, Valid)> = cells.iter().map(result).collect();
     let report = LazyCell::new(|| session::check(history, options));
-    for model in guarantees {
+    for model in &guarantees {
         let known = deduce(*model, decided.iter().copied(), Model::implies);
         let cell = if let Some((valid, by)) = known {
             Cell { implied_by: Some(by), ..Cell::new(valid, None) }
@@ -254,6 +243,7 @@ fn add_guarantees(
         };
         cells.insert(*model, cell);
     }
+    (cells, anomalies)
 }
 
 fn object(history: &History, options: &linearizable::Options<'_>) -> Results {

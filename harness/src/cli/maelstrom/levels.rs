@@ -40,13 +40,6 @@ pub(super) struct Args {
     results: PathBuf,
 }
 
-/// A command line of `quorate maelstrom test`.
-#[derive(Parser)]
-struct TestCommand {
-    #[command(flatten)]
-    test: Test,
-}
-
 /// Runs the command.
 pub(super) fn main(args: &Args) -> Result<ExitCode> {
     let Some(name) = &args.level else {
@@ -66,7 +59,7 @@ pub(super) fn main(args: &Args) -> Result<ExitCode> {
 fn list() {
     let style = Style::stdout();
     for level in LEVELS {
-        outln!("  {:3}  {}", style.bold(level.name), level.title);
+        outln!("  {}  {}", style.bold(&format!("{:3}", level.name)), level.title);
     }
     outln!();
     outln!("To see a task and its test command:   quorate maelstrom levels 1");
@@ -108,8 +101,7 @@ fn describe(level: &Level, args: &Args) {
 fn test_level(level: &Level, program: &std::path::Path, args: &Args) -> Result<ExitCode> {
     let words = ["test"].into_iter().chain(level.options.split_whitespace());
     let words = words.map(Into::into).chain(["--bin".into(), program.as_os_str().to_owned()]);
-    let line = TestCommand::try_parse_from(words).context("the command of the level is invalid")?;
-    let mut test = line.test;
+    let mut test = Test::try_parse_from(words).context("the command of the level is invalid")?;
     test.output.results.clone_from(&args.results);
     let verdict = test.output.run_and_print(plan::of(&test)?)?.verdict;
     outln!();
@@ -188,7 +180,7 @@ mod tests {
     fn the_command_of_each_level_can_be_parsed() {
         for level in LEVELS {
             let words = ["test"].into_iter().chain(level.options.split_whitespace());
-            let line = TestCommand::try_parse_from(words.chain(["--bin", "x"]));
+            let line = Test::try_parse_from(words.chain(["--bin", "x"]));
             assert!(line.is_ok(), "{}", level.name);
             assert!(level.hints.iter().all(|(_, hints)| !hints.is_empty()), "{}", level.name);
         }

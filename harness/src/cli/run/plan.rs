@@ -9,7 +9,9 @@ use crate::errln;
 use crate::plan::catalog::{self, ExternalTarget, TargetChoice};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::remote::Remote;
-use crate::plan::{CONCURRENCY_MAX, External, Limits, Plan, defaults, duration};
+use crate::plan::{
+    CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration,
+};
 use crate::run::{Run, machine};
 use crate::secret;
 use crate::text;
@@ -76,7 +78,7 @@ fn complete(
 
 /// Resolves the plan of an earlier run with the current target file, which may have changed.
 pub(in crate::cli) fn resolve_again(mut plan: Plan) -> Result<Run> {
-    let Some(External { argument, remote, .. }) = &plan.external else {
+    let SubjectKind::External(External { argument, remote, .. }) = plan.subject_kind() else {
         return Run::new(plan, None);
     };
     let file = Path::new(argument);
@@ -179,8 +181,10 @@ fn external(
     plan.limits.operation = args.operation_timeout.unwrap_or_default();
     plan.limits.drain += args.operation_timeout.unwrap_or(file.timeout);
     plan.limits.recovery = file.recovery.unwrap_or(plan.limits.recovery);
+    let presentation = Presentation::of(file);
     let (argument, file, remote) = (argument.clone(), text.clone(), remote.clone());
-    Ok(Plan { external: Some(External { argument, file, promise, promises, remote }), ..plan })
+    plan.external = Some(External { argument, file, promise, promises, remote, presentation });
+    Ok(plan)
 }
 
 /// Draws the faults of a plan. One that is not possible is an error if the user named it; among the

@@ -6,7 +6,7 @@ use super::plan::random_seed;
 use super::{Args, Format};
 use crate::cli::exit_code;
 use crate::outln;
-use crate::run::{FinishedRun, Run};
+use crate::run::FinishedRun;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::terminal::{ci, interrupt};
@@ -159,8 +159,7 @@ pub(super) fn main(args: &Args, limit: Limit, results: &mut ci::Results) -> Resu
     let mut tally = Tally::new();
     loop {
         options.seed = Some(seed);
-        let (plan, file) = args.plan(&options)?;
-        let done = options.output.run(Run::new(plan, file)?)?;
+        let done = options.output.run(args.resolve(&options)?)?;
         let of = match limit {
             Limit::Runs(runs) => format!(" of {runs}"),
             Limit::Time(_) => String::new(),

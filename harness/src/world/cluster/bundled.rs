@@ -14,7 +14,6 @@ use serde::Deserialize;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::Arc;
 use tokio::process::Command;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -32,7 +31,7 @@ struct ReadyLine {
 #[derive(Debug)]
 pub(super) struct Bundled {
     pub(super) setup: Setup,
-    pub(super) network: Arc<Proxies>,
+    pub(super) network: Proxies,
     pub(super) book: AddressBook,
     /// The password that requests to the nodes need, so that no other user of the machine can
     /// write to them.

@@ -8,9 +8,9 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use quorate_targets::node::NodeId;
+use std::io;
 use std::path::Path;
 use std::process::Stdio;
-use std::{fmt, io};
 use tokio::process::{self, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
@@ -43,14 +43,7 @@ enum Process {
     },
 }
 
-impl fmt::Debug for Process {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Process::Local(pid, _) = self { pid.fmt(f) } else { f.write_str("remote") }
-    }
-}
-
 /// A running process. Dropping it kills all processes that its signals reach.
-#[derive(Debug)]
 pub struct Child {
     node: NodeId,
     process: Process,

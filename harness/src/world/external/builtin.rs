@@ -6,7 +6,7 @@
 
 use super::common::{CONNECT_MAX, CallError, Connection, REFUSED_FOR, option, within};
 use super::deployment::Deployment;
-use super::run_keys::RunKeys;
+use super::run_keys::{RunKeys, restored};
 use super::{etcd, http, nats, schemes, sql};
 use crate::secret;
 use crate::sync::locked;
@@ -131,11 +131,7 @@ impl Client {
             _ if locked(&self.idle).contains_key(&node) => None,
             _ => Some(Duration::ZERO),
         };
-        match (answer, renames) {
-            (Ok(response), Some(run_keys)) => Outcome::Answered(run_keys.response(response)),
-            (Ok(response), None) => Outcome::Answered(response),
-            (Err(error), _) => error.into(),
-        }
+        restored(renames.as_ref(), answer.map_or_else(Outcome::from, Outcome::Answered))
     }
 
     async fn exchange(&mut self, node: NodeId, request: Request) -> Result<Response, CallError> {
@@ -177,14 +173,12 @@ impl Client {
 
     /// Returns the status of a node; `None` if it does not report any.
     pub async fn status(&self, node: NodeId) -> Option<Status> {
-        if !schemes::reports_leader(self.scheme, self.urls.get(&node)?.as_str()) {
+        let url = self.urls.get(&node)?;
+        if !schemes::reports_leader(self.scheme, url.as_str()) {
             return None;
         }
         #[cfg(feature = "databases")]
-        if let Some(url) = self.urls.get(&node)
-            && self.scheme == schemes::REDIS
-            && option(url, "sentinel").is_some()
-        {
+        if self.scheme == schemes::REDIS && option(url, "sentinel").is_some() {
             return super::redis::sentinel_status(url).await;
         }
         let mut connection = self.take(node, self.limit).await.ok()?;

@@ -17,7 +17,7 @@ mod logs;
 
 use super::common::REFUSED_FOR;
 use super::deployment::Deployment;
-use super::run_keys::RunKeys;
+use super::run_keys::{RunKeys, restored};
 use super::shell::NOT_FOUND;
 use super::supervise::Supervised;
 use crate::secret;
@@ -50,24 +50,6 @@ const ANSWER_MAX: usize = 64 << 20;
 const SLOW_START: u32 = 4;
 /// Errors show at most this many characters of an invalid answer.
 const SHOWN_MAX: usize = 80;
-
-/// The form of an operation that a client command needs.
-#[derive(Clone, Debug)]
-pub(crate) enum Job {
-    /// For logs, because only their requests contain the offset up to which the client has read.
-    Request(Request),
-    /// For everything else: the form of the history.
-    Operation { process: u64, invocation: Invocation },
-}
-
-impl Job {
-    pub(crate) fn new(process: u64, invocation: Invocation, request: Request) -> Job {
-        match request {
-            Request::Log(_) => Job::Request(request),
-            _ => Job::Operation { process, invocation },
-        }
-    }
-}
 
 /// An operation, as a client process reads it.
 #[derive(Debug, Serialize)]
@@ -105,7 +87,7 @@ pub struct CommandClient {
     /// The name of the workload, which determines the form of results.
     workload: String,
     /// The harmless operation for new processes.
-    probe: Job,
+    probe: Operation,
     running: BTreeMap<NodeId, ClientProcess>,
     /// The node whose new process could not serve, with the reason.
     unready: Option<(NodeId, CommandError)>,
@@ -253,7 +235,7 @@ impl CommandClient {
         deployment: Deployment,
         run_keys: Option<RunKeys>,
         workload: String,
-        probe: Job,
+        probe: Operation,
     ) -> CommandClient {
         CommandClient {
             patience: deployment.file().timeout,
@@ -271,20 +253,21 @@ impl CommandClient {
 
     /// Runs the harmless operation.
     pub(crate) async fn try_probe(&mut self, node: NodeId) -> Result<Answer, CommandError> {
-        let probe = self.probe.clone();
-        self.try_call(node, &probe).await
+        let probe = Operation { node, ..self.probe.clone() };
+        self.try_call(&probe).await
     }
 
     /// Runs an operation. A process that fails to answer is stopped.
-    async fn try_call(&mut self, node: NodeId, job: &Job) -> Result<Answer, CommandError> {
-        let sent = match (&self.run_keys, job.clone()) {
-            (Some(keys), Job::Request(request)) => Job::Request(keys.request(request)),
-            (Some(keys), Job::Operation { process, invocation }) => {
-                Job::Operation { process, invocation: keys.operation(&invocation) }
-            }
-            (None, job) => job,
+    async fn try_call(&mut self, job: &Operation) -> Result<Answer, CommandError> {
+        let (node, mut sent) = (job.node, job.clone());
+        match (&self.run_keys, &job.request) {
+            (Some(keys), Request::Log(_)) => sent.request = keys.request(sent.request),
+            (Some(keys), _) => sent.invocation = keys.operation(&job.invocation),
+            (None, _) => {}
+        }
+        let Some(operation) = wire(&sent) else {
+            return Ok(Answer::Outcome(logs::local_outcome(&job.request)));
         };
-        let Some(operation) = wire(&sent) else { return Ok(without_process(job)) };
         let (mut running, is_new) = self.take(node).await?;
         let limit = if is_new { self.patience } else { self.deployment.file().timeout };
         let begin = Instant::now();
@@ -302,19 +285,12 @@ impl CommandClient {
         if answer.kind != Kind::Info && !is_useless {
             self.running.insert(node, running);
         }
-        let read = match (&sent, job) {
-            (Job::Operation { invocation: sent, .. }, Job::Operation { invocation, .. }) => {
-                completion(&self.workload, sent, invocation, answer).map(Answer::Completion)
-            }
-            (Job::Request(Request::Log(sent)), _) => logs::outcome(sent, answer).map(|outcome| {
-                Answer::Outcome(match (outcome, &self.run_keys) {
-                    (Outcome::Answered(response), Some(run_keys)) => {
-                        Outcome::Answered(run_keys.response(response))
-                    }
-                    (outcome, _) => outcome,
-                })
-            }),
-            _ => return Ok(without_process(job)),
+        let read = if let Request::Log(sent) = &sent.request {
+            logs::outcome(sent, answer)
+                .map(|outcome| Answer::Outcome(restored(self.run_keys.as_ref(), outcome)))
+        } else {
+            completion(&self.workload, &sent.invocation, &job.invocation, answer)
+                .map(Answer::Completion)
         };
         read.map_err(|expected| {
             let (f, answer) = (operation.f.to_owned(), shorten(&line));
@@ -354,17 +330,17 @@ impl CommandClient {
     }
 
     /// Returns the answer for an operation that was sent (or not) but has no result.
-    fn failed(&self, job: Job, error: &CommandError, was_sent: bool) -> Answer {
+    fn failed(&self, job: Operation, error: &CommandError, was_sent: bool) -> Answer {
         let why = error.to_string();
         let is_client_at_fault = !was_sent && !self.is_database_silent(error);
         let label = if is_client_at_fault { CLIENT_NOT_READY } else { "client-failed" };
-        match job {
+        match job.request {
             _ if error.is_bug() => Answer::ClientBug(with_log(&self.deployment, &why)),
-            Job::Request(_) if was_sent => Answer::Outcome(Outcome::Unknown(why)),
-            Job::Request(_) => Answer::Outcome(Outcome::Refused(format!("{label}: {why}"))),
-            Job::Operation { invocation, .. } => Answer::Completion(Completion {
+            Request::Log(_) if was_sent => Answer::Outcome(Outcome::Unknown(why)),
+            Request::Log(_) => Answer::Outcome(Outcome::Refused(format!("{label}: {why}"))),
+            _ => Answer::Completion(Completion {
                 kind: if was_sent { EventType::Info } else { EventType::Fail },
-                value: invocation.value,
+                value: job.invocation.value,
                 error: Some(Value::list([Value::str(label), Value::str(why)])),
             }),
         }
@@ -372,11 +348,8 @@ impl CommandClient {
 }
 
 impl Caller for CommandClient {
-    async fn call(
-        &mut self,
-        Operation { node, process, invocation, request }: Operation,
-    ) -> Answer {
-        let job = Job::new(process, invocation, request);
+    async fn call(&mut self, job: Operation) -> Answer {
+        let node = job.node;
         if !self.is_renewed && self.deployment.has_stale_clients() {
             self.is_renewed = true;
             self.running.clear();
@@ -391,7 +364,7 @@ impl Caller for CommandClient {
         });
         let answer = match unready {
             Some(error) => self.failed(job, &error, false),
-            None => match self.try_call(node, &job).await {
+            None => match self.try_call(&job).await {
                 Ok(answer) => answer,
                 Err(error) => self.failed(job, &error, true),
             },
@@ -428,24 +401,17 @@ pub(crate) fn with_log(deployment: &Deployment, why: &str) -> String {
 }
 
 /// Returns an operation as a client process reads it; `None` if it needs no process.
-fn wire(job: &Job) -> Option<WireOperation<'_>> {
-    match job {
-        Job::Operation { process, invocation } => Some(WireOperation {
-            process: Some(*process),
-            f: &invocation.f,
-            key: invocation.key.as_ref().map_or(serde_json::Value::Null, Into::into),
-            value: (&invocation.value).into(),
-        }),
-        Job::Request(Request::Log(request)) => logs::operation(request),
-        Job::Request(_) => None,
+/// For logs this is made from the request, because only that contains the offset up to which the
+/// client has read. Everything else has the form of the history.
+fn wire(Operation { process, invocation, request, .. }: &Operation) -> Option<WireOperation<'_>> {
+    if let Request::Log(request) = request {
+        return logs::operation(request);
     }
-}
-
-/// Returns the outcome of an operation that needs no process.
-fn without_process(job: &Job) -> Answer {
-    Answer::Outcome(match job {
-        Job::Request(Request::Log(request)) => logs::local_outcome(request),
-        _ => Outcome::Refused("this client accepts only operations".into()),
+    Some(WireOperation {
+        process: Some(*process),
+        f: &invocation.f,
+        key: invocation.key.as_ref().map_or(serde_json::Value::Null, Into::into),
+        value: (&invocation.value).into(),
     })
 }
 

@@ -5,7 +5,7 @@
 
 use crate::sync::locked;
 use quorate_checkers::value::Value;
-use quorate_targets::api::{Request, Response, kv, lock, log, queue, store, txn, watch};
+use quorate_targets::api::{Outcome, Request, Response, kv, lock, log, queue, store, txn, watch};
 use quorate_workloads::generator::Invocation;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -175,6 +175,14 @@ impl RunKeys {
         if let Some(name) = key.strip_prefix(&self.prefix) {
             *key = name.to_owned();
         }
+    }
+}
+
+/// Gives the keys in an outcome the names that the history has, if `keys` has renamed them.
+pub(super) fn restored(keys: Option<&RunKeys>, outcome: Outcome) -> Outcome {
+    match (keys, outcome) {
+        (Some(keys), Outcome::Answered(response)) => Outcome::Answered(keys.response(response)),
+        (_, outcome) => outcome,
     }
 }
 

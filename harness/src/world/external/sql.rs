@@ -94,12 +94,7 @@ impl Level {
     /// Returns the consistency model that it guarantees according to the manuals: `PostgreSQL`,
     /// "Transaction Isolation"; `MySQL`, "Consistent Nonlocking Reads".
     fn promise(self) -> &'static str {
-        match self {
-            Level::ReadUncommitted => "read-uncommitted",
-            Level::ReadCommitted => "read-committed",
-            Level::RepeatableRead => "snapshot-isolation",
-            Level::Serializable => "serializable",
-        }
+        if self == Level::RepeatableRead { "snapshot-isolation" } else { self.name() }
     }
 }
 
@@ -212,8 +207,7 @@ pub(super) fn writes(request: &api::Request) -> bool {
         api::Request::Kv(request) => !matches!(request.op, kv::Op::Read { .. }),
         api::Request::Store(request) => !matches!(request.op, store::Op::Elements { .. }),
         api::Request::Txn(txn::Request { op: txn::Op::Txn { ops, .. }, .. }) => {
-            let reads = [txn::Kind::R, txn::Kind::Scan, txn::Kind::None];
-            ops.iter().any(|op| !reads.contains(&op.0))
+            !ops.iter().all(|op| op.0.is_read_only())
         }
         _ => true,
     }
@@ -306,12 +300,12 @@ async fn transaction(
         Ok(Ok(done)) => done,
         Ok(Err(stop)) => {
             // If this fails, the connection counts as busy and is dropped, which also rolls back.
-            let _ = timeout_at(deadline, open.rollback()).await;
+            let _ = timeout_at(deadline, open.end("ROLLBACK")).await;
             return aborted(stop.to_string());
         }
         Err(_) => return aborted("it took too long and was abandoned before the commit".into()),
     };
-    match timeout_at(deadline, open.commit()).await {
+    match timeout_at(deadline, open.end("COMMIT")).await {
         Ok(Ok(())) => Ok(txn::Response::Committed { ops: done }),
         Ok(Err(stop)) if stop.is_refusal => aborted(stop.to_string()),
         Ok(Err(stop)) => Err(CallError::Unknown(stop.to_string())),

@@ -6,9 +6,7 @@ use crate::world::client_threads::Caller;
 use crate::world::{Answer, Operation};
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
-use quorate_workloads::generator::Invocation;
 use quorate_workloads::maelstrom::{self, ClientStep, Rpc, RpcError};
-use quorate_workloads::workload::Completion;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,23 +39,6 @@ impl Client {
         }
     }
 
-    async fn perform(&mut self, node: NodeId, process: u64, invocation: &Invocation) -> Completion {
-        if self.protocol.0 != process {
-            self.protocol = (process, maelstrom::Client::new(&self.workload));
-        }
-        let rpc = match self.protocol.1.begin(invocation) {
-            ClientStep::Send(rpc) => rpc,
-            ClientStep::Done(completion) => return completion,
-        };
-        let reply = self.ask(node, process, &rpc).await;
-        let (completion, confirm) = self.protocol.1.end(invocation, &rpc, reply);
-        if let Some(rpc) = confirm {
-            // If this request is lost, the next client reads some messages again.
-            let _ = self.ask(node, process, &rpc).await;
-        }
-        completion
-    }
-
     async fn ask(&self, node: NodeId, process: u64, rpc: &Rpc) -> Result<Value, RpcError> {
         self.network.ask(self.first + process, node, |id| rpc.body(id), self.limit).await
     }
@@ -65,6 +46,19 @@ impl Client {
 
 impl Caller for Client {
     async fn call(&mut self, Operation { node, process, invocation, .. }: Operation) -> Answer {
-        Answer::Completion(self.perform(node, process, &invocation).await)
+        if self.protocol.0 != process {
+            self.protocol = (process, maelstrom::Client::new(&self.workload));
+        }
+        let rpc = match self.protocol.1.begin(&invocation) {
+            ClientStep::Send(rpc) => rpc,
+            ClientStep::Done(completion) => return Answer::Completion(completion),
+        };
+        let reply = self.ask(node, process, &rpc).await;
+        let (completion, confirm) = self.protocol.1.end(&invocation, &rpc, reply);
+        if let Some(rpc) = confirm {
+            // If this request is lost, the next client reads some messages again.
+            let _ = self.ask(node, process, &rpc).await;
+        }
+        Answer::Completion(completion)
     }
 }

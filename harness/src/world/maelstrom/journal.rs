@@ -69,7 +69,6 @@ impl Journal {
     pub(super) fn counts(&self) -> Value {
         let servers = self.next - self.clients;
         let counts = [("all", self.next), ("clients", self.clients), ("servers", servers)];
-        let counts = counts.map(|(who, count)| (Value::str(who), Value::from(count)));
-        Value::Map([("messages".into(), Value::Map(counts.into()))].into())
+        Value::object([("messages", Value::object(counts))])
     }
 }

@@ -131,8 +131,7 @@ impl<'a> Request<'a> {
 }
 
 fn reply<const N: usize>(kind: &str, fields: [(&str, Value); N]) -> Value {
-    let fields = [("type", Value::str(kind))].into_iter().chain(fields);
-    Value::Map(fields.map(|(name, value)| (Value::str(name), value)).collect())
+    Value::object([("type", Value::str(kind))].into_iter().chain(fields))
 }
 
 fn error(code: i64, text: &str) -> Value {

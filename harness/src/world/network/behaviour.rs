@@ -27,16 +27,7 @@ pub struct Shaping {
 
 impl Default for Shaping {
     fn default() -> Self {
-        Shaping {
-            delay: Delay::NONE,
-            delay_correlation: 0.0,
-            loss: 0.0,
-            duplicate: 0.0,
-            reorder: 0.0,
-            corrupt: 0.0,
-            correlation: 0.0,
-            bytes_per_s: None,
-        }
+        Shaping::of(Packet::default())
     }
 }
 

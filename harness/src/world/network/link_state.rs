@@ -82,7 +82,8 @@ impl LinkState {
             self.note(frame, fate);
         }
         if is_cut || self.line.disturbed_last(&shaping) {
-            self.traffic.note_disturbed();
+            // The frame counts only once, whatever else happens to it.
+            self.traffic.lock().counters.disturbed += 1;
         }
         if is_cut { Passage::Cut } else { Passage::Disturbed }
     }

@@ -7,7 +7,7 @@ use quorate_checkers::history::Nanos;
 use quorate_targets::node::NodeId;
 use serde::Serialize;
 use std::collections::VecDeque;
-use std::sync::Mutex;
+use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
 
 /// The maximum number of messages that one link remembers.
@@ -74,11 +74,12 @@ pub(super) struct Traffic {
     state: Mutex<TrafficState>,
 }
 
+/// What has been recorded so far.
 #[derive(Debug, Default)]
-struct TrafficState {
-    counters: Counters,
-    messages: VecDeque<Message>,
-    flow: Flow,
+pub(super) struct TrafficState {
+    pub(super) counters: Counters,
+    pub(super) messages: VecDeque<Message>,
+    pub(super) flow: Flow,
 }
 
 impl Traffic {
@@ -96,7 +97,7 @@ impl Traffic {
     pub(super) fn note(&self, frame: &[u8], time: Nanos, fate: Fate) {
         let kept = Nanos(self.now().0.saturating_sub(time.0));
         let (from, to) = self.link;
-        let mut state = locked(&self.state);
+        let mut state = self.lock();
         if fate == Fate::Forwarded {
             state.counters.frames += 1;
             state.counters.bytes += frame.len() as u64;
@@ -116,25 +117,7 @@ impl Traffic {
         state.messages.push_back(Message { time, from, to, bytes, fate, kept, head });
     }
 
-    /// Counts a frame that a fault affects: only once, whatever else happens to it.
-    pub(super) fn note_disturbed(&self) {
-        locked(&self.state).counters.disturbed += 1;
-    }
-
-    pub(super) fn counters(&self) -> Counters {
-        locked(&self.state).counters
-    }
-
-    pub(super) fn messages(&self) -> Vec<Message> {
-        locked(&self.state).messages.iter().cloned().collect()
-    }
-
-    pub(super) fn flow(&self) -> Flow {
-        locked(&self.state).flow.clone()
-    }
-
-    #[cfg(target_os = "linux")]
-    pub(super) fn forget(&self) {
-        *locked(&self.state) = TrafficState::default();
+    pub(super) fn lock(&self) -> MutexGuard<'_, TrafficState> {
+        locked(&self.state)
     }
 }

@@ -4,7 +4,12 @@
 //! Ordinary users may create one in a user namespace (`user_namespaces(7)`). They keep their user
 //! ID there, so files have the usual owners, and databases that refuse to run as root start.
 
-use anyhow::Result;
+use super::{Switch, loopback};
+use anyhow::{Context, Result};
+use nix::sched::{CloneFlags, unshare};
+use nix::unistd::{getegid, geteuid};
+use quorate_targets::node::NodeId;
+use quorate_targets::seed::Seed;
 use std::process::{ExitCode, Stdio};
 use std::sync::OnceLock;
 
@@ -66,10 +71,6 @@ pub fn main() -> Result<ExitCode> {
 }
 
 fn connect_two_nodes() -> Result<()> {
-    use super::Switch;
-    use anyhow::Context;
-    use quorate_targets::node::NodeId;
-    use quorate_targets::seed::Seed;
     // The errors of the library do not name the file.
     const TUN: &str = "/dev/net/tun";
     std::fs::OpenOptions::new().read(true).write(true).open(TUN).with_context(|| {
@@ -82,10 +83,7 @@ fn connect_two_nodes() -> Result<()> {
 }
 
 fn join() -> Result<()> {
-    use super::loopback;
-    use anyhow::Context;
-    use nix::sched::{CloneFlags, unshare};
-    if !nix::unistd::geteuid().is_root() {
+    if !geteuid().is_root() {
         enter_user_namespace().with_context(|| advice("network namespaces"))?;
     }
     unshare(CloneFlags::CLONE_NEWNET).with_context(|| advice("network namespaces"))?;
@@ -95,9 +93,8 @@ fn join() -> Result<()> {
 /// Moves this process, which must have no other threads, into a user namespace in which it may
 /// create namespaces of all kinds. It keeps its user and group IDs.
 pub(in crate::world) fn enter_user_namespace() -> Result<()> {
-    use nix::unistd::{getegid, geteuid};
     let (user, group) = (geteuid(), getegid());
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWUSER)?;
+    unshare(CloneFlags::CLONE_NEWUSER)?;
     // Without this, ordinary users may not write the group map.
     std::fs::write("/proc/self/setgroups", "deny")?;
     std::fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;

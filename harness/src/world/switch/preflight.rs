@@ -67,7 +67,12 @@ fn send_all(
         socket.send_to(&[round, from.0 as u8], (CLIENTS, PORT))?;
     }
     for _ in sockets {
-        clients.recv(&mut [0; 2]).context("no packet gets through to the clients")?;
+        // Any signal interrupts a call that has a timeout.
+        while let Err(error) = clients.recv(&mut [0; 2]) {
+            if error.kind() != ErrorKind::Interrupted {
+                return Err(error).context("no packet gets through to the clients");
+            }
+        }
     }
     let mut arrived = BTreeSet::new();
     for (to, socket) in sockets {

@@ -112,11 +112,8 @@ fn foreign(bytes: &[u8]) -> String {
         return "it does not begin with the header of a journal".into();
     };
     let version = rest.first_chunk().map(|v| u32::from_be_bytes(*v));
-    if version != Some(VERSION) {
-        return match version {
-            Some(v) => format!("its format version is {v}, not {VERSION}"),
-            None => "its header is damaged".into(),
-        };
+    if let Some(other) = version.filter(|version| *version != VERSION) {
+        return format!("its format version is {other}, not {VERSION}");
     }
     let owner = record_at(bytes, MAGIC.len() + 4)
         .and_then(|payload| serde_json::from_slice::<Owner>(&bytes[payload]).ok());

@@ -3,7 +3,9 @@
 use super::*;
 use crate::cli::run::Args;
 use crate::plan::known;
+use crate::run::results;
 use clap::Parser;
+use quorate_targets::sim::Conditions;
 
 #[derive(Parser)]
 struct Line {
@@ -14,8 +16,7 @@ struct Line {
 /// Resolves the arguments of `quorate run`.
 fn resolve(line: &str) -> Result<Run> {
     let args = Line::try_parse_from(["run", "--quiet"].into_iter().chain(line.split(' ')))?.args;
-    let (plan, file) = args.plan(&args.options)?;
-    Run::new(plan, file)
+    args.resolve(&args.options)
 }
 
 fn error(line: &str) -> String {
@@ -45,6 +46,10 @@ fn every_folder_of_a_database_is_complete_and_can_be_planned() {
         for workload in workloads.keys() {
             let run = resolve(&format!("{name} --nemesis kill -w {workload}")).expect(name);
             assert_eq!(run.subject.file().map(|it| it.embedded), Some(known.files));
+            // A report that is made later presents the database in the same way.
+            let stored = serde_json::to_string(&run.plan).unwrap();
+            let read = results::parse_plan(Path::new(name), Ok(stored)).unwrap();
+            assert_eq!(read.external, run.plan.external, "{name}");
         }
     }
 }
@@ -104,6 +109,14 @@ fn a_target_file_chooses_its_default_faults() {
     let mut plan = resolve(&mine).unwrap().plan;
     plan.nemesis = defaults::faults(false).map(String::from).into();
     assert!(plan.command_line().contains("--nemesis partition,kill,pause"));
+}
+
+#[test]
+fn a_plan_has_only_one_subject() {
+    let plan = resolve("etcd --nemesis kill").unwrap().plan;
+    let plan = Plan { conditions: Some(Conditions::draw(plan.seed)), ..plan };
+    assert!(!plan.is_simulated());
+    assert_eq!(plan.validate(), Err("etcd cannot be simulated".to_owned()));
 }
 
 #[test]

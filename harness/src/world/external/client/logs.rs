@@ -29,8 +29,8 @@ pub(super) fn operation(request: &Request) -> Option<WireOperation<'static>> {
 }
 
 /// Returns the outcome of a request that does not need the client process.
-pub(super) fn local_outcome(request: &Request) -> Outcome {
-    if let Request::Assign { key, from } = request {
+pub(super) fn local_outcome(request: &api::Request) -> Outcome {
+    if let api::Request::Log(Request::Assign { key, from }) = request {
         let response = Response::Assigned { key: key.clone(), from: *from };
         return Outcome::Answered(api::Response::Log(response));
     }
@@ -76,11 +76,9 @@ fn response(request: &Request, value: serde_json::Value) -> Result<Response, Str
                 steps.iter().zip(results).map(|(step, [.., result])| response(step, result));
             Ok(Response::Transacted { results: results.collect::<Result<_, _>>()? })
         }
-        _ if value.is_null() => Ok(Response::Sent { offset: None }),
-        _ => match value.as_u64() {
-            Some(offset) => Ok(Response::Sent { offset: Some(offset) }),
-            None => Err("the offset of the message, or null".to_owned()),
-        },
+        _ => serde_json::from_value(value)
+            .map(|offset| Response::Sent { offset })
+            .map_err(|_| "the offset of the message, or null".to_owned()),
     }
 }
 

@@ -3,13 +3,13 @@
 use super::{Deployment, NodeNetwork};
 use crate::sync::locked;
 use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
-use crate::world::external::common::CONNECT_MAX;
+use crate::world::external::common::{CONNECT_MAX, role};
 use crate::world::external::power::Disk;
 use crate::world::external::shell::{self, NOT_FOUND};
 use crate::world::external::supervise::Supervised;
 use anyhow::{Context, Result};
 use futures_util::future::BoxFuture;
-use quorate_targets::node::NodeId;
+use quorate_targets::node::{NodeId, Status};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -67,10 +67,10 @@ impl Deployment {
     }
 
     /// Asks `node` whether it leads; `None` if there is no `leader` command or it did not answer.
-    pub async fn is_leader(&self, node: NodeId) -> Option<bool> {
+    pub async fn status(&self, node: NodeId) -> Option<Status> {
         let template = self.commands(node).leader?;
         let ended = timeout(ATTEMPT_MAX, self.run(node, "leader", &template)).await.ok()?.ok()?;
-        Some(ended.code == Some(0))
+        Some(role(ended.code == Some(0)))
     }
 
     /// Runs `setup` for a node.

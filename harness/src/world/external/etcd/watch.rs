@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 /// How long one call collects messages.
@@ -18,14 +18,8 @@ const PROGRESS_REQUESTS: usize = 3;
 
 /// An open watch. Dropping it closes the request.
 pub(super) struct Watch {
+    _task: JoinSet<()>,
     messages: UnboundedReceiver<Result<Message, CallError>>,
-    task: JoinHandle<()>,
-}
-
-impl Drop for Watch {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
 }
 
 #[derive(Deserialize)]
@@ -63,13 +57,14 @@ impl Watch {
         }
         let (to, messages) = unbounded_channel();
         let request = gateway.request("watch").body(body);
-        let task = tokio::spawn(async move {
+        let mut task = JoinSet::new();
+        task.spawn(async move {
             if let Err(trouble) = read(request, &first, &to).await {
                 // The watch may have been closed already.
                 let _ = to.send(Err(trouble));
             }
         });
-        Watch { messages, task }
+        Watch { _task: task, messages }
     }
 
     /// Returns the messages since the last call, including those that arrive within

@@ -41,8 +41,8 @@ impl Sql {
         self.batch && reads && self.table_of(&one.1) == self.table_of(&next.1)
     }
 
-    fn all(&self) -> impl Iterator<Item = String> + '_ {
-        (0..self.tables).map(|number| format!("{}{number}", self.table))
+    fn all(&self) -> Vec<String> {
+        (0..self.tables).map(|number| format!("{}{number}", self.table)).collect()
     }
 
     fn columns(&self, dialect: &Dialect) -> String {
@@ -70,22 +70,24 @@ impl Open {
         // Another client is creating them right now, or this is a replica, which will receive
         // them: unique violation, duplicate table, read-only transaction, serialization failure.
         const ALREADY: [&str; 4] = ["23505", "42P07", "25006", "40001"];
-        let (mut connection, dialect) = super::connect(url).await?;
-        connection.run(dialect.start).await?;
-        for table in sql.all() {
-            let create = format!("CREATE TABLE IF NOT EXISTS {table} ({})", sql.columns(dialect));
-            if let Err(stop) = connection.run(&create).await {
+        let (connection, dialect) = super::connect(url).await?;
+        let (columns, level) = (sql.columns(dialect), sql.level.words());
+        let mut open = Open { connection, dialect, sql, busy: false };
+        open.connection.run(dialect.start).await?;
+        for table in open.sql.all() {
+            let create = format!("CREATE TABLE IF NOT EXISTS {table} ({columns})");
+            if let Err(stop) = open.connection.run(&create).await {
                 let known = |state: &str| ALREADY.contains(&state);
                 // The error of a MySQL replica has no SQLSTATE of its own.
                 let is_expected = stop.state.as_deref().is_some_and(known)
-                    || (stop.is_refusal && follows(connection.as_mut(), dialect).await == Ok(true));
+                    || (stop.is_refusal && open.follows().await == Ok(true));
                 if !is_expected {
                     return Err(stop);
                 }
             }
         }
-        connection.run(&format!("{} {}", dialect.level, sql.level.words())).await?;
-        Ok(Open { connection, dialect, sql, busy: false })
+        open.connection.run(&format!("{} {level}", dialect.level)).await?;
+        Ok(open)
     }
 
     /// Returns whether the server waits for the next transaction.
@@ -95,7 +97,7 @@ impl Open {
 
     /// Returns whether the server is a replica.
     pub(super) async fn follows(&mut self) -> Result<bool, SqlError> {
-        follows(self.connection.as_mut(), self.dialect).await
+        Ok(self.connection.run(self.dialect.follows).await?.concat() == ["true"])
     }
 
     pub(super) async fn begin(&mut self) -> Result<(), SqlError> {
@@ -104,10 +106,10 @@ impl Open {
         self.connection.run(&begin).await.map(drop)
     }
 
-    /// Commits the transaction. After an error it may still be open, and the next BEGIN would
-    /// commit it, so the connection stays busy.
-    pub(super) async fn commit(&mut self) -> Result<(), SqlError> {
-        self.connection.run("COMMIT").await?;
+    /// Ends the transaction with COMMIT or ROLLBACK. After an error it may still be open, and the
+    /// next BEGIN would commit it, so the connection stays busy.
+    pub(super) async fn end(&mut self, statement: &str) -> Result<(), SqlError> {
+        self.connection.run(statement).await?;
         self.busy = false;
         Ok(())
     }
@@ -117,15 +119,9 @@ impl Open {
         self.busy = true;
     }
 
-    pub(super) async fn rollback(&mut self) -> Result<(), SqlError> {
-        self.connection.run("ROLLBACK").await?;
-        self.busy = false;
-        Ok(())
-    }
-
     pub(super) async fn drop_tables(&mut self) -> Result<(), SqlError> {
-        let tables: Vec<String> = self.sql.all().collect();
-        self.connection.run(&format!("DROP TABLE IF EXISTS {}", tables.join(", "))).await.map(drop)
+        let tables = self.sql.all().join(", ");
+        self.connection.run(&format!("DROP TABLE IF EXISTS {tables}")).await.map(drop)
     }
 
     pub(super) async fn read(&mut self, key: &str) -> Result<Value, SqlError> {
@@ -243,10 +239,6 @@ impl Open {
             Kind::None => Err(SqlError::refused(format!("keys with the prefix {key} exist"))),
         }
     }
-}
-
-async fn follows(connection: &mut dyn Driver, dialect: &Dialect) -> Result<bool, SqlError> {
-    Ok(connection.run(dialect.follows).await?.concat() == ["true"])
 }
 
 fn parse(text: &str) -> Result<Value, SqlError> {
