@@ -282,8 +282,18 @@ impl Plan {
             nemesis::at_least(self.nemesis_min, interval, length, |interval, length| {
                 nemesis::schedule(kinds, interval, length, &self.members(), self.seed)
             });
+        // Otherwise a short run could miss with all its faults.
+        if self.is_leaderless() && nemesis::is_aimed_at_leaders(&self.schedule) {
+            let members = self.members();
+            nemesis::aim_at_random_nodes(&mut self.schedule, &members, self.seed);
+        }
         let drawn = kinds.iter().filter(|kind| self.schedules(**kind));
         self.nemesis = drawn.map(FaultKind::to_string).collect();
+    }
+
+    /// Checks whether the target is the bundled database that has no leader.
+    pub fn is_leaderless(&self) -> bool {
+        self.target == "eventual"
     }
 
     /// Checks whether the schedule has a fault of this kind.

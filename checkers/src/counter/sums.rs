@@ -1,5 +1,7 @@
 //! Computes the possible sums of the subsets of a set of numbers.
 
+use crate::value::Value;
+
 /// The total amount of work, in 64-bit words, up to which sums are exact.
 const EXACT_MAX: u128 = 2_000_000;
 
@@ -30,6 +32,12 @@ impl Sums {
     /// Returns the smallest and the largest sum.
     pub(super) fn bounds(&self) -> [i128; 2] {
         [self.low, self.high]
+    }
+
+    /// Returns an impossible sum and the bound that it violates. They identify the anomaly, so
+    /// that a smaller history cannot fail only because it lacks adds.
+    pub(super) fn excluding(&self, sum: i128) -> Value {
+        Value::from([sum, sum.clamp(self.low, self.high)].map(Value::integer))
     }
 
     pub(super) fn are_exact(&self) -> bool {

@@ -28,6 +28,14 @@ impl<'a> Numbers<'a> {
         }
         id
     }
+
+    /// Returns whether a value has a number.
+    pub(super) fn has(&self, value: &Value) -> bool {
+        match value {
+            Value::Int(n) => self.integers.contains_key(n),
+            other => self.others.contains_key(other),
+        }
+    }
 }
 
 /// Groups of values, identified by any of their members. Each value begins in a group of its own.

@@ -154,7 +154,7 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
         ..Plan::new(fixed.target, fixed.workload, nodes)
     };
     plan.draw_faults(&fixed.faults.clone().unwrap_or_else(|| add_rare_faults(rng, fixed, faults)));
-    if at_leaders {
+    if at_leaders && !plan.is_leaderless() {
         nemesis::aim_at_leaders(&mut plan.schedule);
     }
     plan.command = plan.command_line();

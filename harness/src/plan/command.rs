@@ -54,7 +54,7 @@ impl Plan {
             flag("--nemesis-interval", duration::format(self.nemesis_interval));
         }
         self.add_time_flags(external, &mut flag);
-        if nemesis::is_aimed_at_leaders(&self.schedule) {
+        if nemesis::is_aimed_at_leaders(&self.schedule) && !self.is_leaderless() {
             flag("--nemesis-aim", "leader".into());
         }
         flag("--seed", self.seed.0.to_string());

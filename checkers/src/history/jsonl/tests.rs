@@ -187,13 +187,13 @@ fn errors_name_the_line_in_files_of_any_size() {
             n / 2 % 50
         )
     };
-    let mut lines: Vec<String> = (0..40_000).map(line).collect();
+    let mut lines: Vec<String> = (0..60_000).map(line).collect();
     let text = lines.join("\n");
     assert!(text.len() > 4 * PIECE);
     let history = read(text.as_bytes(), "h").unwrap();
-    assert_eq!(history.operations().len(), 20_000);
-    assert_eq!(history.events().get(39_999).unwrap().value(), &Value::Int(39_999));
-    for wrong in [0, 1, 12_345, 39_999] {
+    assert_eq!(history.operations().len(), 30_000);
+    assert_eq!(history.events().get(59_999).unwrap().value(), &Value::Int(59_999));
+    for wrong in [0, 1, 12_345, 59_999] {
         let good = std::mem::replace(&mut lines[wrong], "{\"a\":\"\u{1}\"}".into());
         let error = read(lines.join("\n").as_bytes(), "h").unwrap_err();
         assert_eq!(error.line, wrong as u64 + 1);
@@ -232,7 +232,7 @@ fn a_byte_order_mark_does_not_end_a_long_file() {
         let kind = ["invoke", "ok"][at % 2];
         format!("{{\"time\":{at},\"process\":0,\"type\":\"{kind}\",\"f\":\"write\",\"value\":1}}\n")
     };
-    // More than one batch.
+    // Several pieces for each thread.
     let count = PIECE * 3 * rayon::current_num_threads() / 60 * 2;
     let text: String = std::iter::once("\u{feff}".to_owned()).chain((0..count).map(line)).collect();
     let history = read(text.as_bytes(), "test").unwrap();

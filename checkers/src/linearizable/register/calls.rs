@@ -123,7 +123,10 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
 fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
     let Some(seen) = op.complete.and_then(refusal) else { return Ok(None) };
     let old = names.id(old_and_new(op)?.0);
-    Ok(Some(match seen {
+    // What looks like a message is a value if an earlier operation had it.
+    let error = op.complete.and_then(EventView::error).and_then(Value::as_list);
+    let known = error.and_then(|items| items.get(1)).filter(|detail| names.has(detail));
+    Ok(Some(match seen.or(known) {
         None => Action::Refused(old),
         Some(seen) if names.id(seen) == old => Action::Contradiction(old),
         Some(seen) => Action::Read(names.id(seen)),

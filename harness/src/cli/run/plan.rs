@@ -235,12 +235,11 @@ fn aim_faults(plan: &mut Plan, file: Option<&TargetFile>, args: &RunOptions) -> 
         file.commands(1).leader.is_some() || file.client_url().is_some_and(reports_leader)
     });
     match (args.nemesis_aim, has_leader) {
-        // This store has no leader, so a short run could otherwise miss with all its faults.
-        (FaultAim::Any, true)
-            if plan.target == "eventual" && nemesis::is_aimed_at_leaders(&plan.schedule) =>
-        {
-            let members = plan.members();
-            nemesis::aim_at_random_nodes(&mut plan.schedule, &members, plan.seed);
+        (FaultAim::Leader, _) if plan.is_leaderless() => {
+            return Err(usage_error(format!(
+                "--nemesis-aim leader: {} has no leader",
+                plan.target
+            )));
         }
         (FaultAim::Any, true) => {}
         (FaultAim::Leader, true) => nemesis::aim_at_leaders(&mut plan.schedule),
