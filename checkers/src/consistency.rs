@@ -50,6 +50,7 @@ pub use atomicity::{Atomicity, SmallestK, atomicity};
 pub use checker::{ConsistencyChecker, ModelResult, unit};
 pub use lists::is_lists;
 pub use operations::Operations;
+pub(crate) use operations::rewrite;
 pub use report::{CHECKER, check};
 
 use crate::history::OpIndex;

@@ -142,24 +142,29 @@ fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>]) -> Ending<'a, 'b>
 }
 
 /// Returns a crashed change, if such changes can turn the `old` value into the `new` one. An
-/// operation that is unknown here can do anything.
+/// operation that is unknown here can do anything, and so can an add or a remove on anything but a
+/// plain set or a counter of integers.
 fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIndex> {
-    let (mut added, mut removed) = (Vec::new(), Vec::new());
+    let (mut added, mut removed, mut is_overwritten) = (Vec::new(), Vec::new(), false);
     for op in group.ops().filter(|op| op.outcome == EventType::Info) {
         match op.f().as_str() {
             "read" => {}
             "add" | "broadcast" => added.push(op),
             "remove" => removed.push(op),
-            "write" if plain(op.input()) != *new => {}
+            "write" if plain(op.input()) != *new => is_overwritten = true,
             _ => return Some(op.invoke.index),
         }
     }
-    if let (Some(old), Some(new)) = (old.as_int(), new.as_int()) {
-        let amounts: Vec<i64> = added.iter().filter_map(|op| op.input().as_int()).collect();
-        let is_sum = is_subset_sum(i128::from(new) - i128::from(old), &amounts);
-        return added.first().filter(|_| is_sum).map(|op| op.invoke.index);
+    let any = added.first().or(removed.first())?.invoke.index;
+    let amounts: Option<Vec<i64>> = added.iter().map(|op| op.input().as_int()).collect();
+    let amounts = amounts.filter(|_| removed.is_empty() && !is_overwritten);
+    if let (Some(old), Some(new), Some(amounts)) = (old.as_int(), new.as_int(), amounts) {
+        return is_subset_sum(i128::from(new) - i128::from(old), &amounts).then_some(any);
     }
-    let (old, new, mut change) = (old.as_list()?, new.as_list()?, None);
+    let (Some(old), Some(new), false) = (old.as_list(), new.as_list(), is_overwritten) else {
+        return Some(any);
+    };
+    let mut change = None;
     for (here, there, changes) in [(new, old, added), (old, new, removed)] {
         for item in here.iter().filter(|item| there.binary_search(item).is_err()) {
             change = Some(changes.iter().find(|op| op.input() == item)?.invoke.index);

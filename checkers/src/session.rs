@@ -39,7 +39,7 @@ mod cycle;
 mod demand;
 mod sessions;
 
-use crate::consistency::{ConsistencyChecker, ModelResult, Options};
+use crate::consistency::{ConsistencyChecker, ModelResult, Options, rewrite};
 use crate::figures::Figures;
 use crate::history::History;
 use crate::linearizable::same_initial;
@@ -125,6 +125,9 @@ pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
             broken.push(ALL_FOUR.name());
             anomalies.push(anomaly(ALL_FOUR.name(), &sessions, cycle));
         }
+    }
+    if let Some(why) = anomalies.iter().find_map(|anomaly| rewrite(history, &anomaly.ops)) {
+        return CheckerReport::unknown(why);
     }
     let valid = if broken.is_empty() { Valid::True } else { Valid::False };
     models.insert(ALL_FOUR.name().to_owned(), valid);

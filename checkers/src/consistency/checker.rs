@@ -155,13 +155,8 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             },
             Ok(Some(broken)) => {
                 let result = explain(registers, model, &broken);
-                let index = result.anomaly.as_ref().and_then(|it| rewrite(self.history, &it.ops));
-                let Some(index) = index else { return result };
-                let why = format!(
-                    "the cas at index {index} writes the value that it expects, so it is unclear \
-                     which write a read saw"
-                );
-                undecided(model, &why)
+                let doubt = result.anomaly.as_ref().and_then(|it| rewrite(self.history, &it.ops));
+                doubt.map_or(result, |why| undecided(model, &why))
             }
         }
     }

@@ -159,10 +159,10 @@ impl Operations {
     }
 }
 
-/// Returns the invocation of a compare-and-set that replaced a value by itself, if another
-/// operation among `events` found this value. The table lacks its write, which that one may have
-/// seen.
-pub(super) fn rewrite(history: &History, events: &[OpIndex]) -> Option<OpIndex> {
+/// Returns why `events` prove no violation, if a compare-and-set replaced a value by itself and
+/// another operation among them found this value. That one may have seen its write, which the
+/// checks omit.
+pub(crate) fn rewrite(history: &History, events: &[OpIndex]) -> Option<String> {
     let readers = history.ops_at(events);
     let found = |op: &OpView<'_>, value: &Value| match (op.verb(), op.outcome) {
         ("cas", EventType::Fail) => op.complete.and_then(refusal).flatten() == Some(value),
@@ -177,7 +177,11 @@ pub(super) fn rewrite(history: &History, events: &[OpIndex]) -> Option<OpIndex> 
         old == new && readers.iter().any(sees)
     };
     let mut all = history.ops().filter(|op| op.verb() == "cas" && op.outcome != EventType::Fail);
-    all.find(may_be_seen).map(|cas| cas.invoke.index)
+    let index = all.find(may_be_seen)?.invoke.index;
+    Some(format!(
+        "the cas at index {index} writes the value that it expects, so it is unclear which write a \
+         read saw"
+    ))
 }
 
 /// Removes the writes of crashed compare-and-sets that expect a value that nobody can have written.

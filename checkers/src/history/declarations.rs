@@ -77,6 +77,8 @@ impl History {
         let index = |event: Option<EventView<'_>>| event?.field("original-index")?.as_int();
         let Some(last) = index(events.last()) else { return false };
         let first = index(events.iter().find(|event| event.field("synthetic").is_none()));
+        // A history that begins with a completion at index 1 had its invocation at index 0.
+        let first = first.filter(|first| *first > 1 || index(events.first()).is_some());
         let span = usize::try_from(last.saturating_sub(first.unwrap_or(0)));
         span.is_ok_and(|span| span >= events.len()) && !self.is_marked_complete()
     }

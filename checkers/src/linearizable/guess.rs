@@ -164,8 +164,9 @@ fn registers(history: &History) -> Vec<ModelKind> {
 /// is null or the client; that of a semaphore's is the number of permits. A semaphore reports
 /// whether permits were available, but so does `try_lock`. If no operation has a value or such a
 /// result, a semaphore is possible only if a release came first. Numbers other than 1 may name the
-/// holders of a lock if an acquire succeeded before any release. But a faulty semaphore grants
-/// permits then, too, so only results that it cannot return rule it out.
+/// holders of a lock if an acquire succeeded before any release, or if the first release follows a
+/// crashed acquire of the same number. But a semaphore may do the same, if it is faulty or the
+/// acquire timed out, so only results that it cannot return rule it out.
 fn locks(history: &History) -> Vec<ModelKind> {
     if history.initial().as_int().is_some_and(|permits| permits > 0) {
         return vec![ModelKind::Semaphore];
@@ -185,11 +186,18 @@ fn locks(history: &History) -> Vec<ModelKind> {
     };
     let first = |f: &'static str| history.ops().filter(move |op| op.verb() == f);
     let may_happen = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(_)));
-    let released = first("release").filter(may_happen).map(|op| op.invoke.index).min();
+    let release = first("release").filter(may_happen).min_by_key(|op| op.invoke.index);
+    let released = release.map(|op| op.invoke.index);
     let end = |op: OpView<'_>| op.output().and(op.complete).map(|event| event.index);
     let acquired = first("acquire").filter_map(end).min();
     let granted = first("acquire").filter(may_happen).filter_map(end).min();
-    let may_name_holders = granted.is_some_and(|end| released.is_none_or(|begin| end < begin))
+    let is_undone = |op: OpView<'_>| {
+        release
+            .is_some_and(|next| op.invoke.index < next.invoke.index && op.input() == next.input())
+    };
+    let may_be_held = granted.is_some_and(|end| released.is_none_or(|begin| end < begin))
+        || first("acquire").filter(|op| op.outcome == EventType::Info).any(is_undone);
+    let may_name_holders = may_be_held
         && history.ops().any(|op| matches!(op.input(), Value::Int(2..)))
         && history.initial().as_int().is_none()
         && !history.lacks_beginning()
@@ -286,5 +294,18 @@ mod tests {
         expect(&[("acquire", "7", "35"), ("release", "7", "7")], &[Mutex, OwnedLock]);
         expect(&[("acquire", "7", "false"), ("release", "7", "7")], &[Semaphore]);
         expect(&[("acquire", "null", "true")], &[Mutex, OwnedLock, Semaphore]);
+    }
+
+    #[test]
+    fn a_release_after_a_crashed_acquire_may_name_its_holder() {
+        use ModelKind::{Mutex, OwnedLock, Semaphore};
+        let lines = r#"{"time":0,"process":0,"type":"invoke","f":"acquire","value":7}
+{"time":1,"process":0,"type":"info","f":"acquire","value":7}
+{"time":2,"process":1,"type":"invoke","f":"release","value":7}
+{"time":3,"process":1,"type":"ok","f":"release","value":7}
+"#;
+        let kinds = |lines: &str| guess(&jsonl::read(lines.as_bytes(), "test").unwrap());
+        assert_eq!(kinds(lines), [Mutex, OwnedLock, Semaphore]);
+        assert_eq!(kinds(&lines.replacen('7', "8", 2)), [Semaphore]);
     }
 }

@@ -212,6 +212,15 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
         );
         return Some((assumed, why));
     }
+    let mut steps = history.ops().flat_map(|op| accesses(&op, op.input()));
+    if steps.any(|(f, _, written)| matches!(f, "w" | "write") && *written == value) {
+        let why = format!(
+            "The history writes values such as {value}, but may be right if its first reads got \
+             them from writes before it began. Check the whole history, or say with --initial \
+             what the database held (`null` for nothing)"
+        );
+        return Some((assumed, why));
+    }
     let remedy = match value {
         _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
             "Then list its rows in an operation `init`, or check the whole history".to_owned()
@@ -291,6 +300,17 @@ mod tests {
             let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
             let readings = readings(&read.history, &Claims::default());
             assert_eq!(readings.iter().any(|(_, why)| why == TUPLES), is_doubted, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_value_that_the_history_writes_is_not_called_unwritten() {
+        for (written, reason) in [(1, "nobody had written"), (2, "writes values such as 2")] {
+            let text = format!("0 :ok :read 2\n0 :ok :write {written}\n");
+            let options = Options { synthesise: true, ..Options::default() };
+            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
+            let (_, why) = earlier_writes(&read.history).unwrap();
+            assert!(why.contains(reason), "{why}");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Shrinks a history that fails its check.
 
 use super::{Request, run_checkers, stop_after};
+use quorate_checkers::checker::ORDERS;
 use quorate_checkers::history::{History, OpIndex};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -30,8 +31,10 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
         // new types of anomaly. So only those of the whole history count.
         // For the guarantees of workloads, the type is not enough: without its delivery, any
         // message seems lost, and without one request, etcd's later answers seem wrong.
-        let is_of_workload =
-            |it: &&Anomaly| claims.guarantees.iter().any(|checker| checker.name == it.checker);
+        // Orders often have more anomalies than are listed, so removing one reveals a new one.
+        let is_of_workload = |it: &&Anomaly| {
+            it.checker != ORDERS.name && claims.guarantees.iter().any(|of| of.name == it.checker)
+        };
         let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
         let fails = |part: &History| {
             let smaller = Verdict::merge(run_checkers(part, request, &stop));

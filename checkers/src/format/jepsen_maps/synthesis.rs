@@ -130,4 +130,17 @@ mod tests {
         let strict = read(text.as_bytes(), "test", Format::ElleJson, Options::default());
         assert_eq!(strict.unwrap_err().line, 2);
     }
+
+    #[test]
+    fn added_invocations_do_not_hide_a_gap() {
+        for (last, has_gaps) in [(3, false), (5, false), (6, true)] {
+            let ok = |(index, process): (u32, u32)| {
+                format!("{{:index {index} :process {process} :type :ok :f :write :value 1}}\n")
+            };
+            let text = [(1, 0), (2, 1), (last, 1)].map(ok).concat();
+            let options = Options { synthesise: true, ..Options::default() };
+            let loaded = read(text.as_bytes(), "test", Format::Edn, options).unwrap();
+            assert_eq!(loaded.history.has_gaps(), has_gaps, "{text}");
+        }
+    }
 }
