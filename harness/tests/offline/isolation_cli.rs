@@ -280,7 +280,7 @@ fn a_cas_that_writes_the_same_value_again_may_explain_a_late_read() {
     };
     let clients = ["write 1 1; write 2 2", "cas [1,1] [1,1]", "read nil 2; read nil 1"];
     fs::write(&path, clients.into_iter().enumerate().map(client).collect::<String>()).unwrap();
-    for (model, code) in [("causal", 2), ("pram", 2), ("sequential", 1)] {
+    for (model, code) in [("causal", 2), ("PRAM", 2), ("sequential", 1)] {
         expect(&path, &["-m", model], code, model);
     }
 }
