@@ -33,7 +33,10 @@ impl Findings {
 
     /// Assumes that the history has only these operations, because others could mean anything.
     pub(crate) fn only(mut self, history: &History, operations: &[&str]) -> Findings {
-        if let Some(op) = history.ops().find(|op| !operations.contains(&op.f().as_str())) {
+        let is_other = |f: &str| !operations.contains(&f);
+        if history.names().into_iter().any(is_other)
+            && let Some(op) = history.ops().find(|op| is_other(op.f()))
+        {
             let (index, name, known) = (op.invoke.index, self.checker, operations.join(", "));
             self.give_up(format!("event {index} is `{}`, but {name} checks only {known}", op.f()));
         }

@@ -313,6 +313,11 @@ impl History {
         })
     }
 
+    /// Returns whether any event may have this extra field, without a pass over the others.
+    pub(crate) fn may_have_field(&self, field: &str) -> bool {
+        self.tables.extras.iter().flatten().any(|(name, _)| name.as_str() == field)
+    }
+
     /// Groups the client operations by key, in O(n) time and with 4 bytes for each operation.
     pub fn by_key(&self) -> Partition<'_> {
         Partition::by_key(self)

@@ -18,13 +18,16 @@ pub(super) mod text;
 use crate::history::{
     Builder, Event, EventType, HistoryError, ParsedHistory, Process, REAL_TIME, ReadErrorKind,
 };
-use crate::value::{Name, Value};
+use crate::value::{Name, Packer, Value};
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
 use std::io::{self, Read};
 
 /// The value that represents the initial value in these formats.
 const INITIAL: i128 = 0;
+
+/// The number of transactions whose lists are packed together.
+const PACK: usize = 1 << 10;
 
 /// The result of a reader. An error has its position: a line of text, or an offset in bytes.
 type ParseResult<T> = Result<T, (u64, ReadErrorKind)>;
@@ -44,12 +47,9 @@ struct Recording {
     /// The micro-operations of the current transaction.
     ops: Vec<MicroOp>,
     /// The session, the outcome and the micro-operations of each finished transaction.
-    txns: Vec<(u64, EventType, Value)>,
+    txns: Vec<(u64, EventType, Box<[MicroOp]>)>,
     /// The keys to which some transaction writes 0.
     zeros: HashSet<i128, FxBuildHasher>,
-    /// Reads of 0 that were converted to `null`: the transaction, the micro-operation, and the
-    /// key.
-    zero_reads: Vec<(usize, usize, i128)>,
     /// Whether 0 means the initial value.
     zero_is_initial: bool,
     notes: Vec<String>,
@@ -61,14 +61,8 @@ impl Recording {
     }
 
     fn op(&mut self, write: bool, key: i128, value: Option<i128>) {
-        if value == Some(INITIAL) && self.zero_is_initial {
-            if write {
-                self.zeros.insert(key);
-            } else {
-                self.zero_reads.push((self.txns.len(), self.ops.len(), key));
-                self.ops.push(MicroOp { write, key, value: None });
-                return;
-            }
+        if write && value == Some(INITIAL) && self.zero_is_initial {
+            self.zeros.insert(key);
         }
         self.ops.push(MicroOp { write, key, value });
     }
@@ -76,43 +70,47 @@ impl Recording {
     /// Ends the transaction that consists of the operations since the last call. Transactions
     /// without operations are skipped.
     fn end(&mut self, session: u64, outcome: EventType) {
-        if self.ops.is_empty() {
-            return;
+        if !self.ops.is_empty() {
+            self.txns.push((session, outcome, self.ops.drain(..).collect()));
         }
-        let list = |op: MicroOp| {
-            let name = Value::str(if op.write { "w" } else { "r" });
-            Value::list([name, Value::integer(op.key), op.value.map(Value::integer).into()])
-        };
-        let value = Value::List(self.ops.drain(..).map(list).collect());
-        self.txns.push((session, outcome, value));
     }
 
-    /// Restores the value 0 in reads of keys to which some transaction writes 0.
-    fn restore_zeros(&mut self) {
-        let of_zero = self.zero_reads.iter().filter(|(.., key)| self.zeros.contains(key));
-        for (txn, op, _) in of_zero {
-            if let Value::List(ops) = &mut self.txns[*txn].2
-                && let Some(Value::List(parts)) = ops.get_mut(*op)
-                && let Some(value) = parts.last_mut()
-            {
-                *value = Value::integer(INITIAL);
-            }
+    /// Returns the list of these micro-operations, which the packer has to finish.
+    fn list(&self, ops: &[MicroOp], packer: &mut Packer) -> Value {
+        let first = packer.open(0);
+        for &MicroOp { write, key, value } in ops {
+            let is_initial =
+                value == Some(INITIAL) && self.zero_is_initial && !self.zeros.contains(&key);
+            let start = packer.open(1);
+            packer.push(1, Value::str(if write { "w" } else { "r" }));
+            packer.push(1, Value::integer(key));
+            packer.push(1, value.filter(|_| !is_initial).map_or(Value::Null, Value::integer));
+            packer.push(0, packer.since(1, start));
         }
+        packer.since(0, first)
     }
 
     fn finish(mut self) -> Result<ParsedHistory, HistoryError> {
-        self.restore_zeros();
         let mut builder = Builder::default();
         let f = Name::from("txn");
-        for (session, outcome, value) in self.txns {
-            // If a transaction did not succeed, its micro-operations are also in the invocation,
-            // because checkers use them from there.
-            let input = if outcome == EventType::Ok { Value::Null } else { value.clone() };
-            for (kind, value) in [(EventType::Invoke, input), (outcome, value)] {
-                let index = builder.next_index();
-                let extra = (index.0 == 0).then(|| [(REAL_TIME.into(), Value::Bool(false))].into());
-                let event = Event::new(Process::Client(session), kind, f.clone(), value);
-                builder.push(Event { index, extra, ..event })?;
+        let mut txns = std::mem::take(&mut self.txns).into_iter();
+        while txns.len() > 0 {
+            let mut packer = Packer::new();
+            let pack = |(session, outcome, ops): (_, _, Box<_>)| {
+                ((session, outcome), self.list(&ops, &mut packer))
+            };
+            let (heads, mut values): (Vec<_>, Vec<_>) = txns.by_ref().take(PACK).map(pack).unzip();
+            packer.finish(&mut values);
+            for ((session, outcome), value) in heads.into_iter().zip(values) {
+                // If a transaction did not succeed, its micro-operations are also in the
+                // invocation, because checkers use them from there.
+                let input = if outcome == EventType::Ok { Value::Null } else { value.clone() };
+                for (kind, value) in [(EventType::Invoke, input), (outcome, value)] {
+                    let index = builder.next_index();
+                    let extra = (index.0 == 0).then(|| [(REAL_TIME.into(), false.into())].into());
+                    let event = Event::new(Process::Client(session), kind, f.clone(), value);
+                    builder.push(Event { index, extra, ..event })?;
+                }
             }
         }
         if !self.zeros.is_empty() && self.zero_is_initial {

@@ -117,7 +117,7 @@ pub(super) struct Tables {
     shapes: Distinct<Shape>,
     values: Vec<Value>,
     details: Vec<Details>,
-    extras: Vec<Box<[(Name, Value)]>>,
+    pub(super) extras: Vec<Box<[(Name, Value)]>>,
     /// The number of the latest value with each hash.
     recent: Vec<u32>,
     /// The lists among this many values are packed.

@@ -16,20 +16,22 @@ use super::options::Unknown;
 use super::values::Numbers;
 use crate::history::OpView;
 use crate::model::{Membership, MembershipInput, MembershipOutput};
+use std::cell::LazyCell;
 
 /// Checks one set. The results 1 and 0 mean true and false, as for `SADD`. But a violation must
 /// remain if a number that never changes is only an acknowledgement, and if 0 means success.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
-    let numeric = numeric_functions(&context.group);
-    let has_one = numeric.values().any(|returned| returned[1]);
+    let group = context.group;
+    let numeric = LazyCell::new(|| numeric_functions(&group));
+    let has_one = || numeric.values().any(|returned| returned[1]);
     let likely = |op: &OpView<'_>| {
-        bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one || name(op) == "contains"))
+        bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one() || name(op) == "contains"))
     };
     let report = check_with(context, likely)?;
-    let first = context.group.ops().find(|op| likely(op).is_some());
-    let Some(first) = first.filter(|_| report.outcome == Outcome::Violation) else {
+    if report.outcome != Outcome::Violation {
         return Ok(report);
-    };
+    }
+    let Some(first) = group.ops().find(|op| likely(op).is_some()) else { return Ok(report) };
     // Only true and false show which elements an excerpt began with.
     let is_whole = !context.history.lacks_beginning() && !context.history.has_gaps();
     for success in [true, false] {

@@ -128,6 +128,12 @@ impl Packer {
         Value::List(List { array: None, start: if len > 0 { places.start } else { 0 }, len })
     }
 
+    /// Ends the list that began at `start`, and returns it.
+    #[inline]
+    pub(crate) fn since(&self, depth: usize, start: usize) -> Value {
+        Packer::list(position(start)..position(self.open(depth)))
+    }
+
     /// Ends the list that began at `start`, and returns it or an identical earlier one.
     fn close(&mut self, depth: usize, mut start: usize) -> Value {
         let level = &mut self.levels[depth];

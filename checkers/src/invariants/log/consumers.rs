@@ -98,7 +98,7 @@ struct Consumers<'s, 'a> {
 pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Findings) -> Readings {
     let of_step = vec![NO_READING; steps.polled.len()];
     let readings = Readings { all: Vec::new(), of_step, reached: BTreeMap::new() };
-    let groups = steps.history.ops().any(|op| op.f().as_str() == "subscribe");
+    let groups = steps.history.names().contains("subscribe");
     let lowest = ByKey::default();
     let mut consumers = Consumers { steps, offsets, readings, lowest, groups };
     let mut clients: HashMap<Process, Client, FxBuildHasher> = HashMap::default();

@@ -37,7 +37,8 @@ pub(super) struct Message<'a> {
     pub(super) placed_by: u32,
     /// The first operation to end among those that polled it.
     pub(super) reader: Option<u32>,
-    /// The last event that returned it from a poll.
+    /// The first and the last event that returned it from a poll.
+    first_polled: Option<OpIndex>,
     pub(super) last_polled: Option<OpIndex>,
 }
 
@@ -180,6 +181,7 @@ impl<'a> Steps<'a> {
                 offset: None,
                 placed_by: 0,
                 reader: None,
+                first_polled: None,
                 last_polled: None,
             });
         }
@@ -237,17 +239,16 @@ impl<'a> Steps<'a> {
 
     fn poll(&mut self, op: &OpView<'a>, key: &Value, messages: &'a [Value]) -> Option<()> {
         let (txn, key) = (self.txns.len() as u32, self.key(key));
-        let end = |op: &OpView<'_>| op.complete.map(|event| event.index);
+        let end = op.complete.map(|event| event.index);
         for message in messages {
             let [offset, value] = message.as_list()? else { return None };
             let offset = if offset.is_null() { None } else { Some(offset.as_int()?) };
             let message = self.message(key, value);
             self.polled.push(Step { txn, message, offset });
-            let last = &mut self.messages[message as usize].last_polled;
-            *last = end(op).max(*last);
-            let before = self.messages[message as usize].reader.filter(|reader| *reader != txn);
-            if before.is_none_or(|before| end(&self.op(before)) > end(op)) {
-                self.messages[message as usize].reader = Some(txn);
+            let message = &mut self.messages[message as usize];
+            message.last_polled = end.max(message.last_polled);
+            if message.reader.is_none() || message.first_polled > end {
+                (message.reader, message.first_polled) = (Some(txn), end);
             }
         }
         Some(())
