@@ -196,6 +196,8 @@ pub struct History {
     late: Vec<(OpIndex, Nanos)>,
     /// The keys of completions that do not repeat the key of their invocation exactly.
     other_keys: Vec<(OpIndex, u32)>,
+    /// Whether the reader has assumed that a `cas` that failed without an error was refused.
+    pub(crate) assumes_refusals: bool,
 }
 
 /// An event in a history.

@@ -38,6 +38,7 @@ mod set;
 mod staleness;
 mod strings;
 mod transactional;
+mod undeclared;
 mod values;
 mod variant;
 
@@ -58,6 +59,7 @@ pub(crate) use register::{linearizable_by_zones, no_other_value, old_and_new, re
 pub use report::check;
 pub use search::{Alternative, Failure, LinearizedCall};
 pub use staleness::{Staleness, staleness};
+pub use undeclared::undeclared;
 pub use variant::Variant;
 
 use crate::model::Model;

@@ -107,7 +107,7 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     let counts = isolation.counts(&facts);
     findings.detail("ended", json!(counts.ended));
     findings.detail("compensated", counts.compensated);
-    findings.figures.orders = Some(counts);
+    findings.figures.orders = (!facts.orders.is_empty()).then_some(counts);
     findings.detail("isolation", isolation.report());
     if options.isolated {
         violations.extend(isolation.violations());

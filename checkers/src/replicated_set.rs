@@ -57,7 +57,7 @@ mod fate;
 use crate::figures::Quantiles;
 use crate::final_phase;
 use crate::findings::Findings;
-use crate::history::{History, KeyGroup, OpIndex, OpView};
+use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use element::Element;
@@ -165,6 +165,12 @@ impl<'a> Set<'a> {
                 "add" | "broadcast" => {
                     let number = set.number(op.input());
                     set.elements[number].added(op);
+                }
+                "remove" if op.input().is_null() && op.outcome != EventType::Fail => {
+                    findings.give_up(format!(
+                        "the remove at event {} names no element; record it in the invocation",
+                        op.invoke.index
+                    ));
                 }
                 "remove" => {
                     let number = set.number(op.input());

@@ -35,6 +35,7 @@ pub use model_options::{ModelOptions, models};
 
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
+use quorate_checkers::linearizable;
 use quorate_checkers::verdict::{CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
 
@@ -88,7 +89,14 @@ pub fn check(history: &History, request: &Request) -> Verdict {
     let mut verdict = Verdict::merge(run_checkers(history, request, &stop));
     if verdict.valid == Valid::False && !request.starts_empty {
         let recheck = |reading: &History| Verdict::merge(run_checkers(reading, request, &stop));
-        if let Some(why) = doubts::doubt(history, &request.claims, &verdict, recheck) {
+        let doubt = || doubts::doubt(history, &request.claims, &verdict, recheck);
+        let undeclared = || {
+            let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
+            request.source.as_ref()?;
+            linearizable::undeclared(history, &request.claims.objects, &options).map(str::to_owned)
+        };
+        let why = guess::siblings(history, request, &verdict).or_else(doubt).or_else(undeclared);
+        if let Some(why) = why {
             return Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))]);
         }
     }

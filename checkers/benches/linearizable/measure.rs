@@ -32,11 +32,11 @@ pub(crate) fn measure<T>(work: impl Fn() -> T) -> (T, Cost) {
     if first.cpu > 10 * BATCH {
         return (result, first);
     }
-    let runs = (BATCH.as_micros() / first.cpu.as_micros().max(2)).max(1) as u32;
     let batch = || {
-        let start = user();
-        for _ in 0..runs {
+        let (start, mut runs) = (user(), 0);
+        while user().saturating_sub(start) < BATCH {
             std::hint::black_box(work());
+            runs += 1;
         }
         user().saturating_sub(start) / runs
     };

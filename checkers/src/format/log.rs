@@ -7,11 +7,12 @@
 //! Two conventions of the log are interpreted in the same way as Porcupine interprets the etcd
 //! data:
 //!
-//! * A completion with the value `:timed-out` gets the error `timed-out` and the value of its
+//! * A `fail` or `info` with the value `:timed-out` gets the error `timed-out` and the value of its
 //!   invocation.
 //! * A `cas` that failed without an error was refused because the value differed. It gets the
 //!   error `["precondition-failed"]`, without the value that was seen. This holds only for lines
-//!   that begin like Porcupine's, with `INFO jepsen.util -`. For Jepsen, a failure shows nothing.
+//!   that begin like Porcupine's, with `INFO jepsen.util -`. For Jepsen, a failure shows nothing,
+//!   so a violation must remain in [`History::without_assumed_refusals`].
 
 use super::edn::{EdnError, Scanner, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes, TORN_TAIL};
@@ -37,7 +38,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
     let mut drafts = Vec::new();
     let mut open: BTreeMap<Process, Value> = BTreeMap::new();
     let mut begin = 0;
-    let mut fields = None;
+    let (mut fields, mut assumes_refusals) = (None, false);
     // Whether the current entry, which may have several lines, is from another part of Jepsen.
     let mut is_other = false;
     for line in text.split_inclusive('\n') {
@@ -68,7 +69,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
         match line_draft(at, line, skip, &mut names) {
             Ok(mut draft) => {
                 let is_porcupine = line[..skip].split_whitespace().eq(["INFO", MARK, "-"]);
-                apply_conventions(&mut draft, &mut open, is_porcupine);
+                assumes_refusals |= apply_conventions(&mut draft, &mut open, is_porcupine);
                 add_fields(&mut draft, fields.take().as_ref(), &mut names);
                 drafts.push(draft);
             }
@@ -78,7 +79,9 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
             Err((offset, fault)) => return Err((at + offset, fault)),
         }
     }
-    jepsen_maps::assemble(drafts, options, notes)
+    let mut parsed = jepsen_maps::assemble(drafts, options, notes)?;
+    parsed.history.assumes_refusals = assumes_refusals;
+    Ok(parsed)
 }
 
 const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
@@ -145,21 +148,28 @@ fn line_draft(
     Ok(Draft { process: Some(process), value, error, ..Draft::new(at, kind, f) })
 }
 
-/// Interprets the two conventions of the log.
-fn apply_conventions(draft: &mut Draft, open: &mut BTreeMap<Process, Value>, is_porcupine: bool) {
-    let Some(process @ Process::Client(_)) = draft.process else { return };
+/// Interprets the two conventions of the log. Returns whether it assumed a refusal.
+fn apply_conventions(
+    draft: &mut Draft,
+    open: &mut BTreeMap<Process, Value>,
+    is_porcupine: bool,
+) -> bool {
+    let Some(process @ Process::Client(_)) = draft.process else { return false };
     if draft.kind == EventType::Invoke {
         open.insert(process, draft.value.clone());
-        return;
+        return false;
     }
     let input = open.remove(&process).unwrap_or_default();
-    if draft.value.as_str() == Some(TIMED_OUT) && draft.error.is_none() {
+    if draft.kind == EventType::Ok || draft.error.is_some() {
+        draft.error.take_if(|error| error.is_null());
+    } else if draft.value.as_str() == Some(TIMED_OUT) {
         draft.value = input;
         draft.error = Some(Value::str(TIMED_OUT));
     } else if is_porcupine && draft.kind == EventType::Fail && draft.f.as_str() == "cas" {
-        draft.error.get_or_insert_with(|| Value::list([Value::str(REFUSED)]));
+        draft.error = Some(Value::list([Value::str(REFUSED)]));
+        return true;
     }
-    draft.error.take_if(|error| error.is_null());
+    false
 }
 
 /// Writes the lines of a log, without times.
@@ -210,13 +220,14 @@ fn log_line(out: &mut String, history: &History, event: EventView<'_>) -> std::f
     write!(out, "\t:{}\t", event.kind())?;
     write_keyword(out, event.f())?;
     out.push('\t');
-    let completes = event.kind() != EventType::Invoke && event.process() != Process::Nemesis;
+    let may_time_out = matches!(event.kind(), EventType::Fail | EventType::Info)
+        && event.process() != Process::Nemesis;
     let input = history.op_at(event.index).map(|op| op.input());
     let refused = Value::list([Value::str(REFUSED)]);
     let cas_failed = event.kind() == EventType::Fail && event.f().as_str() == "cas";
     match event.error() {
         Some(Value::Str(error))
-            if completes && error == TIMED_OUT && input == Some(event.value()) =>
+            if may_time_out && error == TIMED_OUT && input == Some(event.value()) =>
         {
             write!(out, ":{TIMED_OUT}")?;
         }

@@ -21,10 +21,14 @@ use crate::history::{
 use crate::value::{Name, Packer, Value};
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
+use smol_str::SmolStr;
 use std::io::{self, Read};
 
 /// The value that represents the initial value in these formats.
 const INITIAL: i128 = 0;
+
+const READ: Value = Value::Str(SmolStr::new_inline("r"));
+const WRITE: Value = Value::Str(SmolStr::new_inline("w"));
 
 /// The number of transactions whose lists are packed together.
 const PACK: usize = 1 << 10;
@@ -82,7 +86,7 @@ impl Recording {
             let is_initial =
                 value == Some(INITIAL) && self.zero_is_initial && !self.zeros.contains(&key);
             let start = packer.open(1);
-            packer.push(1, Value::str(if write { "w" } else { "r" }));
+            packer.push(1, if write { WRITE } else { READ });
             packer.push(1, Value::integer(key));
             packer.push(1, value.filter(|_| !is_initial).map_or(Value::Null, Value::integer));
             packer.push(0, packer.since(1, start));

@@ -191,6 +191,12 @@ fn torn_tail_is_omitted_on_request() {
 }
 
 #[test]
+fn a_successful_read_may_return_the_value_timed_out() {
+    let history = load("0 :invoke :read nil\n0 :ok :read \"timed-out\"", Format::JepsenLog).history;
+    assert_eq!(history.op(0).output(), Some(&"timed-out".into()));
+}
+
+#[test]
 fn conventions_of_jepsens_log_are_applied() {
     let text = "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n\
                 INFO  jepsen.core - Run complete, writing\n\

@@ -76,11 +76,14 @@ impl History {
         let events = self.events();
         let index = |event: Option<EventView<'_>>| event?.field("original-index")?.as_int();
         let Some(last) = index(events.last()) else { return false };
-        let first = index(events.iter().find(|event| event.field("synthetic").is_none()));
+        let added = events.iter().take_while(|event| event.field("synthetic").is_some()).count();
+        let first = index(events.get(added));
         // A history that begins with a completion at index 1 had its invocation at index 0.
         let first = first.filter(|first| *first > 1 || index(events.first()).is_some());
+        // Invocations that were added before the first index cannot fill a gap after it.
+        let count = events.len() - first.map_or(0, |_| added);
         let span = usize::try_from(last.saturating_sub(first.unwrap_or(0)));
-        span.is_ok_and(|span| span >= events.len()) && !self.is_marked_complete()
+        span.is_ok_and(|span| span >= count) && !self.is_marked_complete()
     }
 
     /// Returns whether the history has the field `from-start`, and all events that it counts.
@@ -130,6 +133,17 @@ impl History {
         }
         events.sort_by_key(|event| (event.time, event.kind != EventType::Invoke));
         Some(self.with_events(events.into_iter()))
+    }
+
+    /// Returns a history in which a failure without a reason shows nothing, or `None` unless the
+    /// reader has assumed that such a `cas` found another value.
+    pub fn without_assumed_refusals(&self) -> Option<History> {
+        let refused = Value::list([Value::str("precondition-failed")]);
+        let events = self.events().iter().map(|event| {
+            let error = event.error().filter(|error| **error != refused).cloned();
+            Event { error, ..event.to_event() }
+        });
+        self.assumes_refusals.then(|| self.with_events(events))
     }
 
     /// Returns the history in the order of its recorded times, or `None` if the file had this

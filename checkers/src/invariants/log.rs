@@ -73,6 +73,11 @@ pub fn check(history: &History) -> CheckerReport {
     let readings = consumers::check(&steps, &offsets, &mut findings);
     fates::check(&steps, &readings, &mut findings);
     cycles::check(&steps, &mut findings);
+    if !findings.figures.found.is_empty() && steps.mixes_keys() {
+        let why = "operations with different values of `key` send to a log of the same name; check \
+                   one key at a time";
+        findings.give_up(why.to_owned());
+    }
     findings.detail("keys", steps.keys.len());
     findings.detail("sent", steps.sent.len());
     findings.detail("polled", steps.polled.len());

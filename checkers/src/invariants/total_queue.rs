@@ -9,7 +9,7 @@
 //!
 //! A client takes a message, and then acknowledges it. If it never learns whether
 //! the deletion succeeded, its `dequeue` is `info` *with* the value, because the message may be
-//! delivered again.
+//! delivered again. If that value is a text that nobody sent, it is an error message.
 //!
 //! | anomaly | meaning |
 //! |---|---|
@@ -122,12 +122,18 @@ impl<'a> Queue<'a> {
             queue.initial.resize(queue.values.len(), 0);
             queue.initial[number] += 1;
         }
+        let mut texts = Vec::new();
         for op in group.ops() {
             let value = op.complete.map(EventView::value).filter(|value| !value.is_null());
             match op.f().as_str() {
                 "enqueue" => {
                     let number = queue.number(op.input());
                     queue.sent.push((number, crashed_if_false(op)));
+                }
+                "dequeue"
+                    if op.outcome == EventType::Info && value.and_then(Value::as_str).is_some() =>
+                {
+                    texts.push((op, value));
                 }
                 "dequeue" => queue.dequeue(op, value),
                 "drain" => queue.drain(op, value, findings),
@@ -140,6 +146,10 @@ impl<'a> Queue<'a> {
                     queue.redriven = queue.redriven.max(end);
                 }
             }
+        }
+        for (op, text) in texts {
+            let message = text.filter(|text| queue.numbers.contains_key(text));
+            queue.dequeue(op, message);
         }
         queue.deliver_nulls();
         queue

@@ -135,6 +135,13 @@ pub fn check(history: &History) -> CheckerReport {
     for watch in watches.values() {
         watch.find_gaps(&known, &mut findings);
     }
+    if !findings.figures.found.is_empty()
+        && let Some(op) = history.ops().find(|op| op.f().as_str() == "watch" && op.key().is_some())
+        && history.ops().any(|other| other.key() != op.key())
+    {
+        let why = "watches have a `key`, but each must watch all keys; check one key at a time";
+        findings.give_up(why.to_owned());
+    }
     findings.report(count, "no watch reported a change")
 }
 

@@ -128,7 +128,8 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
         _ => {}
     }
     let why = format!(
-        "Undecided: the operations fit both {} and {}, but the results fit only one of them.",
+        "The operations fit both {} and {}, but the results fit only one of them. Choose with \
+         --model",
         first.with_article(),
         other.with_article()
     );

@@ -7,7 +7,8 @@
 //!    values that a compare-and-set links to it), one item of a container, or one element of a
 //!    set.
 //! 3. Operations that only observe are removed.
-//! 4. The remaining operations are removed one by one.
+//! 4. The remaining operations are removed one by one. Counters and semaphores keep them, unless
+//!    they show a lost update: without its additions, any sum seems wrong.
 //!
 //! Removing a write can also make a history invalid, because reads of its value remain. So a part
 //! counts only if it fails in the same way: with the same type of anomaly, and only because of the
@@ -54,8 +55,11 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     }
     smaller.shortest_prefix();
     smaller.keep_evidence(&first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default());
-    for grouping in [clusters, observers, singles] {
-        smaller.shrink(grouping);
+    smaller.shrink(clusters);
+    smaller.shrink(observers);
+    let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
+    if !has_sums || smaller.anomaly.as_deref() == Some("lost-update") {
+        smaller.shrink(singles);
     }
     smaller.merge_processes();
     Some(smaller.best)
@@ -296,7 +300,7 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
 /// Returns whether an operation only observes the object.
 fn observes(op: &OpView<'_>) -> bool {
     match op.f().as_str() {
-        "read" | "get" | "contains" | "peek" => true,
+        "read" | "r" | "get" | "contains" | "peek" => true,
         "dequeue" | "deq" | "pop" | "poll" | "take" => {
             op.outcome == EventType::Fail || op.output().is_some_and(Value::is_null)
         }

@@ -128,20 +128,41 @@ pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, 
 
 /// Returns why a lock is undecided, if its verdict depends on whether 0 and 1 are fencing tokens:
 /// `SETNX` and `GET_LOCK` return 1 for success and 0 for failure. `is_violation` is the verdict if
-/// these numbers are ignored. Other results may be a status, too.
+/// these numbers are ignored. Other results may be a status, too, such as error numbers.
 pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option<String> {
     if is_violation && let Some(why) = unclear_results(group, MutexInput::Acquire) {
         return Some(why);
     }
     let acquires = || group.ops().filter(|op| op.verb() == "acquire");
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
-    let may_be_status = numbers().all(|number| matches!(number, 0 | 1))
+    let may_be_status = (numbers().all(|number| matches!(number, 0 | 1)) || has_codes(group))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
-    let has_both = || [0, 1].iter().all(|status| numbers().any(|number| number == *status));
-    let matters = || if is_violation { has_both() } else { falling_tokens(group).is_some() };
-    let why = "acquires return only 0 or 1, which may be a status or a fencing token; record a \
-               status as true or false";
+    let differ = || numbers().min() != numbers().max();
+    let matters = || if is_violation { differ() } else { falling_tokens(group).is_some() };
+    let why = "acquires return numbers that may be a status or a fencing token; record a status \
+               as true or false";
     (may_be_status && matters()).then(|| why.to_owned())
+}
+
+/// Returns whether one number seems to mean success, and all others errors: each client that went
+/// on to release the lock had got this number. It is 0, or it repeats among three or more results.
+fn has_codes(group: &KeyGroup<'_>) -> bool {
+    let mut latest: BTreeMap<Process, i64> = BTreeMap::new();
+    let (mut numbers, mut granted) = (Vec::new(), None::<i64>);
+    for op in group.ops() {
+        if op.verb() == "release" {
+            let number = latest.remove(&op.process());
+            if number.is_some_and(|number| *granted.get_or_insert(number) != number) {
+                return false;
+            }
+        } else if let Some(result) = op.output().filter(|_| op.verb() == "acquire") {
+            let Some(number) = result.as_int() else { return false };
+            latest.insert(op.process(), number);
+            numbers.push(number);
+        }
+    }
+    let count = numbers.iter().filter(|number| granted == Some(**number)).count();
+    granted == Some(0) || count > 1 && numbers.len() > 2
 }
 
 /// Returns why some of the acquires, or of the releases, of a lock may have been refused although

@@ -90,7 +90,7 @@ fn for_all(report: CheckerReport, possible: &[u64]) -> CheckerReport {
     }
     let counts: Vec<String> = possible.iter().take(COUNTS_MAX).map(u64::to_string).collect();
     let why = format!(
-        "Undecided: whether a crashed operation took effect in time depends on the number of \
+        "Whether a crashed operation took effect in time depends on the number of \
          clients, which the history does not record. If there were {} clients, as the process \
          numbers suggest, it did not: {}",
         counts.join(" or "),

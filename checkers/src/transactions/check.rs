@@ -76,19 +76,14 @@ fn try_check(
     }
     let ranks = options.transaction_order.as_ref().map(|field| ranks(history, &table, field));
     let ranks = ranks.transpose()?.unwrap_or_default();
-    let check = |table: &Table, options: &Options, ranks| {
-        infer(table, workload, options, ranks, stop, |inference, edges| {
+    let check = |table: &Table, options: &Options| {
+        infer(table, workload, options, ranks.clone(), stop, |inference, edges| {
             conclude(table, options, workload, inference, edges, stop)
         })
     };
-    let mut report = check(&table, &options, ranks);
-    if workload == Workload::Append
-        && may_rest_on_dirty_reads(&report, &table, &options)
-        && check(&table.with_unknown_as_aborted(), &options, Vec::new()).valid != Valid::False
-    {
-        let why = "There are dirty writes (G0) only if transactions of unknown outcome committed. \
-                   Their appends were read, but these may have been dirty reads.";
-        return Err(why.into());
+    let mut report = check(&table, &options);
+    if report.valid == Valid::False {
+        expect_certain(&report, &table, workload, &options, &|table| check(table, &options))?;
     }
     // Lists show their order without a rule, so a rule is a further claim. Linearizability is
     // local: it holds for all keys if the single micro-operations are strictly serializable.
@@ -96,7 +91,7 @@ fn try_check(
     let is_claimed = keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
     if workload == Workload::Append && is_claimed && report.valid == Valid::True {
         let CheckerReport { valid, why, anomalies, .. } =
-            check(&table.split_by_operation(), &Options::default(), Vec::new());
+            check(&table.split_by_operation(), &Options::default());
         report = CheckerReport { valid, why, anomalies, ..report };
     }
     // Operations that wrote nothing cannot explain a violation, but may show another one.
@@ -111,11 +106,43 @@ fn try_check(
     Ok(report)
 }
 
+/// Fails if a violation depends on something that the history does not show. `check` checks
+/// another table with the same options.
+fn expect_certain(
+    report: &CheckerReport,
+    table: &Table,
+    workload: Workload,
+    options: &Options,
+    check: &dyn Fn(&Table) -> CheckerReport,
+) -> Result<(), String> {
+    let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
+    if (workload == Workload::Append || workload == Workload::Register && is_searched)
+        && may_rest_on_dirty_reads(report, table, options)
+        && check(&table.with_unknown_as_aborted()).valid != Valid::False
+    {
+        let why = "There are dirty writes (G0) only if transactions of unknown outcome committed. \
+                   Their writes were read, but these may have been dirty reads.";
+        return Err(why.into());
+    }
+    // In a serial order, it makes no difference whether the delete of an absent row writes.
+    let is_serial = options.anomalies.is_empty()
+        && options.models.iter().all(|model| model.implies(Model::Serializable));
+    if workload == Workload::ClosedPredicate
+        && !(is_serial || options.deletes_always_write)
+        && closed_predicate::may_rest_on_deletes(table, report, check)
+    {
+        let why = "There is a violation if every delete wrote its row, but some may have found no \
+                   row and written nothing. Record such a delete as a read that returned null, \
+                   and read the row before each other delete.";
+        return Err(why.into());
+    }
+    Ok(())
+}
+
 /// Returns whether the only violations are dirty writes, which need committed writers. If aborted
 /// reads are allowed, a read does not show that a writer of unknown outcome committed.
 fn may_rest_on_dirty_reads(report: &CheckerReport, table: &Table, options: &Options) -> bool {
-    report.valid == Valid::False
-        && report.anomalies.iter().all(|anomaly| anomaly.kind.starts_with("G0"))
+    report.anomalies.iter().all(|anomaly| anomaly.kind.starts_with("G0"))
         && !options.forbidden().contains(AnomalyKind::G1a)
         && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
 }

@@ -26,6 +26,7 @@
 //! by no other version.
 
 mod check;
+mod deletes;
 mod explain;
 mod links;
 mod observations;
@@ -46,6 +47,7 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
+pub(super) use deletes::may_rest_on_deletes;
 pub(super) use explain::explain;
 
 /// The maximum number of observations of rows by reads. The check gives up if there are more.

@@ -51,6 +51,8 @@ pub struct Options {
     pub transaction_order: Option<String>,
     /// For registers: the verdict if the order of versions remains open.
     pub if_order_unknown: IfOrderUnknown,
+    /// For rows: whether a delete is known to write even if it finds no row.
+    pub deletes_always_write: bool,
     /// Whether to search for cycles through sessions and real time even if none of the requested
     /// guarantees depends on them. The report then says for each model whether it may hold.
     pub everything: bool,
@@ -71,6 +73,7 @@ impl Default for Options {
             keys: KeyRules::default(),
             transaction_order: None,
             if_order_unknown: IfOrderUnknown::Pass,
+            deletes_always_write: false,
             everything: true,
             real_time: true,
             steps: 4_000_000_000,

@@ -364,6 +364,13 @@ impl Table {
         table
     }
 
+    /// Returns a copy with another action at a position of [`Table::all_ops`].
+    pub(super) fn with_action(&self, at: usize, action: Action) -> Table {
+        let mut table = self.clone();
+        table.ops[at].action = action;
+        table
+    }
+
     /// Splits each transaction into one for each of its micro-operations. Those on the same key
     /// share a session, which keeps their order. The others may take effect in any order.
     pub(super) fn split_by_operation(mut self) -> Table {

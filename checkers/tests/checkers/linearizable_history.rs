@@ -2,7 +2,7 @@
 
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process};
 use quorate_checkers::linearizable::{
-    ModelKind, Options, Variant, check, check_each, guess, minimize,
+    ModelKind, Options, Variant, check, check_each, guess, minimize, undeclared,
 };
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
@@ -397,6 +397,10 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 add 5 1; 0 add 5 1
     - null Unknown 0 add 5 0; 0 add 5 1
     - null Unknown 0 add 1 1; 0 add -1 0; 0 add 1 1
+    - null Unknown 0 lock null 0; 1 lock null 16; 0 unlock null 0
+    - null Unknown 0 lock null 200; 1 lock null 409; 0 unlock null 200; 1 lock null 200
+    - null Unknown 0 lock null 9; 0 unlock null 9; 0 lock null 9; 0 unlock null 9; 0 lock null 9
+    - null nonlinearizable 0 lock null 0; 1 lock null 16; 0 unlock null 0; 1 unlock null 0
     queue [1,2,3] reordered 1 deq null ?; 0 deq null 3; 0 deq null 2"#;
 
 #[test]
@@ -416,12 +420,34 @@ fn initial_values_and_unusual_results_count() {
 }
 
 #[test]
+fn undeclared_permits_and_reversed_priorities_are_no_violations() {
+    for (text, expected) in [
+        ("0 acquire 1 1; 1 acquire 1 1; 0 release 1 1", Valid::Unknown),
+        ("0 acquire 2 2; 1 acquire 3 3; 0 release 2 2", Valid::Unknown),
+        ("0 release 1 1; 0 acquire 1 1; 1 acquire 1 1", Valid::False),
+        ("0 insert 1 1; 0 insert 2 2; 0 poll null 1; 0 poll null 2", Valid::Unknown),
+        ("0 insert 1 1; 0 insert 2 2; 0 insert 3 3; 0 poll null 2", Valid::False),
+    ] {
+        let valid = |history: &History| {
+            let (kinds, options) = (guess(history), Options::default());
+            let doubt = undeclared(history, &kinds, &options);
+            doubt.map_or(check_each(history, &kinds, &options).valid, |_| Valid::Unknown)
+        };
+        let mut history = successive(text);
+        assert_eq!(valid(&history), expected, "{text}");
+        history.set_initial(Value::Null);
+        assert_eq!(valid(&history), Valid::False, "{text}");
+    }
+}
+
+#[test]
 fn a_minimal_history_shows_the_same_anomaly_as_the_whole() {
     let queue = "0 enq 7 7; 0 deq null 7; 0 enq 1 1; 0 enq 2 2; 0 deq null 2; 0 deq null 1";
     let register = "0 write 7 7; 0 read null 7; 0 read null 1; 0 write 1 1";
     for (kind, text, expected) in [
         (ModelKind::Queue, queue, ("reordered", 4)),
         (ModelKind::Register, register, ("future-read", 2)),
+        (ModelKind::Counter, "0 add 1 1; 0 read null 1; 0 add 1 1; 0 read null 7", ("phantom", 3)),
     ] {
         let small = minimize(&successive(text), kind, &Options::default()).unwrap();
         let found = outcome(&check(&small, kind, &Options::default()));

@@ -451,6 +451,22 @@ fn linearizable_lists_allow_read_skew_but_no_stale_read() {
 }
 
 #[test]
+fn dirty_writes_of_registers_need_committed_writers() {
+    let text = r#"0 info ["w","x",1],["w","y",1]
+        1 ok ["w","x",2],["w","y",2]
+        2 ok ["r","x",1],["r","y",2]
+        2 ok ["r","x",2],["r","y",1]"#;
+    let options = Options {
+        models: vec![Model::ReadUncommitted],
+        keys: KeyRules { sequential: true, ..KeyRules::default() },
+        if_order_unknown: IfOrderUnknown::Search,
+        ..Options::default()
+    };
+    assert_eq!(check(&history(text), &options).valid, Valid::Unknown);
+    assert_eq!(check(&history(&text.replace("info", "ok")), &options).valid, Valid::False);
+}
+
+#[test]
 fn rows_that_nobody_inserted_may_be_older_than_the_history() {
     let excerpt = history("0 ok [\"rp\",true,{\"1\":5}],[\"delete\",1]\n0 ok [\"rp\",true,{}]");
     let (whole, _) = excerpt.with_earlier_writes().unwrap();

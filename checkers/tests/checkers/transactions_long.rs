@@ -1,12 +1,14 @@
-//! Checks long histories of a correct database whose rows are inserted and deleted. Almost all
-//! must be decided within a few steps.
+//! Checks long histories of correct databases, mostly of rows that are inserted and deleted. Almost
+//! all must be decided within a few steps.
 
 use crate::transactions_support::random::{Op, Predicate, Row, Txn, World};
+use quorate_checkers::history::jsonl;
 use quorate_checkers::models::Family;
 use quorate_checkers::transactions::{Options, Outcome, Workload, check};
 use quorate_checkers::verdict::Valid;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use serde_json::json;
 use std::collections::BTreeMap;
 
 const CLIENTS: usize = 10;
@@ -174,4 +176,35 @@ fn serializability() {
 #[test]
 fn snapshot_isolation() {
     check_model(Isolation::Snapshot, "strong-snapshot-isolation", 0);
+}
+
+/// Eight overlapping clients read one register and overwrite another. Their ranks are often equal
+/// or missing, so only later reads show which of two writes came first.
+#[test]
+fn registers_with_equal_and_missing_ranks() {
+    let (mut state, mut events) = ([None; 10], BTreeMap::new());
+    for at in 0..3_000_usize {
+        let noise = (at + 7).pow(2) % 10_007 * 7_919 % 65_521;
+        let (read, written) = (noise % 10, (noise % 10 + 1 + noise / 10 % 9) % 10);
+        let event = |kind: &str, seen: Option<usize>| {
+            let ops = json!([["r", read, seen], ["w", written, at]]);
+            let rank = (at % 5 > 0).then_some(at / 3);
+            json!({"type": kind, "process": at % 8, "f": "txn", "value": ops, "rank": rank})
+        };
+        events.insert((at + noise / 90 % 4, at), event("invoke", None));
+        events.insert((at + 4 + noise / 360 % 4, at), event("ok", state[read]));
+        state[written] = Some(at);
+    }
+    let lines: Vec<String> = events.values().map(ToString::to_string).collect();
+    let history = jsonl::read(lines.join("\n").as_bytes(), "test").unwrap();
+    for model in ["serializable", "snapshot-isolation"] {
+        let options = Options {
+            models: vec![Family::Transactions.find(model).unwrap()],
+            transaction_order: Some("rank".to_owned()),
+            everything: false,
+            steps: 300_000,
+            ..Options::default()
+        };
+        assert_eq!(check(&history, &options).valid, Valid::True, "{model}");
+    }
 }

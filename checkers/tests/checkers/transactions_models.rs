@@ -23,6 +23,7 @@ fn checked(world: &World, model: &str) -> CheckerReport {
             workload,
             models,
             if_order_unknown: IfOrderUnknown::Search,
+            deletes_always_write: true,
             ..Options::default()
         },
     )

@@ -136,6 +136,24 @@ fn circular_information_flow_through_missing_rows() {
 }
 
 #[test]
+fn a_delete_that_may_have_found_no_row_need_not_conflict() {
+    let valid = |text: &str, model| checked(&history(text), model, false).valid;
+    let skew = r#"(
+        0 ok ["r","a",null],["delete","x",null],["w","b",1]
+        1 ok ["r","b",null],["delete","x",null],["w","a",2]
+        )"#;
+    assert_eq!(valid(skew, "snapshot-isolation"), Valid::Unknown);
+    assert_eq!(valid(skew, "serializable"), Valid::False);
+    // Both had the row in their snapshots.
+    let found = format!("0 init {{\"x\":0}}\n{skew}");
+    assert_eq!(valid(&found, "snapshot-isolation"), Valid::False);
+    let lost = r#"0 ok ["insert","x",1]
+        0 ok ["delete","x",null]
+        0 ok ["r","x",1]"#;
+    assert_eq!(valid(lost, "strong-session-snapshot-isolation"), Valid::False);
+}
+
+#[test]
 fn initial_rows_precede_all_transactions() {
     let by_key = r#"0 init {"x":0,"z":0}
         (

@@ -22,6 +22,9 @@ const TIMES: &str = "The order of the lines contradicts their times, and the his
                      they are wrong";
 const ATTEMPTS: &str = "The history lacks its beginning, and may be right if earlier operations \
                         acquired a lock, or added or removed items. Check the whole history";
+const REFUSALS: &str = "The log does not say why a cas failed, and the history may be right if it \
+                        did not find another value. If it did, end its line with the error \
+                        :precondition-failed";
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
@@ -169,10 +172,14 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let both = reordered.as_ref().and_then(|(history, _)| earlier(history));
     let attempts = history.with_earlier_attempts();
     let after_attempts = attempts.as_ref().and_then(earlier);
+    let unrefused = history.without_assumed_refusals();
+    let after_unrefused = unrefused.as_ref().and_then(earlier);
     let readings = [
         earlier(history),
         attempts.map(|history| (history, ATTEMPTS.to_owned())),
         after_attempts,
+        unrefused.map(|history| (history, REFUSALS.to_owned())),
+        after_unrefused,
         // Without arguments or keys, nothing is known to have happened.
         unclear.map(|why| (History::default(), why)),
         reordered,
@@ -300,6 +307,19 @@ mod tests {
             let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
             let readings = readings(&read.history, &Claims::default());
             assert_eq!(readings.iter().any(|(_, why)| why == TUPLES), is_doubted, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_cas_that_failed_without_an_error_may_not_have_been_refused() {
+        for (error, is_doubted) in [("", true), (":precondition-failed", false), ("nil", false)] {
+            let begin = "INFO  jepsen.util - 0";
+            let text = format!("{begin} :invoke :cas [nil 2]\n{begin} :fail :cas [nil 2] {error}");
+            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
+            let readings = readings(&read.unwrap().history, &Claims::default());
+            let reading = readings.iter().find(|(_, why)| why == REFUSALS);
+            let error = reading.map(|(history, _)| history.events().last().unwrap().error());
+            assert_eq!(error, is_doubted.then_some(None), "{text}");
         }
     }
 

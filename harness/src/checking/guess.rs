@@ -7,13 +7,18 @@ use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, ETCD, EXACTLY_ONCE, FEED, LOG, ORDERS, SET,
     TOTAL_QUEUE, UNIQUE_IDS, WATCH,
 };
-use quorate_checkers::history::{History, OpView};
+use quorate_checkers::history::{History, KeyGroup, OpView};
 use quorate_checkers::invariants;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::Model;
 use quorate_checkers::orders;
 use quorate_checkers::transactions::{self, IfOrderUnknown, Options, Table, Workload, isolation};
+use quorate_checkers::verdict::Verdict;
 use std::collections::BTreeSet;
+
+const SIBLINGS: &str = "Reads return lists of written values, and values vanish from them. If \
+                        these are the siblings of a register, no model applies. If they are the \
+                        rows of a table, say so with --workload causal-reverse";
 
 /// Guesses the checks from the operations.
 ///
@@ -125,6 +130,27 @@ fn reads_whole_rows(history: &History) -> bool {
     reads.iter().filter_map(|op| op.output()?.as_items()).all(|rows| {
         BTreeSet::from_iter(rows).len() == rows.len() && rows.iter().all(|row| known.contains(row))
     })
+}
+
+/// Returns why a violation proves nothing if reads may return siblings: the concurrent values of a
+/// register, as in Riak. Rows accumulate, so some read returns all that were ever read. Siblings
+/// are overwritten.
+pub(super) fn siblings(history: &History, request: &Request, verdict: &Verdict) -> Option<String> {
+    let is_table = request.source.is_none() && request.claims.guarantees.contains(&&CAUSAL_REVERSE);
+    // No register returns the value of a failed or a later write either.
+    let is_certain = verdict.anomaly_types.iter().any(|kind| kind == "unexpected-row");
+    if is_table || is_certain || !linearizable::has_rows(history) || !reads_whole_rows(history) {
+        return None;
+    }
+    let loses_values = |group: KeyGroup<'_>| {
+        let reads = group.ops().filter(|op| op.verb() == "read");
+        let lists: Vec<_> = reads.filter_map(|op| op.output()?.as_items()).collect();
+        let all: BTreeSet<_> = lists.iter().copied().flatten().collect();
+        !all.is_empty() && lists.iter().all(|list| list.len() < all.len())
+    };
+    let partition = history.by_key();
+    let mut groups = partition.groups();
+    groups.any(loses_values).then(|| SIBLINGS.to_owned())
 }
 
 pub(super) fn for_objects(objects: Vec<ModelKind>) -> Claims {

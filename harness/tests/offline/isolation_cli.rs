@@ -796,6 +796,10 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
     let path = folder.path().join("history.edn");
     for (options, code, said, ops) in [
         ("-q", 1, "INVALID", "write 1 1; write 2 2; read nil [2]"),
+        ("-q", 2, "siblings", "write 1 1; read nil [1]; write 2 2; read nil [2]"),
+        ("-w register", 2, "siblings", "write 1 1; read nil [1]; write 2 2; read nil [2]"),
+        ("-w causal-reverse", 1, "INVALID", "write 1 1; read nil [1]; write 2 2; read nil [2]"),
+        ("-q", 1, "INVALID", "write 1 1; read nil [1]; write 2 2; read nil [2]; read nil [1,2]"),
         ("-q", 254, "cannot infer", "write 1 1; write 2 2; read nil [2,2]"),
         ("-q", 254, "cannot infer", "write 10 10; write 20 20; read nil [20,2]"),
         ("-m causal", 2, "returned a list", "append 1 [1]; append 2 [2]"),

@@ -143,4 +143,17 @@ mod tests {
             assert_eq!(loaded.history.has_gaps(), has_gaps, "{text}");
         }
     }
+
+    #[test]
+    fn invocations_from_before_an_excerpt_do_not_hide_a_gap() {
+        for (last, has_gaps) in [(12, false), (13, true)] {
+            let event = |(index, process, kind): (u32, u32, &str)| {
+                format!("{{:index {index} :process {process} :type :{kind} :f :write :value 1}}\n")
+            };
+            let text = [(10, 0, "ok"), (11, 1, "ok"), (last, 0, "invoke")].map(event).concat();
+            let options = Options { synthesise: true, ..Options::default() };
+            let loaded = read(text.as_bytes(), "test", Format::Edn, options).unwrap();
+            assert_eq!(loaded.history.has_gaps(), has_gaps, "{text}");
+        }
+    }
 }

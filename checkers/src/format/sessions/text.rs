@@ -160,22 +160,49 @@ fn each_line(
     input: impl Read,
     mut take: impl FnMut(u64, &str) -> ParseResult<()>,
 ) -> ParseResult<()> {
-    let mut input = BufReader::with_capacity(1 << 16, input);
-    let mut bytes = Vec::new();
-    for line in 1.. {
+    const PIECE: u64 = 1 << 16;
+    let (mut input, mut bytes, mut line) = (BufReader::new(input), Vec::new(), 1);
+    loop {
         bytes.clear();
-        let read = input
-            .read_until(b'\n', &mut bytes)
-            .map_err(|error| (line, ReadErrorKind::Io(error)))?;
-        if read == 0 {
-            break;
+        let read = input.by_ref().take(PIECE).read_to_end(&mut bytes);
+        let read = read.and_then(|_| input.read_until(b'\n', &mut bytes));
+        read.map_err(|error| (line, ReadErrorKind::Io(error)))?;
+        let valid = || bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+        let text = std::str::from_utf8(&bytes).unwrap_or_else(|_| valid());
+        let last = (text.len() == bytes.len()).then_some(text.len());
+        let mut start = 0;
+        for end in memchr::memchr_iter(b'\n', text.as_bytes()).chain(last) {
+            let trimmed = text[start..end].trim_start_matches('\u{feff}').trim();
+            if !trimmed.is_empty() {
+                take(line, trimmed)?;
+            }
+            line += u64::from(end < text.len());
+            start = end + 1;
         }
-        let text = std::str::from_utf8(&bytes)
-            .map_err(|error| (line, ReadErrorKind::NotUtf8 { column: error.valid_up_to() + 1 }))?;
-        let text = text.trim_start_matches('\u{feff}').trim();
-        if !text.is_empty() {
-            take(line, text)?;
+        match last {
+            None => return Err((line, ReadErrorKind::NotUtf8 { column: text.len() - start + 1 })),
+            Some(0) => return Ok(()),
+            Some(_) => {}
         }
     }
-    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_keep_their_numbers_across_pieces() {
+        let text = ["abc\n\n".repeat(40_000).as_bytes(), b"ab\xff\n"].concat();
+        let mut lines = Vec::new();
+        let mut read = |text: &[u8]| {
+            each_line(text, |line, _| {
+                lines.push(line);
+                Ok(())
+            })
+        };
+        assert!(matches!(read(&text), Err((80_001, ReadErrorKind::NotUtf8 { column: 3 }))));
+        assert!(read(b"\nab").is_ok());
+        assert!(lines.into_iter().eq((1..80_000).step_by(2).chain([2])));
+    }
 }

@@ -206,8 +206,13 @@ impl<'a> Consumers<'_, 'a> {
                 within.push((key, Position { offset, from, by }));
                 (last, from, BETWEEN)
             };
-            let reached = self.readings.reached.entry((key, from)).or_insert((offset, by));
-            *reached = (*reached).max((offset, by));
+            let goes_on = polled.get(at + 1).is_some_and(|next| {
+                next.offset > Some(offset) && self.steps.messages[next.message as usize].key == key
+            });
+            if !goes_on {
+                let reached = self.readings.reached.entry((key, from)).or_insert((offset, by));
+                *reached = (*reached).max((offset, by));
+            }
             if let Some(last) = last {
                 self.compare_position(last, (step.message, offset), op, kinds, findings);
             }

@@ -78,16 +78,18 @@ pub(super) struct Steps<'a> {
 
 impl<'a> Steps<'a> {
     pub(super) fn of(history: &'a History, findings: &mut Findings) -> Steps<'a> {
+        let count = history.operations().len();
         let mut steps = Steps {
             history,
             keys: Vec::new(),
-            txns: Vec::new(),
+            txns: Vec::with_capacity(count),
             messages: Vec::new(),
             sent: Vec::new(),
             polled: Vec::new(),
             polls_crashed: false,
             key_numbers: HashMap::default(),
-            message_numbers: HashMap::default(),
+            // Growing the table would fetch every value again.
+            message_numbers: HashMap::with_capacity_and_hasher(count / 2, FxBuildHasher),
         };
         for op in history.ops().filter(|op| TRANSACTIONS.contains(&op.f().as_str())) {
             let (sent, polled) = (steps.sent.len() as u32, steps.polled.len() as u32);
@@ -150,6 +152,16 @@ impl<'a> Steps<'a> {
                 sent.any(|message| message.reader.is_some() && message.sends == 1)
             }
         }
+    }
+
+    /// Returns whether operations on different objects sent to logs of the same name.
+    pub(super) fn mixes_keys(&self) -> bool {
+        let mut objects = vec![None; self.keys.len()];
+        self.sent.iter().any(|step| {
+            let object = self.op(step.txn).key().filter(|_| self.sent_by(step.txn).len() == 1);
+            let first = &mut objects[self.messages[step.message as usize].key as usize];
+            object.is_some_and(|object| *first.get_or_insert(object) != object)
+        })
     }
 
     /// Returns the number of a key.

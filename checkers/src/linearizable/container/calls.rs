@@ -10,6 +10,7 @@ use crate::linearizable::options::Unknown;
 use crate::linearizable::values::Numbers;
 use crate::model::{ContainerInput, ContainerOutput, Model};
 use crate::value::Value;
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// The number of an item. Greater items have greater numbers.
@@ -152,13 +153,15 @@ fn found_empty(op: &OpView<'_>) -> bool {
 /// an added item and other operations report an empty container in the usual way.
 fn unclear_take(calls: &[ContainerCall], items: &[&Value]) -> Option<u32> {
     let mut added = vec![false; items.len()];
-    let mut kinds = BTreeSet::new();
     for call in calls {
         if let Action::Add(item) = call.action {
             added[item as usize] = true;
-            kinds.insert(items[item as usize].kind());
         }
     }
+    let kinds = LazyCell::new(|| {
+        let added = items.iter().zip(&added).filter(|(_, is_added)| **is_added);
+        added.map(|(item, _)| item.kind()).collect::<BTreeSet<_>>()
+    });
     let reports_empty = calls.iter().any(|call| call.action == Action::Empty);
     let is_item = |at: usize| {
         added[at]

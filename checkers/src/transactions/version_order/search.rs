@@ -21,6 +21,8 @@ use rustc_hash::FxBuildHasher;
 
 /// The maximum number of dependencies, which take more than a gigabyte.
 const ARCS_MAX: u64 = 60_000_000;
+/// The least reach of a key with reversed versions. With less, cycles are longer and teach less.
+const REACH_MIN: u32 = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Subject {
@@ -163,23 +165,31 @@ impl Search<'_> {
         (first..=place).filter_map(move |place| self.facts.writer(key, place))
     }
 
-    /// Returns all dependencies under the current choices. If the versions of a key follow the
-    /// order of time, edges between adjacent versions suffice, unless the rule needs more.
-    /// Returns `None` if there are too many.
-    fn arcs(&self) -> Option<Vec<Arc>> {
-        let facts = self.facts;
-        let mut all_pairs = vec![self.rule.needs_all_pairs(); facts.keys() as usize];
+    /// Returns the *reach* of each key: versions that are further apart have the order of the
+    /// replay. So edges over up to `2 * reach + 1` places imply all longer ones. If the rule needs
+    /// those too, the reach covers all versions.
+    fn reaches(&self) -> Vec<u32> {
+        let all = if self.rule.needs_all_pairs() { u32::MAX / 4 } else { 0 };
+        let mut reaches = vec![all; self.facts.keys() as usize];
         for question in self.questions.iter().filter(|question| question.chosen == 1) {
             let Subject::Pair(first, second) = question.subject else { continue };
-            for (key, _) in self.written.of(first) {
-                all_pairs[*key as usize] |= self.place(*key, second).is_some();
+            for &(key, place) in self.written.of(first) {
+                let Some(other) = self.place(key, second) else { continue };
+                let reach = &mut reaches[key as usize];
+                *reach = place.abs_diff(other).max(*reach).max(REACH_MIN);
             }
         }
+        reaches
+    }
+
+    /// Returns the dependencies under the current choices, or `None` if there are too many.
+    fn arcs(&self) -> Option<Vec<Arc>> {
+        let (facts, reaches) = (self.facts, self.reaches());
         let (mut arcs, limit) = (self.time.to_vec(), self.steps.min(ARCS_MAX) as usize);
         for key in 0..facts.keys() {
             let writers = facts.writers(key);
-            let count = writers.len() as u32;
-            let pairs = usize::from(all_pairs[key as usize]) * writers.len().pow(2) / 2;
+            let (count, reach) = (writers.len() as u32, reaches[key as usize]);
+            let pairs = writers.len() * writers.len().min(4 * reach as usize) / 2;
             if arcs.len() + pairs > limit {
                 return None;
             }
@@ -187,12 +197,12 @@ impl Search<'_> {
                 let (from, to) = (writers[a as usize - 1], writers[b as usize - 1]);
                 arcs.push(Arc { from, to, kind: DependencyKind::Ww, key, observation: NO_WRITER });
             };
-            if !all_pairs[key as usize] {
+            if reach == 0 {
                 (1..count).for_each(|place| push(place, place + 1));
                 continue;
             }
             for low in 1..=count {
-                for high in low + 1..=count {
+                for high in low + 1..=count.min(low + 2 * reach + 1) {
                     let first = self.comes_first(key, low, high);
                     if first { push(low, high) } else { push(high, low) }
                 }
@@ -210,8 +220,8 @@ impl Search<'_> {
             if !self.rule.looks_for_anti_dependencies() {
                 continue;
             }
-            let writers = || (1..).zip(facts.writers(key).iter().copied());
-            if !all_pairs[key as usize] {
+            let reach = reaches[key as usize];
+            if reach == 0 {
                 let next = facts.writers(key).get(place as usize);
                 let next = next.filter(|next| **next != observation.reader);
                 arcs.extend(next.map(|to| arc(observation.reader, *to, miss)));
@@ -226,9 +236,10 @@ impl Search<'_> {
                     && self.comes_first(key, place, *other)
                     && own.is_none_or(|own| !self.comes_first(key, own, *other))
             };
-            arcs.extend(
-                writers().filter(replaces).map(|(_, to)| arc(observation.reader, to, miss)),
-            );
+            let last = (facts.writers(key).len() as u32).min(place + 2 * reach + 1);
+            let near = place.saturating_sub(reach)..=last;
+            let near = near.filter_map(|other| Some((other, facts.writer(key, other)?)));
+            arcs.extend(near.filter(replaces).map(|(_, to)| arc(observation.reader, to, miss)));
             if arcs.len() > limit {
                 return None;
             }

@@ -32,6 +32,8 @@ enum Stage {
 struct Write {
     key: u32,
     before: u32,
+    /// The event that began its last reader. Recorded only if ranks are given.
+    last_read: u32,
 }
 
 struct Replay<'a> {
@@ -47,8 +49,9 @@ struct Replay<'a> {
     last: Vec<u32>,
     /// For each key, its observations by transactions in progress, and by some that are done.
     open: Vec<Vec<Observation>>,
-    /// For each key, its writers in progress that have a given rank, and some that are done.
-    ranked: Vec<Vec<u32>>,
+    /// If ranks are given: for each key, its writers in progress and some that are done, each with
+    /// the event that ended it or began the last reader of its version, whichever is later.
+    writing: Vec<Vec<(u32, u32)>>,
     order: Vec<u32>,
     steps: u64,
 }
@@ -69,7 +72,7 @@ pub(super) fn replay(facts: &VersionFacts, table: &Table, snapshots: bool) -> Ve
         has_read: vec![false; table.len()],
         last: vec![NO_WRITER; table.keys()],
         open: vec![Vec::new(); table.keys()],
-        ranked: vec![Vec::new(); table.keys()],
+        writing: vec![Vec::new(); table.keys()],
         order: Vec::with_capacity(table.len()),
         steps: STEPS_MAX,
     };
@@ -77,9 +80,12 @@ pub(super) fn replay(facts: &VersionFacts, table: &Table, snapshots: bool) -> Ve
         let mut before = NO_WRITER;
         for (at, txn) in facts.writers(key).iter().enumerate() {
             let is_ordered = at < facts.ordered_writers(key);
-            replay.writes[*txn as usize].push(Write { key, before });
+            replay.writes[*txn as usize].push(Write { key, before, last_read: 0 });
             before = if is_ordered { *txn } else { before };
         }
+    }
+    if !facts.assumed.ranks.is_empty() {
+        replay.note_last_reads(table);
     }
     let begins = (0..).zip(table.txns());
     let begins = begins.map(|(at, txn)| (txn.invoke.map_or(0, |event| event.0), false, at));
@@ -95,13 +101,26 @@ pub(super) fn replay(facts: &VersionFacts, table: &Table, snapshots: bool) -> Ve
 }
 
 impl Replay<'_> {
+    fn note_last_reads(&mut self, table: &Table) {
+        let facts = self.facts;
+        for observation in &facts.observations {
+            let (key, &[writer]) = facts.seen(observation) else { continue };
+            let begin = table.txns()[observation.reader as usize].invoke.map_or(0, |event| event.0);
+            let Some(own) = self.writes.get_mut(writer as usize) else { continue };
+            if let Ok(at) = own.binary_search_by_key(&key, |write| write.key) {
+                own[at].last_read = own[at].last_read.max(begin);
+            }
+        }
+    }
+
     fn begin(&mut self, txn: u32) {
         if self.stages[txn as usize] == Stage::Future {
             self.stages[txn as usize] = Stage::Open;
         }
-        if self.facts.assumed.rank(txn).is_some() {
+        if !self.facts.assumed.ranks.is_empty() {
             for write in &self.writes[txn as usize] {
-                self.ranked[write.key as usize].push(txn);
+                let last = self.ends[txn as usize].max(write.last_read);
+                self.writing[write.key as usize].push((txn, last));
             }
         }
         for observation in self.facts.observations_of(txn) {
@@ -141,19 +160,27 @@ impl Replay<'_> {
         }
         let mut waiting = self.writes[txn as usize].iter().map(|write| write.before);
         let waiting = waiting.find(|before| self.is_open(*before));
-        let waiting = waiting.or_else(|| self.ranked_lower(txn));
+        let waiting = waiting.or_else(|| self.replaced_by(txn));
         let source = waiting.or_else(|| self.sources(txn)?.first().copied());
         source.or_else(|| self.overtaken(txn))
     }
 
     /// Returns a transaction in progress that writes the same key as `txn`, and has a lower rank.
-    fn ranked_lower(&mut self, txn: u32) -> Option<u32> {
+    /// Where ranks are equal or missing, the version that is still read later is the later one.
+    fn replaced_by(&mut self, txn: u32) -> Option<u32> {
         let assumed = &self.facts.assumed;
-        let rank = assumed.rank(txn)?;
+        if assumed.ranks.is_empty() {
+            return None;
+        }
         self.writes[txn as usize].iter().find_map(|write| {
-            let writers = &mut self.ranked[write.key as usize];
-            writers.retain(|writer| self.stages[*writer as usize] == Stage::Open);
-            writers.iter().copied().find(|writer| assumed.rank(*writer) < Some(rank))
+            let writers = &mut self.writing[write.key as usize];
+            self.steps = self.steps.saturating_sub(writers.len() as u64);
+            writers.retain(|(writer, _)| self.stages[*writer as usize] == Stage::Open);
+            let is_earlier = |&(writer, last): &(u32, u32)| {
+                let ranks = assumed.rank(writer).zip(assumed.rank(txn)).filter(|(a, b)| a != b);
+                ranks.map_or(last < write.last_read, |(a, b)| a < b)
+            };
+            writers.iter().copied().find(is_earlier).map(|(writer, _)| writer)
         })
     }
 

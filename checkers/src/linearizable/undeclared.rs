@@ -1,0 +1,61 @@
+//! Recognizes violations that may only show that the guess of an object was too narrow.
+//!
+//! Most semaphores are created with permits, and many priority queues return the least item first.
+//! A history that declares its initial value is checked as it is. Minimal histories do so, because
+//! a few operations often fit such an object by chance.
+
+use super::objects::lock_input;
+use super::{ModelKind, Options, check};
+use crate::history::{History, INITIAL, KeyGroup, OpView};
+use crate::model::MutexInput;
+use crate::value::Value;
+use crate::verdict::Valid;
+use std::collections::{BTreeMap, BTreeSet};
+
+const PERMITS: &str = "An acquire succeeded before any release. If this is a semaphore, say with \
+                       --initial how many permits it had at first (0 for none). If it is a lock, \
+                       use --model lock";
+const LEAST: &str = "The history is right if the priority queue returns the least item first. Then \
+                     negate the items. If it must return the greatest first, use \
+                     --model priority-queue";
+
+/// Returns why a history that is invalid for all of these guessed objects may still be right.
+pub fn undeclared(
+    history: &History,
+    kinds: &[ModelKind],
+    options: &Options<'_>,
+) -> Option<&'static str> {
+    if history.events().first()?.field(INITIAL).is_some() || history.lacks_beginning() {
+        return None;
+    }
+    if kinds.contains(&ModelKind::Semaphore) {
+        let partition = history.by_key();
+        let has_permits = partition.groups().any(|group| begins_with_acquire(&group));
+        return has_permits.then_some(PERMITS);
+    }
+    let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
+    (check(&mirrored(history)?, kind, options).valid == Valid::True).then_some(LEAST)
+}
+
+/// Returns whether an acquire succeeded before any release began.
+fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
+    let is = |op: &OpView<'_>, input: MutexInput| lock_input(op) == Ok(Some(input));
+    let release = group.ops().find(|op| is(op, MutexInput::Release));
+    let is_granted = |op: &OpView<'_>| is(op, MutexInput::Acquire) && op.output().is_some();
+    group.ops().filter(is_granted).any(|op| release.is_none_or(|release| op.precedes(&release)))
+}
+
+/// Returns the history with the order of its items reversed: the least becomes the greatest.
+fn mirrored(history: &History) -> Option<History> {
+    let items: BTreeSet<&Value> =
+        history.ops().map(|op| op.input()).filter(|item| !item.is_null()).collect();
+    let opposite: BTreeMap<&Value, &Value> =
+        items.iter().copied().zip(items.iter().copied().rev()).collect();
+    let mut events = history.events().to_vec();
+    for event in &mut events {
+        if let Some(other) = opposite.get(&event.value).copied() {
+            event.value.clone_from(other);
+        }
+    }
+    History::from_events(events).ok()
+}

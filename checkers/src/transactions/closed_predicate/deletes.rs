@@ -1,0 +1,76 @@
+//! Decides whether a violation may be due to deletes that found no row.
+//!
+//! The inference takes every delete for a write. But in SQL, a delete that finds no row writes
+//! nothing and conflicts with nothing: it only reads that the row is absent. A history does not
+//! show which deletes these are. An anomaly can vanish only if one of its own transactions has
+//! such a delete, so these are replaced by reads one by one, and the history is checked again.
+
+use crate::transactions::table::{Action, MicroOp, Outcome, Table, ValueId};
+use crate::verdict::{Anomaly, CheckerReport, Valid};
+use std::collections::BTreeMap;
+
+/// The maximum number of further checks. After that, the violation remains in doubt.
+const CHECKS_MAX: usize = 16;
+
+type Check<'a> = &'a dyn Fn(&Table) -> CheckerReport;
+
+/// Returns whether the violations in `report` may vanish if some deletes found no row.
+pub(in crate::transactions) fn may_rest_on_deletes(
+    table: &Table,
+    report: &CheckerReport,
+    check: Check<'_>,
+) -> bool {
+    may_vanish(table, report, check, &mut 0)
+}
+
+fn may_vanish(table: &Table, report: &CheckerReport, check: Check<'_>, checks: &mut usize) -> bool {
+    if report.valid != Valid::False {
+        return true;
+    }
+    let deletes = deletes_in_doubt(table);
+    let within = |anomaly: &Anomaly| -> Vec<usize> {
+        anomaly.ops.iter().filter_map(|event| deletes.get(&event.0)).flatten().copied().collect()
+    };
+    let fewest = report.anomalies.iter().map(within).min_by_key(Vec::len).unwrap_or_default();
+    fewest.into_iter().any(|at| {
+        *checks += 1;
+        if *checks > CHECKS_MAX {
+            return true;
+        }
+        let changed = table.with_action(at, Action::Read(ValueId::NIL));
+        may_vanish(&changed, &check(&changed), check, checks)
+    })
+}
+
+/// Returns the deletes that may have found no row, as positions in [`Table::all_ops`], by the
+/// event of their transaction.
+fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
+    let not_failed = || table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail);
+    // An initial row is there for its only delete.
+    let (mut is_initial, mut counts) = (vec![false; table.keys()], vec![0_usize; table.keys()]);
+    for op in not_failed().flat_map(|id| table.ops(id)) {
+        is_initial[op.key.0 as usize] |= matches!(op.action, Action::Init(_));
+        counts[op.key.0 as usize] += usize::from(op.action == Action::Delete);
+    }
+    let mut deletes: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
+    for id in not_failed() {
+        let (ops, start) = (table.ops(id), table.op_range(id).start);
+        for (at, op) in ops.iter().enumerate().filter(|(_, op)| op.action == Action::Delete) {
+            let shows_row = |earlier: &MicroOp| match earlier.action {
+                Action::Read(value) | Action::Write(value) | Action::Insert(value) => {
+                    earlier.key == op.key && value != ValueId::NIL
+                }
+                Action::ReadWhere(rows) => table.rows(rows).iter().any(|row| row.0 == op.key),
+                _ => false,
+            };
+            let key = op.key.0 as usize;
+            if (!is_initial[key] || counts[key] > 1)
+                && !ops[..at].iter().any(shows_row)
+                && let Some(event) = table.event(id.0)
+            {
+                deletes.entry(event).or_default().push(start + at);
+            }
+        }
+    }
+    deletes
+}
