@@ -19,6 +19,9 @@ const LEAST: &str = "The history is right if the priority queue returns the leas
                      negate the items. If it must return the greatest first, use \
                      --model priority-queue";
 
+/// With fewer takes, one wrong item looks like the opposite order.
+const TAKES_MIN: usize = 4;
+
 /// Returns why a history that is invalid for all of these guessed objects may still be right.
 pub fn undeclared(
     history: &History,
@@ -34,6 +37,7 @@ pub fn undeclared(
         return has_permits.then_some(PERMITS);
     }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
+    history.ops().filter(|op| op.input().is_null() && op.output().is_some()).nth(TAKES_MIN - 1)?;
     (check(&mirrored(history)?, kind, options).valid == Valid::True).then_some(LEAST)
 }
 

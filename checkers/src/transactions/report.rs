@@ -270,6 +270,13 @@ impl Report<'_, '_> {
                 let real_time = self.options.real_time;
                 by_rows = holds.search(&rows, &wanted, real_time, false, stop);
             }
+            // A serial order is often easier to find, and proves the weaker models.
+            let serial = [Model::StrictSerializable, Model::Serializable].into_iter();
+            let serial = serial.filter(|serial| {
+                !self.lacks_real_time(serial.forbids())
+                    && wanted.iter().any(|model| model != serial && serial.implies(*model))
+            });
+            against.extend(holds.decide_open(&possible, serial, whole));
             holds.open.clear();
             possible.steps = self.options.steps.min(STEPS_REQUESTED);
             against.extend(holds.decide_open(&possible, wanted.into_iter(), whole));

@@ -421,11 +421,13 @@ fn initial_values_and_unusual_results_count() {
 
 #[test]
 fn undeclared_permits_and_reversed_priorities_are_no_violations() {
+    let rising = ["0 insert 1 1; 0 insert 2 2; 0 poll null 1; 0 poll null 2"; 2];
     for (text, expected) in [
         ("0 acquire 1 1; 1 acquire 1 1; 0 release 1 1", Valid::Unknown),
         ("0 acquire 2 2; 1 acquire 3 3; 0 release 2 2", Valid::Unknown),
         ("0 release 1 1; 0 acquire 1 1; 1 acquire 1 1", Valid::False),
-        ("0 insert 1 1; 0 insert 2 2; 0 poll null 1; 0 poll null 2", Valid::Unknown),
+        (&rising.join("; "), Valid::Unknown),
+        (rising[0], Valid::False),
         ("0 insert 1 1; 0 insert 2 2; 0 insert 3 3; 0 poll null 2", Valid::False),
     ] {
         let valid = |history: &History| {

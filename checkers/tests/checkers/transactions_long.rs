@@ -195,7 +195,11 @@ fn registers_with_equal_and_missing_ranks() {
         events.insert((at + 4 + noise / 360 % 4, at), event("ok", state[read]));
         state[written] = Some(at);
     }
-    let lines: Vec<String> = events.values().map(ToString::to_string).collect();
+    let timed = |((time, _), event): (&(usize, usize), &mut serde_json::Value)| {
+        event["time"] = json!(time);
+        event.to_string()
+    };
+    let lines: Vec<String> = events.iter_mut().map(timed).collect();
     let history = jsonl::read(lines.join("\n").as_bytes(), "test").unwrap();
     for model in ["serializable", "snapshot-isolation"] {
         let options = Options {
