@@ -254,6 +254,9 @@ pub fn write(
 /// Returns notes about data that was lost when a history was written.
 fn losses(format: Format, history: &History) -> Vec<String> {
     let mut notes = Notes::default();
+    if history.assumes_refusals && format != Format::JepsenLog {
+        notes.add("each cas that failed without an error now counts as refused for certain");
+    }
     for event in history.events() {
         let extra = event.extra().iter().map(|(_, value)| value);
         let mut values = extra.chain(event.key()).chain(event.error()).chain([event.value()]);

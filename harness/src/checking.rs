@@ -91,9 +91,11 @@ pub fn check(history: &History, request: &Request) -> Verdict {
         let recheck = |reading: &History| Verdict::merge(run_checkers(reading, request, &stop));
         let doubt = || doubts::doubt(history, &request.claims, &verdict, recheck);
         let undeclared = || {
-            let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
+            let Claims { variant, clients, .. } = request.claims;
+            let options =
+                linearizable::Options { stop: Some(&stop), variant, clients, ..Default::default() };
             request.source.as_ref()?;
-            linearizable::undeclared(history, &request.claims.objects, &options).map(str::to_owned)
+            doubts::undeclared(history, &request.claims.objects, &options)
         };
         let why = guess::siblings(history, request, &verdict).or_else(doubt).or_else(undeclared);
         if let Some(why) = why {

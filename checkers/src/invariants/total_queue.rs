@@ -232,6 +232,14 @@ impl<'a> Queue<'a> {
                 && let Some(first) = taken.iter().min_by_key(|op| end(op))
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
+                if sent.is_empty() && first.f().as_str() == "dequeue" && self.may_be_status(value) {
+                    findings.give_up(format!(
+                        "the dequeue at event {} returned {value}, which may mean that there was no \
+                         message; record that as null",
+                        first.invoke.index
+                    ));
+                    break;
+                }
                 let when = if sent.is_empty() { "but never" } else { "before it was" };
                 let explain =
                     || format!("Message {value}{} was delivered {when} sent.", of_key(key));
@@ -243,6 +251,16 @@ impl<'a> Queue<'a> {
         }
         missing.sort_unstable();
         missing
+    }
+
+    /// Returns whether a result that nobody sent may be a status, such as -1, `false` or `"empty"`.
+    fn may_be_status(&self, value: &Value) -> bool {
+        match value {
+            Value::Int(0..) => false,
+            Value::Int(_) => true,
+            _ if value.as_str() == Some("empty") => true,
+            _ => self.sent.iter().all(|(_, op)| op.input().kind() != value.kind()),
+        }
     }
 
     /// Reports the missing messages that are lost for certain.

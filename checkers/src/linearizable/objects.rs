@@ -138,14 +138,17 @@ pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option
     let may_be_status = (numbers().all(|number| matches!(number, 0 | 1)) || has_codes(group))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
-    let matters = || if is_violation { differ() } else { falling_tokens(group).is_some() };
+    // No status needs more than 64 bits.
+    let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
+    let fall = || falling_tokens(group).is_some_and(|(ops, _)| !ops.iter().any(is_big));
+    let matters = || if is_violation { differ() } else { fall() };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";
     (may_be_status && matters()).then(|| why.to_owned())
 }
 
 /// Returns whether one number seems to mean success, and all others errors: each client that went
-/// on to release the lock had got this number. It is 0, or it repeats among three or more results.
+/// on to release the lock had got this number. It is 0, or some number repeats among three or more.
 fn has_codes(group: &KeyGroup<'_>) -> bool {
     let mut latest: BTreeMap<Process, i64> = BTreeMap::new();
     let (mut numbers, mut granted) = (Vec::new(), None::<i64>);
@@ -161,8 +164,8 @@ fn has_codes(group: &KeyGroup<'_>) -> bool {
             numbers.push(number);
         }
     }
-    let count = numbers.iter().filter(|number| granted == Some(**number)).count();
-    granted == Some(0) || count > 1 && numbers.len() > 2
+    let has_repeats = BTreeSet::from_iter(&numbers).len() < numbers.len();
+    granted == Some(0) || granted.is_some() && has_repeats && numbers.len() > 2
 }
 
 /// Returns why some of the acquires, or of the releases, of a lock may have been refused although
@@ -214,10 +217,11 @@ fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
 /// explanation: the second began after the first had ended, but its token is not greater.
 pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<([OpView<'a>; 2], String)> {
     let is_acquire = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
-    let token = |op: OpView<'a>| Some((op.output().filter(|token| token.as_int().is_some())?, op));
+    let is_number = |result: &&Value| matches!(result.kind(), "an integer" | "a number");
+    let token = |op: OpView<'a>| Some((op.output().filter(is_number)?, op));
     let acquires: Vec<_> = group.ops().filter(is_acquire).filter_map(token).collect();
     // A lock without tokens repeats a value, or returns 0 for success, as functions in C do.
-    if acquires.iter().all(repeats) || acquires.iter().all(|(token, _)| token.as_int() == Some(0)) {
+    if acquires.iter().all(repeats) || acquires.iter().all(|(token, _)| **token == Value::Int(0)) {
         return None;
     }
     let mut ended = acquires.clone();
@@ -281,6 +285,9 @@ pub(crate) fn set_operation<'a>(
     let output = match (input, success(op).or(status), op.outcome) {
         (_, _, EventType::Fail) | (Contains, _, EventType::Info | EventType::Invoke) => {
             return Ok(None);
+        }
+        (Remove, ..) if op.input().is_null() => {
+            return Err(malformed_input(op, "the element to remove"));
         }
         (_, _, EventType::Info | EventType::Invoke) => None,
         (Contains, None, EventType::Ok) => {

@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const PERMITS: &str = "An acquire succeeded before any release. If this is a semaphore, say with \
                        --initial how many permits it had at first (0 for none). If it is a lock, \
                        use --model lock";
-const LEAST: &str = "The history is right if the priority queue returns the least item first. Then \
-                     negate the items. If it must return the greatest first, use \
+const LEAST: &str = "The history may be right if the priority queue returns the least item first. \
+                     Then negate the items. If it must return the greatest first, use \
                      --model priority-queue";
 
 /// With fewer takes, one wrong item looks like the opposite order.
@@ -28,7 +28,7 @@ pub fn undeclared(
     kinds: &[ModelKind],
     options: &Options<'_>,
 ) -> Option<&'static str> {
-    if history.events().first()?.field(INITIAL).is_some() || history.lacks_beginning() {
+    if history.events().first()?.field(INITIAL).is_some() {
         return None;
     }
     if kinds.contains(&ModelKind::Semaphore) {
@@ -38,7 +38,7 @@ pub fn undeclared(
     }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
     history.ops().filter(|op| op.input().is_null() && op.output().is_some()).nth(TAKES_MIN - 1)?;
-    (check(&mirrored(history)?, kind, options).valid == Valid::True).then_some(LEAST)
+    (check(&mirrored(history)?, kind, options).valid != Valid::False).then_some(LEAST)
 }
 
 /// Returns whether an acquire succeeded before any release began.
@@ -57,8 +57,12 @@ fn mirrored(history: &History) -> Option<History> {
         items.iter().copied().zip(items.iter().copied().rev()).collect();
     let mut events = history.events().to_vec();
     for event in &mut events {
-        if let Some(other) = opposite.get(&event.value).copied() {
-            event.value.clone_from(other);
+        let item = match &mut event.value {
+            Value::List(pair) if matches!(pair[..], [_, Value::Bool(_)]) => &mut pair[0],
+            item => item,
+        };
+        if let Some(other) = opposite.get(&*item).copied() {
+            item.clone_from(other);
         }
     }
     History::from_events(events).ok()

@@ -308,6 +308,10 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     multi-register 5 True 0 txn [["r",1,5],["w",1,0],["r",1,0]] [["r",1,5],["w",1,0],["r",1,0]]
     lock null falling-token 0 acquire null 5; 0 release null ?; 2 acquire null 4
     lock null falling-token 0 acquire null 5; 0 release null null; 1 acquire null 1
+    lock null falling-token 0 lock null 9223372036854775809; 0 unlock null null; 1 lock null 1
+    lock null True 0 lock null 1; 0 unlock null null; 1 lock null 9223372036854775809
+    lock null Unknown 0 lock null 9.5; 0 unlock null null; 1 lock null 5.5
+    lock null True 0 lock null 5.5; 0 unlock null null; 1 lock null 9.5
     - null Unknown 0 acquire null true; 1 acquire null false; 0 release null null
     - null True 0 lock null true; 1 lock null false; 0 unlock null null
     - null True 0 inc null 1; 0 inc null 2; 0 get null 2
@@ -398,6 +402,8 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 add 5 0; 0 add 5 1
     - null Unknown 0 add 1 1; 0 add -1 0; 0 add 1 1
     - null Unknown 0 lock null 0; 1 lock null 16; 0 unlock null 0
+    - null Unknown 0 lock null 200; 1 lock null 409; 2 lock null 409; 0 unlock null 200
+    - null Unknown 0 add 1 1; 0 remove null 1; 0 contains 1 false
     - null Unknown 0 lock null 200; 1 lock null 409; 0 unlock null 200; 1 lock null 200
     - null Unknown 0 lock null 9; 0 unlock null 9; 0 lock null 9; 0 unlock null 9; 0 lock null 9
     - null nonlinearizable 0 lock null 0; 1 lock null 16; 0 unlock null 0; 1 unlock null 0
@@ -427,6 +433,7 @@ fn undeclared_permits_and_reversed_priorities_are_no_violations() {
         ("0 acquire 2 2; 1 acquire 3 3; 0 release 2 2", Valid::Unknown),
         ("0 release 1 1; 0 acquire 1 1; 1 acquire 1 1", Valid::False),
         (&rising.join("; "), Valid::Unknown),
+        (&(rising.join("; ") + "; 0 poll b/null b/-1"), Valid::Unknown),
         (rising[0], Valid::False),
         ("0 insert 1 1; 0 insert 2 2; 0 insert 3 3; 0 poll null 2", Valid::False),
     ] {
@@ -440,6 +447,10 @@ fn undeclared_permits_and_reversed_priorities_are_no_violations() {
         history.set_initial(Value::Null);
         assert_eq!(valid(&history), Valid::False, "{text}");
     }
+    let mut events = successive("0 insert 1 1; 0 insert 2 2; 0 poll null 1").events().to_vec();
+    events[0].extra = Some(Box::new([("original-index".into(), Value::Int(100))]));
+    let excerpt = History::from_events(events).unwrap();
+    assert!(undeclared(&excerpt, &guess(&excerpt), &Options::default()).is_some());
 }
 
 #[test]

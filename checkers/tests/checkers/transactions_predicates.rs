@@ -154,6 +154,21 @@ fn a_delete_that_may_have_found_no_row_need_not_conflict() {
 }
 
 #[test]
+fn a_row_that_was_read_may_be_gone_before_its_delete() {
+    let valid = |text: &str, model| checked(&history(text), model, false).valid;
+    let replaced = r#"0 ok ["insert","x",1]
+        (
+        0 ok ["r","x",1],["delete","x",null],["r","x",5]
+        1 ok ["delete","x",null]
+        2 ok ["insert","x",5]
+        )"#;
+    assert_eq!(valid(replaced, "read-committed"), Valid::Unknown);
+    assert_eq!(valid(replaced, "snapshot-isolation"), Valid::False);
+    let kept = replaced.replace(r#"["r","x",5]"#, r#"["r","x",1]"#);
+    assert_eq!(valid(&kept, "read-committed"), Valid::False);
+}
+
+#[test]
 fn initial_rows_precede_all_transactions() {
     let by_key = r#"0 init {"x":0,"z":0}
         (

@@ -8,7 +8,7 @@ use quorate_checkers::checker::{BANK, Claims, MONOTONIC};
 use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
-use quorate_checkers::linearizable::ModelKind;
+use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::transactions::{Workload, is_transactional};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Valid, Verdict};
@@ -29,6 +29,8 @@ const TUPLES: &str = "The values look like pairs [key,value], but were checked a
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
                     those of one register. Record each key in the field `key`";
+const AMOUNTS: &str = "Additions lack their invocations, so their values may be sums instead of \
+                       amounts. Check the whole history";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
 
@@ -74,6 +76,19 @@ pub(super) fn doubt(
     of_excerpt(history, &claims.objects, &verdict.anomaly_types, &kinds)
 }
 
+/// Returns why the guess of these `objects` may be too narrow. A priority queue may have the
+/// opposite order in any reading.
+pub(super) fn undeclared(
+    history: &History,
+    objects: &[ModelKind],
+    options: &linearizable::Options<'_>,
+) -> Option<String> {
+    let is_queue = objects.contains(&ModelKind::PriorityQueue);
+    let others = if is_queue { readings(history, &Claims::default()) } else { Vec::new() };
+    let mut all = [history].into_iter().chain(others.iter().map(|(reading, _)| reading));
+    all.find_map(|reading| linearizable::undeclared(reading, objects, options)).map(str::to_owned)
+}
+
 /// Returns why the operations that an excerpt lacks may explain its violations. `found` are their
 /// types, and `certain` those that remain in every reading.
 pub(super) fn of_excerpt(
@@ -82,6 +97,11 @@ pub(super) fn of_excerpt(
     found: &[String],
     certain: &[String],
 ) -> Option<String> {
+    let lacks_amount =
+        |op: OpView<'_>| op.verb() == "add" && op.invoke.field("synthetic").is_some();
+    if objects.contains(&ModelKind::Counter) && history.ops().any(lacks_amount) {
+        return Some(AMOUNTS.to_owned());
+    }
     let is_excerpt = history.lacks_beginning() || history.has_gaps();
     // No earlier operation explains a transaction that contradicts itself.
     if !is_excerpt || certain.iter().any(|kind| kind == "internal") {
@@ -120,7 +140,8 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
             let values = match (event.kind(), f) {
                 _ if op.outcome == EventType::Fail => continue,
                 (EventType::Invoke, "enqueue" | "push" | "insert") if !value.is_null() => one,
-                (EventType::Invoke, "append") | (EventType::Ok, "dequeue" | "pop" | "poll") => one,
+                (EventType::Invoke, "append" | "send")
+                | (EventType::Ok, "dequeue" | "pop" | "poll") => one,
                 (EventType::Invoke, "write" | "w") | (EventType::Ok, "read" | "r") => {
                     value.as_list().filter(|_| has_lists).unwrap_or(one)
                 }
@@ -152,7 +173,8 @@ fn accesses<'a>(
         [f, key, value] => Some((f.as_str()?, Some(key), value)),
         _ => None,
     };
-    let is_step = |(f, ..): &(&str, _, _)| matches!(*f, "r" | "w" | "read" | "write" | "append");
+    let is_step =
+        |(f, ..): &(&str, _, _)| matches!(*f, "r" | "w" | "read" | "write" | "append" | "send");
     let steps = value.as_list().unwrap_or_default().iter().filter_map(step).filter(is_step);
     let whole = steps.clone().next().is_none().then_some((op.verb(), None, value));
     steps.chain(whole)

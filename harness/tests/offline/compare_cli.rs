@@ -11,7 +11,8 @@ fn write(path: &Path, steps: &[(u32, &str, &str, Value)]) {
     let mut text = String::new();
     for (at, (process, f, key, value)) in steps.iter().enumerate() {
         for (end, kind) in [(0, "invoke"), (1, "ok")] {
-            let shown = if *f == "read" && kind == "invoke" { &Value::Null } else { value };
+            let asks = matches!(*f, "read" | "poll") && kind == "invoke";
+            let shown = if asks { &Value::Null } else { value };
             let event = json!({
                 "time": (2 * at + end) * 1_000_000, "process": process, "type": kind,
                 "f": f, "key": key, "value": shown,
@@ -308,5 +309,27 @@ fn compare_has_the_same_doubts_as_check() {
                 "{text}"
             );
         }
+    }
+}
+
+#[test]
+fn a_guess_that_may_not_fit_is_explained() {
+    let bench = tempfile::tempdir().unwrap();
+    let heap = [("insert", json!(1)), ("insert", json!(2)), ("poll", json!(1))];
+    let filled = [&[("poll", json!(7))][..], &heap[..]].concat();
+    let permits = [("acquire", json!(1)), ("acquire", json!(1))];
+    let siblings =
+        [("write", json!(1)), ("read", json!([1])), ("write", json!(2)), ("read", json!([2]))];
+    for (ops, reason) in [
+        (&heap[..], "least item"),
+        (&filled[..], "least item"),
+        (&permits[..], "before any release"),
+        (&siblings[..], "No consistency model"),
+    ] {
+        let steps: Vec<_> = ops.iter().map(|(f, value)| (0, *f, "x", value.clone())).collect();
+        write(&bench.path().join("h.jsonl"), &steps);
+        expect(&quorate(bench.path(), &["check", "h.jsonl"]), 2);
+        let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+        assert!(text.contains("is undecided") && text.contains(reason), "{text}");
     }
 }

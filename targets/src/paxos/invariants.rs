@@ -96,7 +96,9 @@ impl<C: PartialEq> SlotHistory<C> {
     /// another. The leader accepts its own proposal before it sends it.
     fn count_votes(&mut self, ballot: Ballot, quorum: usize) -> Option<(&'static str, String)> {
         let votes = self.votes.get(&ballot).map_or(0, BTreeSet::len) + 1;
-        if votes < quorum || self.chosen.is_some_and(|known| known <= ballot) {
+        // A node that learned the slot from another's state seems to vote in its old ballot.
+        let is_chosen = votes >= quorum && self.proposed.contains_key(&ballot);
+        if !is_chosen || self.chosen.is_some_and(|known| known <= ballot) {
             return None;
         }
         self.chosen = Some(ballot);

@@ -158,7 +158,10 @@ impl<'a> Steps<'a> {
     pub(super) fn mixes_keys(&self) -> bool {
         let mut objects = vec![None; self.keys.len()];
         self.sent.iter().any(|step| {
-            let object = self.op(step.txn).key().filter(|_| self.sent_by(step.txn).len() == 1);
+            // The key of an operation with several messages may only name one of their logs.
+            let is_single = self.sent_by(step.txn).len() == 1;
+            let object = self.op(step.txn).key();
+            let object = object.filter(|key| is_single || self.known_key(key).is_none());
             let first = &mut objects[self.messages[step.message as usize].key as usize];
             object.is_some_and(|object| *first.get_or_insert(object) != object)
         })

@@ -56,16 +56,9 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
     for id in not_failed() {
         let (ops, start) = (table.ops(id), table.op_range(id).start);
         for (at, op) in ops.iter().enumerate().filter(|(_, op)| op.action == Action::Delete) {
-            let shows_row = |earlier: &MicroOp| match earlier.action {
-                Action::Read(value) | Action::Write(value) | Action::Insert(value) => {
-                    earlier.key == op.key && value != ValueId::NIL
-                }
-                Action::ReadWhere(rows) => table.rows(rows).iter().any(|row| row.0 == op.key),
-                _ => false,
-            };
             let key = op.key.0 as usize;
             if (!is_initial[key] || counts[key] > 1)
-                && !ops[..at].iter().any(shows_row)
+                && !shows_row(table, ops, at)
                 && let Some(event) = table.event(id.0)
             {
                 deletes.entry(event).or_default().push(start + at);
@@ -73,4 +66,24 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
         }
     }
     deletes
+}
+
+/// Returns whether a transaction shows that its delete at the position `at` found the row: it saw
+/// or wrote the row before, and does not find another version of it next. If it does, others may
+/// have deleted the row and inserted it again in the meantime, as read committed allows.
+fn shows_row(table: &Table, ops: &[MicroOp], at: usize) -> bool {
+    let key = ops[at].key;
+    let version = |op: &MicroOp| match op.action {
+        Action::Read(value) | Action::Write(value) | Action::Insert(value) => {
+            (op.key == key && value != ValueId::NIL).then_some(value)
+        }
+        Action::ReadWhere(rows) => {
+            table.rows(rows).iter().find(|row| row.0 == key).map(|row| row.1)
+        }
+        _ => None,
+    };
+    let before = ops[..at].iter().rev().find_map(version);
+    let next = ops[at..].iter().find(|op| version(op).is_some());
+    let read = next.filter(|op| matches!(op.action, Action::Read(_) | Action::ReadWhere(_)));
+    before.is_some() && read.is_none_or(|op| version(op) == before)
 }

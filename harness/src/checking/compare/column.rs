@@ -83,7 +83,7 @@ impl Column {
             None => Ok(object(history, &options)),
         };
         let (mut cells, anomalies) = check(history)?;
-        add_doubts(history, &mut cells, &anomalies, check)?;
+        add_doubts(history, &mut cells, &anomalies, &options, check)?;
         let staleness = (family == Some(Family::Registers)).then(|| {
             let options = linearizable::Options { steps: ATOMICITY_STEPS_MAX, ..options };
             (consistency::atomicity(history, &options), linearizable::staleness(history, &options))
@@ -162,6 +162,7 @@ fn add_doubts(
     history: &History,
     cells: &mut BTreeMap<Model, Cell>,
     anomalies: &BTreeMap<Model, Anomaly>,
+    options: &linearizable::Options<'_>,
     check: impl Fn(&History) -> Result<Results>,
 ) -> Result<()> {
     let silent = || checking::lacks_answers(history).then(|| checking::NO_SUCCESS.to_owned());
@@ -182,7 +183,9 @@ fn add_doubts(
     }
     // Each model has its own name for an effect without a cause, so none of the types is certain.
     let found: Vec<String> = remaining.into_values().map(|anomaly| anomaly.kind).collect();
-    if let Some(why) = doubts::of_excerpt(history, &linearizable::guess(history), &found, &[]) {
+    let objects = linearizable::guess(history);
+    let why = doubts::of_excerpt(history, &objects, &found, &[]);
+    if let Some(why) = why.or_else(|| doubts::undeclared(history, &objects, options)) {
         undecide(cells, models(cells, Valid::False), why);
     }
     Ok(())

@@ -16,6 +16,10 @@ pub(super) const LONGEST_IN_DOUBT_LOCK: &str = "longest in-doubt lock: how long 
                                         because no reachable node knew whether a transaction had \
                                         committed";
 
+/// The reason for an empty column.
+const NO_MODEL: &str = "No consistency model applies to its operations. Use `quorate check`, \
+                        which also checks the guarantees of workloads.";
+
 /// Cells that are wider than this do not widen their column.
 const CELL_MAX: usize = 42;
 
@@ -68,6 +72,11 @@ fn print_table(comparison: &Comparison, style: Style) {
 }
 
 fn print_reasons(column: &Column, style: Style) {
+    if column.cells.is_empty() && column.goodput.is_none() && column.service.is_none() {
+        outln!();
+        outln!("{} is undecided:", style.bold(&column.name));
+        outln!("{}", wrap(NO_MODEL, 2));
+    }
     for evidence in &column.evidence {
         outln!();
         let violation = violates(&[evidence.model.name().to_owned()]);
