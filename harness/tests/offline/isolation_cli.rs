@@ -818,3 +818,12 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         expect(&path, &options.split(' ').collect::<Vec<_>>(), code, said);
     }
 }
+
+#[test]
+fn the_completions_of_additions_may_have_sums() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("counter.edn");
+    let lines = "add 1 1; add 1 2; read nil 2".split("; ").flat_map(events);
+    fs::write(&path, lines.filter(|line| line.contains(":ok")).collect::<String>()).unwrap();
+    expect(&path, &[], 2, "sums");
+}
