@@ -286,8 +286,10 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
     let (mut previous, mut has_ties) = (None, false);
     let (mut is_interleaved, mut spans_parts) = (false, false);
     for Draft { time, process, kind, .. } in &*drafts {
-        let ends = *kind != EventType::Invoke && *process != Some(Process::Nemesis);
-        let last: Option<usize> = latest.insert(process, places.len());
+        // Each part may have events of the nemesis.
+        let is_client = *process != Some(Process::Nemesis);
+        let ends = *kind != EventType::Invoke && is_client;
+        let last: Option<usize> = latest.insert(process, places.len()).filter(|_| is_client);
         let before = last.and_then(|at| places[at].0);
         spans_parts |= last.is_some_and(|at| at < part_begin && part_begin <= places.len());
         is_interleaved |= ends && previous != Some(process);

@@ -153,7 +153,7 @@ fn has_codes(group: &KeyGroup<'_>) -> bool {
     let mut latest: BTreeMap<Process, i64> = BTreeMap::new();
     let (mut numbers, mut granted) = (Vec::new(), None::<i64>);
     for op in group.ops() {
-        if op.verb() == "release" {
+        if op.verb() == "release" && op.outcome != EventType::Fail {
             let number = latest.remove(&op.process());
             if number.is_some_and(|number| *granted.get_or_insert(number) != number) {
                 return false;

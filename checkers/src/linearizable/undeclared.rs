@@ -37,7 +37,7 @@ pub fn undeclared(
         return has_permits.then_some(PERMITS);
     }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
-    history.ops().filter(|op| op.input().is_null() && op.output().is_some()).nth(TAKES_MIN - 1)?;
+    history.ops().filter(|op| op.verb() != "insert" && op.output().is_some()).nth(TAKES_MIN - 1)?;
     (check(&mirrored(history)?, kind, options).valid != Valid::False).then_some(LEAST)
 }
 

@@ -116,7 +116,7 @@ fn expect_certain(
     check: &dyn Fn(&Table) -> CheckerReport,
 ) -> Result<(), String> {
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
-    if (workload == Workload::Append || workload == Workload::Register && is_searched)
+    if (workload != Workload::Register || is_searched)
         && may_rest_on_dirty_reads(report, table, options)
         && check(&table.with_unknown_as_aborted()).valid != Valid::False
     {

@@ -185,6 +185,9 @@ fn reads_stack_traces_and_concatenated_files() {
                    {:process 1 :time 1 :type :invoke :f :a}\
                    {:process 1 :time 3 :type :ok :f :a :key nil}";
     assert_eq!(processes(clients, Format::Edn), "1010");
+    let fault = |time: u8| format!("{{:process :nemesis :time {time} :type :info :f :kill}}");
+    let faulty = clients.replacen("{:process 1", &(fault(6) + "{:process 1"), 1) + &fault(5);
+    assert_eq!(processes(&faulty, Format::Edn), "1010nemesisnemesis");
     let ordered = |field: &str, events: &[(u8, &str, u8)]| {
         let line = |(process, kind, at): &(u8, &str, u8)| {
             format!("{{:process {process} :type :{kind} :f :a :{field} {at}}}")

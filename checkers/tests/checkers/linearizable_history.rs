@@ -434,6 +434,7 @@ fn undeclared_permits_and_reversed_priorities_are_no_violations() {
         ("0 release 1 1; 0 acquire 1 1; 1 acquire 1 1", Valid::False),
         (&rising.join("; "), Valid::Unknown),
         (&(rising.join("; ") + "; 0 poll b/null b/-1"), Valid::Unknown),
+        (&rising.join("; ").replace("poll null", "poll 100"), Valid::Unknown),
         (rising[0], Valid::False),
         ("0 insert 1 1; 0 insert 2 2; 0 insert 3 3; 0 poll null 2", Valid::False),
     ] {
@@ -447,7 +448,7 @@ fn undeclared_permits_and_reversed_priorities_are_no_violations() {
         history.set_initial(Value::Null);
         assert_eq!(valid(&history), Valid::False, "{text}");
     }
-    let mut events = successive("0 insert 1 1; 0 insert 2 2; 0 poll null 1").events().to_vec();
+    let mut events = successive(&rising.join("; ")).events().to_vec();
     events[0].extra = Some(Box::new([("original-index".into(), Value::Int(100))]));
     let excerpt = History::from_events(events).unwrap();
     assert!(undeclared(&excerpt, &guess(&excerpt), &Options::default()).is_some());

@@ -166,6 +166,21 @@ fn a_row_that_was_read_may_be_gone_before_its_delete() {
     assert_eq!(valid(replaced, "snapshot-isolation"), Valid::False);
     let kept = replaced.replace(r#"["r","x",5]"#, r#"["r","x",1]"#);
     assert_eq!(valid(&kept, "read-committed"), Valid::False);
+    let restored = replaced.replace('5', "1");
+    assert_eq!(valid(&restored, "read-committed"), Valid::Unknown);
+    assert_eq!(valid(&restored, "snapshot-isolation"), Valid::False);
+}
+
+#[test]
+fn a_row_of_unknown_outcome_may_have_been_a_dirty_read() {
+    let valid = |outcome: &str| {
+        let text = format!(
+            r#"0 ok ["r","x",1],["w","x",2]
+            0 {outcome} ["insert","x",1]"#
+        );
+        checked(&history(&text), "strong-session-read-uncommitted", true).valid
+    };
+    assert_eq!(["ok", "info", "fail"].map(valid), [Valid::False, Valid::Unknown, Valid::True]);
 }
 
 #[test]

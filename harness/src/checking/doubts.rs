@@ -115,9 +115,11 @@ pub(super) fn of_excerpt(
         return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
     }
     let is_uncaused = |kind: &String| UNCAUSED.contains(&kind.as_str());
-    let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(is_uncaused);
+    // Such an effect may also come between the last reads of two replicas.
+    let may_follow = |kind: &String| is_uncaused(kind) || kind == "diverged";
+    let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(may_follow);
     // The events in a gap may have taken the items that seem to be lost.
-    let lacks_takes = history.has_gaps() && history.ops().any(|op| TAKES.contains(&op.verb()));
+    let lacks_takes = history.has_gaps() && has_takes(history);
     (lacks_causes || lacks_takes || may_repeat_earlier_writes(history)).then(|| {
         "The history is an excerpt, and may show effects of operations that it does not \
          contain. Check the whole history, or say with --initial what the database held (`null` \
@@ -131,7 +133,8 @@ pub(super) fn of_excerpt(
 /// excerpt. That also holds if the indices have gaps: unless they are marked `from-start`, all
 /// operations of one key look the same as its last ones.
 fn may_repeat_earlier_writes(history: &History) -> bool {
-    let has_lists = has_appends(history);
+    // If nothing is removed, a second add of an element changes nothing.
+    let (has_lists, has_takes) = (has_appends(history), has_takes(history));
     let mut seen = BTreeSet::new();
     for event in history.events() {
         let Some(op) = history.op_at(event.index) else { continue };
@@ -140,6 +143,7 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
             let values = match (event.kind(), f) {
                 _ if op.outcome == EventType::Fail => continue,
                 (EventType::Invoke, "enqueue" | "push" | "insert") if !value.is_null() => one,
+                (EventType::Invoke, "add") if has_takes => one,
                 (EventType::Invoke, "append" | "send")
                 | (EventType::Ok, "dequeue" | "pop" | "poll") => one,
                 (EventType::Invoke, "write" | "w") | (EventType::Ok, "read" | "r") => {
@@ -224,6 +228,11 @@ fn initial_item(history: &History, objects: &[ModelKind]) -> Option<(History, St
         );
         (filled, why)
     })
+}
+
+/// Checks whether an operation takes items out of an object.
+fn has_takes(history: &History) -> bool {
+    history.ops().any(|op| TAKES.contains(&op.verb()))
 }
 
 /// Checks whether an operation or a step of a transaction appends.

@@ -676,6 +676,8 @@ fn an_excerpt_may_begin_with_locks_held_and_items_present() {
         ("multi-register", 0, 2, "txn [[:read,1,nil]] [[:read,1,7]]"),
         ("set", 0, 2, "contains 7 true; remove 7 true; add 7 true"),
         ("set", 0, 1, "add 7 true; remove 7 true; contains 7 true"),
+        ("set", 0, 2, "add 7 true; remove 7 true; add 7 true; remove 7 true; contains 7 true"),
+        ("grow-only-set", 0, 1, "add 7 7; add 7 7; read nil []"),
         ("grow-only-set", 0, 2, "read nil [7]; add 7 7"),
         ("append-list", 0, 2, "read nil [7]; append 7 7; read nil [7,7]"),
         ("append-list", 0, 2, "append 7 7; read nil [7,7]"),
@@ -826,4 +828,19 @@ fn the_completions_of_additions_may_have_sums() {
     let lines = "add 1 1; add 1 2; read nil 2".split("; ").flat_map(events);
     fs::write(&path, lines.filter(|line| line.contains(":ok")).collect::<String>()).unwrap();
     expect(&path, &[], 2, "sums");
+}
+
+#[test]
+fn an_add_from_before_an_excerpt_may_take_effect_between_the_last_reads() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    for (first, second, code, said) in [("[1]", "[1,2]", 2, "whole"), ("[]", "[1]", 1, "INVALID")] {
+        let read = |(value, node): (&str, u32)| {
+            let end = format!(" :final? true :node \"n{node}\"}}");
+            events(&format!("read nil {value}")).concat().replace('}', &end)
+        };
+        let add = events("add 1 1").concat().replacen('}', " :index 40}", 1);
+        fs::write(&path, add + &[(first, 1), (second, 2)].map(read).concat()).unwrap();
+        expect(&path, &["-w", "g-set"], code, said);
+    }
 }

@@ -3,15 +3,16 @@
 //!
 //! Records are big-endian: `S txn`, `W write-id key value`, `R writer write-id key value`,
 //! `C txn`, where each number has 64 bits. Cobra assigns a unique id to each write, and reads
-//! record the id of the write that they saw, so this id is used as the value. Two ids represent
+//! record the id of the write that they saw, so this id is used as the value. Some ids represent
 //! the initial value. A transaction without `C` at the end of its log has an unknown outcome.
 
 use super::{Bytes, ParseResult, Recording};
 use crate::history::{EventType, ParsedHistory, ReadErrorKind};
 use std::io::{BufReader, Read};
 
-/// The write ids that represent the initial value.
-const INITIAL_IDS: [i64; 2] = [0xbebe_ebee, 0xdead_beef];
+/// The write ids that represent the initial value, and the two of the flag for garbage collection,
+/// which Cobra's verifier writes without logging it.
+const INITIAL_IDS: [i64; 4] = [0xbebe_ebee, 0xdead_beef, 0x2333_2333, 0x6666_6666];
 
 /// Reads the logs of all sessions, each with its number and its file name. An error names the
 /// log.
@@ -74,4 +75,20 @@ fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) ->
 
 fn number(bytes: &mut Bytes<impl Read>, what: &'static str) -> ParseResult<i64> {
     bytes.array(what).map(i64::from_be_bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_flag_for_garbage_collection_needs_no_write() {
+        let record = |tag: u8, numbers: &[i64]| -> Vec<u8> {
+            [tag].into_iter().chain(numbers.iter().flat_map(|it| it.to_be_bytes())).collect()
+        };
+        for id in [0x2333_2333, 0x6666_6666] {
+            let read = record(b'R', &[0xbebe_ebee, id, 7, 0]);
+            let log = [record(b'S', &[1]), read, record(b'C', &[1])].concat();
+            let history = super::read([(0, String::new(), log.as_slice())]).unwrap().history;
+            assert_eq!(history.op(0).output().unwrap().to_string(), r#"[["r",7,null]]"#);
+        }
+    }
 }

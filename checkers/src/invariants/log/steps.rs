@@ -156,15 +156,19 @@ impl<'a> Steps<'a> {
 
     /// Returns whether operations on different objects sent to logs of the same name.
     pub(super) fn mixes_keys(&self) -> bool {
+        let log = |step: &Step| self.messages[step.message as usize].key;
+        // Keys are no objects if each only names one of the logs that its operation sent to.
+        let names_log = |txn: u32| {
+            let (sent, key) = (self.sent_by(txn), self.op(txn).key());
+            let named = key.and_then(|key| self.known_key(key));
+            key.is_none() || sent.is_empty() || sent.iter().any(|step| Some(log(step)) == named)
+        };
         let mut objects = vec![None; self.keys.len()];
-        self.sent.iter().any(|step| {
-            // The key of an operation with several messages may only name one of their logs.
-            let is_single = self.sent_by(step.txn).len() == 1;
-            let object = self.op(step.txn).key();
-            let object = object.filter(|key| is_single || self.known_key(key).is_none());
-            let first = &mut objects[self.messages[step.message as usize].key as usize];
+        let is_mixed = self.sent.iter().any(|step| {
+            let (first, object) = (&mut objects[log(step) as usize], self.op(step.txn).key());
             object.is_some_and(|object| *first.get_or_insert(object) != object)
-        })
+        });
+        is_mixed && !(0..self.txns.len() as u32).all(names_log)
     }
 
     /// Returns the number of a key.

@@ -5,7 +5,7 @@
 //! show which deletes these are. An anomaly can vanish only if one of its own transactions has
 //! such a delete, so these are replaced by reads one by one, and the history is checked again.
 
-use crate::transactions::table::{Action, MicroOp, Outcome, Table, ValueId};
+use crate::transactions::table::{Action, KeyId, MicroOp, Outcome, Table, ValueId};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::collections::BTreeMap;
 
@@ -13,6 +13,9 @@ use std::collections::BTreeMap;
 const CHECKS_MAX: usize = 16;
 
 type Check<'a> = &'a dyn Fn(&Table) -> CheckerReport;
+
+/// How often each value may have been written to each row.
+type Writes = BTreeMap<(KeyId, ValueId), usize>;
 
 /// Returns whether the violations in `report` may vanish if some deletes found no row.
 pub(in crate::transactions) fn may_rest_on_deletes(
@@ -48,7 +51,11 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
     let not_failed = || table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail);
     // An initial row is there for its only delete.
     let (mut is_initial, mut counts) = (vec![false; table.keys()], vec![0_usize; table.keys()]);
+    let mut writes = Writes::new();
     for op in not_failed().flat_map(|id| table.ops(id)) {
+        if let Some(Some(value)) = super::written(op.action) {
+            *writes.entry((op.key, value)).or_default() += 1;
+        }
         is_initial[op.key.0 as usize] |= matches!(op.action, Action::Init(_));
         counts[op.key.0 as usize] += usize::from(op.action == Action::Delete);
     }
@@ -58,7 +65,7 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
         for (at, op) in ops.iter().enumerate().filter(|(_, op)| op.action == Action::Delete) {
             let key = op.key.0 as usize;
             if (!is_initial[key] || counts[key] > 1)
-                && !shows_row(table, ops, at)
+                && !shows_row(table, ops, at, &writes)
                 && let Some(event) = table.event(id.0)
             {
                 deletes.entry(event).or_default().push(start + at);
@@ -70,8 +77,9 @@ fn deletes_in_doubt(table: &Table) -> BTreeMap<u32, Vec<usize>> {
 
 /// Returns whether a transaction shows that its delete at the position `at` found the row: it saw
 /// or wrote the row before, and does not find another version of it next. If it does, others may
-/// have deleted the row and inserted it again in the meantime, as read committed allows.
-fn shows_row(table: &Table, ops: &[MicroOp], at: usize) -> bool {
+/// have deleted the row and inserted it again in the meantime, as read committed allows. A value
+/// that was written twice may be another version, too.
+fn shows_row(table: &Table, ops: &[MicroOp], at: usize, writes: &Writes) -> bool {
     let key = ops[at].key;
     let version = |op: &MicroOp| match op.action {
         Action::Read(value) | Action::Write(value) | Action::Insert(value) => {
@@ -85,5 +93,6 @@ fn shows_row(table: &Table, ops: &[MicroOp], at: usize) -> bool {
     let before = ops[..at].iter().rev().find_map(version);
     let next = ops[at..].iter().find(|op| version(op).is_some());
     let read = next.filter(|op| matches!(op.action, Action::Read(_) | Action::ReadWhere(_)));
-    before.is_some() && read.is_none_or(|op| version(op) == before)
+    let is_unique = |value: &ValueId| writes.get(&(key, *value)).is_none_or(|count| *count == 1);
+    before.is_some() && read.is_none_or(|op| version(op) == before.filter(is_unique))
 }
