@@ -197,12 +197,13 @@ impl<'a> Consumers<'_, 'a> {
             let (last, from, kinds) = if let Some((_, last)) = before {
                 let next = Position { offset, ..*last };
                 let last = std::mem::replace(last, next);
-                (Some(last).filter(|_| !self.is_moved(op, key)), last.from, WITHIN)
+                let is_next = last.offset.checked_add(1) == Some(offset);
+                (Some(last).filter(|_| !is_next && !self.is_moved(op, key)), last.from, WITHIN)
             } else {
                 let last = client.positions.get(&key).copied();
-                let lowest = self.lowest.get(&key).copied().unwrap_or(i64::MIN);
-                let start = if client.unplaced.contains(&key) { offset } else { lowest };
-                let from = last.map_or(start, |last| last.from);
+                let lowest = || self.lowest.get(&key).copied().unwrap_or(i64::MIN);
+                let start = || if client.unplaced.contains(&key) { offset } else { lowest() };
+                let from = last.map_or_else(start, |last| last.from);
                 within.push((key, Position { offset, from, by }));
                 (last, from, BETWEEN)
             };

@@ -51,6 +51,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let reading = log.reading.map(|reading| &readings.all[reading as usize]);
         let missed_by = reading.filter(|_| !in_reading[number as usize]);
         unread += match message.sends {
+            0 | 1 if missed_by.is_none() && message.reader.is_some() => 0,
             0 | 1 => {
                 let past = message.offset.and_then(|offset| readings.past(message.key, offset));
                 usize::from(!find(steps, number, log, missed_by, past, findings))

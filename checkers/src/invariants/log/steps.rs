@@ -173,6 +173,9 @@ impl<'a> Steps<'a> {
 
     /// Returns the number of a key.
     pub(super) fn key(&mut self, key: &Value) -> u32 {
+        if let Some(number) = self.key_numbers.get(key) {
+            return *number;
+        }
         let key = canonical(key);
         let new = self.keys.len() as u32;
         *self.key_numbers.entry(key).or_insert_with_key(|key| {

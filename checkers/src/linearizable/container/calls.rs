@@ -176,11 +176,14 @@ fn unclear_take(calls: &[ContainerCall], items: &[&Value]) -> Option<u32> {
 
 /// Replaces event indices by their ranks, and returns the number of ranks.
 fn rank(calls: &mut [ContainerCall]) -> u32 {
-    let ends = calls.iter_mut().flat_map(|call| [&mut call.invoke, &mut call.complete]);
-    let mut ends: Vec<&mut u32> = ends.filter(|end| **end != OPEN).collect();
-    ends.sort();
-    for (rank, end) in (0..).zip(&mut ends) {
-        **end = rank;
+    let ends = calls.iter().flat_map(|call| [call.invoke, call.complete]).zip(0_u32..);
+    let ends = ends.filter(|(end, _)| *end != OPEN);
+    let mut order = Vec::with_capacity(2 * calls.len());
+    order.extend(ends.map(|(end, at)| u64::from(end) << 32 | u64::from(at)));
+    order.sort_unstable();
+    for (rank, at) in (0..).zip(order.iter().map(|entry| *entry as u32 as usize)) {
+        let call = &mut calls[at / 2];
+        *if at % 2 == 0 { &mut call.invoke } else { &mut call.complete } = rank;
     }
-    ends.len() as u32
+    order.len() as u32
 }
