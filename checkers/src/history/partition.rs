@@ -98,7 +98,7 @@ impl<'a> KeyGroup<'a> {
     pub fn ops(&self) -> impl ExactSizeIterator<Item = OpView<'a>> + Clone + use<'a> {
         let KeyGroup { history, positions, .. } = *self;
         positions.iter().enumerate().map(move |(at, position)| {
-            if at % PREFETCH == 0 {
+            if at % PREFETCH == 0 && history.operations.len() > CACHED {
                 prefetch(history, &positions[at..positions.len().min(at + PREFETCH)]);
             }
             history.op(*position as usize)
@@ -108,6 +108,8 @@ impl<'a> KeyGroup<'a> {
 
 /// The number of operations whose events are prefetched at a time.
 const PREFETCH: usize = 128;
+/// A history with up to this many operations stays in the cache, and needs no prefetching.
+const CACHED: usize = 1 << 14;
 
 /// Prefetches operations that are scattered in memory, then their events, values and items. The
 /// accesses of one round do not depend on each other, so the processor can wait for all of them at

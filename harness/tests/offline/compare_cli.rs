@@ -315,7 +315,8 @@ fn compare_has_the_same_doubts_as_check() {
 #[test]
 fn a_guess_that_may_not_fit_is_explained() {
     let bench = tempfile::tempdir().unwrap();
-    let heap = [("insert", json!(1)), ("insert", json!(2)), ("poll", json!(1))];
+    let four = |f: &'static str| (1..=4).map(move |item| (f, json!(item)));
+    let heap: Vec<_> = four("insert").chain(four("poll")).collect();
     let filled = [&[("poll", json!(7))][..], &heap[..]].concat();
     let permits = [("acquire", json!(1)), ("acquire", json!(1))];
     let siblings =
