@@ -149,11 +149,14 @@ pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option
 
 /// Returns whether one number seems to mean success, and all others errors: each client that went
 /// on to release the lock had got this number. It is 0, or some number repeats among three or more.
+/// If no release certainly succeeded, the first attempt counts.
 fn has_codes(group: &KeyGroup<'_>) -> bool {
     let mut latest: BTreeMap<Process, i64> = BTreeMap::new();
-    let (mut numbers, mut granted) = (Vec::new(), None::<i64>);
+    let (mut numbers, mut granted, mut tried) = (Vec::new(), None::<i64>, None::<i64>);
     for op in group.ops() {
-        if op.verb() == "release" && op.outcome != EventType::Fail {
+        if op.verb() == "release" && (op.output().is_none() || success(&op) == Some(false)) {
+            tried = tried.or(latest.get(&op.process()).copied());
+        } else if op.verb() == "release" {
             let number = latest.remove(&op.process());
             if number.is_some_and(|number| *granted.get_or_insert(number) != number) {
                 return false;
@@ -165,6 +168,7 @@ fn has_codes(group: &KeyGroup<'_>) -> bool {
         }
     }
     let has_repeats = BTreeSet::from_iter(&numbers).len() < numbers.len();
+    let granted = granted.or(tried);
     granted == Some(0) || granted.is_some() && has_repeats && numbers.len() > 2
 }
 

@@ -240,7 +240,7 @@ pub(super) fn infer<T>(
             then(&inference, edges)
         }
         Workload::ClosedPredicate => {
-            let mut rows = closed_predicate::infer(table, options.keys.reads_before_writes, stop);
+            let mut rows = closed_predicate::infer(table, options, stop);
             let edges = std::mem::replace(&mut rows.edges, nothing);
             let inference = Inference {
                 committed: &rows.committed,

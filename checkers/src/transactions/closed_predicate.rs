@@ -37,6 +37,8 @@ mod tests;
 use super::committed::Committed;
 use super::finding::Findings;
 use super::graph::Edges;
+use super::kind::AnomalyKind;
+use super::options::Options;
 use super::predicate::Predicate;
 use super::stop::Stop;
 use super::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
@@ -139,7 +141,7 @@ pub(super) fn as_registers(table: &Table) -> Table {
 }
 
 /// Infers versions and dependencies from all rows, until `stop`.
-pub(super) fn infer(table: &Table, wfr_keys: bool, stop: &Stop<'_>) -> Universe {
+pub(super) fn infer(table: &Table, options: &Options, stop: &Stop<'_>) -> Universe {
     let mut universe = Universe {
         committed: Committed::certain(table),
         findings: Findings::default(),
@@ -153,7 +155,10 @@ pub(super) fn infer(table: &Table, wfr_keys: bool, stop: &Stop<'_>) -> Universe 
     universe.read_predicates(table);
     universe.add_observations(table, stop);
     universe.facts = universe.facts.arrange(table);
-    universe.find_updates(table, wfr_keys);
+    universe.find_updates(table, options.keys.reads_before_writes);
+    if !universe.updates.is_empty() && !options.forbidden().contains(AnomalyKind::G1a) {
+        universe.forget_dirty_updates(table);
+    }
     universe.add_edges();
     universe
 }

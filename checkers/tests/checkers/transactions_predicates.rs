@@ -172,6 +172,24 @@ fn a_row_that_was_read_may_be_gone_before_its_delete() {
 }
 
 #[test]
+fn a_missing_row_may_have_been_a_dirty_read() {
+    let valid = |first: &str, model: &str| {
+        let text = format!(
+            r#"0 init {{"x":0}}
+            0 {first}
+            1 ok ["r","x",null],["w","x",1]
+            2 ok ["r","x",1],["delete","x"]"#
+        );
+        checked(&history(&text), model, true).valid
+    };
+    for dirty in [r#"fail ["delete","x"]"#, r#"ok ["delete","x"],["insert","x",5]"#] {
+        assert_eq!(valid(dirty, "read-uncommitted"), Valid::True);
+        assert_eq!(valid(dirty, "read-committed"), Valid::False);
+    }
+    assert_eq!(valid(r#"fail ["w","x",5]"#, "read-uncommitted"), Valid::False);
+}
+
+#[test]
 fn a_row_of_unknown_outcome_may_have_been_a_dirty_read() {
     let valid = |outcome: &str| {
         let text = format!(

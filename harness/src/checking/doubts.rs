@@ -4,7 +4,7 @@
 //! events with equal times. A violation counts only if it remains in every reading. In an excerpt,
 //! a value may also come from an operation that began before it and took effect at any later time.
 
-use quorate_checkers::checker::{BANK, Claims, MONOTONIC};
+use quorate_checkers::checker::{BANK, COUNTER, Claims, MONOTONIC};
 use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
@@ -73,7 +73,9 @@ pub(super) fn doubt(
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
     }
-    of_excerpt(history, &claims.objects, &verdict.anomaly_types, &kinds)
+    let is_counter = claims.guarantees.contains(&&COUNTER);
+    let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
+    of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
 }
 
 /// Returns why the guess of these `objects` may be too narrow. A priority queue may have the

@@ -844,3 +844,19 @@ fn an_add_from_before_an_excerpt_may_take_effect_between_the_last_reads() {
         expect(&path, &["-w", "g-set"], code, said);
     }
 }
+
+#[test]
+fn the_replicas_of_a_counter_may_differ_by_an_add_from_before_an_excerpt() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    let text = r#"{:process 0 :type :invoke :f :add :value 5 :index 40}
+{:process 0 :type :info :f :add :value 5}
+{:process 1 :type :invoke :f :read :value nil :final? true :node "n1"}
+{:process 1 :type :ok :f :read :value 5 :final? true :node "n1"}
+{:process 1 :type :invoke :f :read :value nil :final? true :node "n2"}
+{:process 1 :type :ok :f :read :value 0 :final? true :node "n2"}
+"#;
+    fs::write(&path, text).unwrap();
+    expect(&path, &["-w", "pn-counter"], 2, "excerpt");
+    expect(&path, &["-w", "pn-counter", "--initial", "0"], 1, "diverged");
+}

@@ -1,6 +1,6 @@
 //! Derives dependencies from reads that can have seen only one version.
 
-use super::Universe;
+use super::{Universe, is_visible};
 use crate::transactions::graph::{DependencyKind, RangeTree};
 use crate::transactions::table::{KeyId, Table, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
@@ -29,6 +29,20 @@ impl Universe {
         if in_order {
             self.updates = updates;
         }
+    }
+
+    /// Forgets the updates whose read may have been a dirty one: an aborted or intermediate write
+    /// of a third transaction left the row in the same state.
+    pub(super) fn forget_dirty_updates(&mut self, table: &Table) {
+        let mut updates = std::mem::take(&mut self.updates);
+        for ((key, writer), txns) in &mut updates {
+            let Some(left) = self.last_write(*key, *writer) else { continue };
+            let others = self.row(*key).written.iter().filter(|other| other.txn != *writer);
+            let same = others.filter(|other| other.state == left.state);
+            let dirty = same.filter(|other| !is_visible(table, other));
+            txns.retain(|txn| dirty.clone().all(|other| other.txn == *txn));
+        }
+        self.updates = updates;
     }
 
     /// Adds the dependency edges.

@@ -231,7 +231,9 @@ fn each_edge_holds_in_all_serial_orders() {
             continue;
         }
         serial += 1;
-        let universe = infer(&table, true, &Stop::when(&|| false));
+        let mut options = Options::default();
+        options.keys.reads_before_writes = true;
+        let universe = infer(&table, &options, &Stop::when(&|| false));
         let found = &universe.findings;
         assert!(found.list.is_empty() && found.unchecked.is_empty(), "seed {seed}: {found:#?}");
         for txn in (0..table.len() as u32).filter(|txn| universe.committed.contains(*txn)) {
