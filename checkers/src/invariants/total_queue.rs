@@ -234,8 +234,8 @@ impl<'a> Queue<'a> {
             {
                 if sent.is_empty() && first.f().as_str() == "dequeue" && self.may_be_status(value) {
                     findings.give_up(format!(
-                        "the dequeue at event {} returned {value}, which may mean that there was no \
-                         message; record that as null",
+                        "the dequeue at event {} returned {value}, which may mean that there was \
+                         no message; record that as null",
                         first.invoke.index
                     ));
                     break;
