@@ -57,6 +57,10 @@ const UNCAUSED: [&str; 15] = [
     "wrong-fold",
 ];
 
+/// The types of anomaly that later reads of the final phase can refute.
+const OF_LAST_READS: [&str; 4] =
+    ["diverged", "lost-element", "missing-element", "unavailable-after-heal"];
+
 /// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the
 /// same way.
 pub(super) fn doubt(
@@ -116,7 +120,11 @@ pub(super) fn of_excerpt(
     if has(FINAL_PHASE) && !has(RUN_ENDED) {
         return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
     }
-    let is_uncaused = |kind: &String| UNCAUSED.contains(&kind.as_str());
+    // The gaps may contain the last reads of the final phase.
+    let lacks_reads = history.has_gaps() && has(FINAL_PHASE);
+    let is_uncaused = |kind: &String| {
+        UNCAUSED.contains(&kind.as_str()) || lacks_reads && OF_LAST_READS.contains(&kind.as_str())
+    };
     // Such an effect may also come between the last reads of two replicas.
     let may_follow = |kind: &String| is_uncaused(kind) || kind == "diverged";
     let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(may_follow);

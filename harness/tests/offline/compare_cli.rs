@@ -334,3 +334,37 @@ fn a_guess_that_may_not_fit_is_explained() {
         assert!(text.contains("is undecided") && text.contains(reason), "{text}");
     }
 }
+
+#[test]
+fn a_run_with_gaps_is_an_excerpt() {
+    let bench = tempfile::tempdir().unwrap();
+    for (first, is_excerpt) in [(1, false), (40, true)] {
+        let events = [
+            json!({"index": 0, "process": "nemesis", "type": "info", "f": "main-phase"}),
+            json!({"index": first, "process": 0, "type": "invoke", "f": "read"}),
+            json!({"index": first + 1, "process": 0, "type": "ok", "f": "read", "value": 7}),
+        ];
+        let text = events.map(|event| event.to_string()).join("\n");
+        fs::write(bench.path().join("h.jsonl"), text).unwrap();
+        let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+        assert_eq!(text.contains("is undecided"), is_excerpt, "{text}");
+    }
+}
+
+#[test]
+fn the_gaps_of_a_run_may_contain_its_last_reads() {
+    let bench = tempfile::tempdir().unwrap();
+    for (last, code) in [(5, 1), (40, 2)] {
+        let events = [
+            json!({"index": 0, "process": 0, "type": "invoke", "f": "add", "value": 1}),
+            json!({"index": 1, "process": 0, "type": "ok", "f": "add", "value": 1}),
+            json!({"index": 2, "process": "nemesis", "type": "info", "f": "final-phase"}),
+            json!({"index": 3, "process": 0, "type": "invoke", "f": "read"}),
+            json!({"index": 4, "process": 0, "type": "ok", "f": "read", "value": []}),
+            json!({"index": last, "process": "nemesis", "type": "info", "f": "run-ended"}),
+        ];
+        let text = events.map(|event| event.to_string()).join("\n");
+        fs::write(bench.path().join("h.jsonl"), text).unwrap();
+        expect(&quorate(bench.path(), &["check", "h.jsonl", "-w", "g-set"]), code);
+    }
+}

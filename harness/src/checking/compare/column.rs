@@ -170,7 +170,7 @@ fn add_doubts(
         undecide(cells, models(cells, Valid::True), why);
     }
     let is_run = history.nemesis().any(|event| event.f().as_str() == final_phase::MAIN_PHASE);
-    if is_run || models(cells, Valid::False).is_empty() {
+    if models(cells, Valid::False).is_empty() || is_run && !history.has_gaps() {
         return Ok(());
     }
     let mut remaining = anomalies.clone();
