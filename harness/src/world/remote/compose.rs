@@ -53,8 +53,10 @@ pub(super) fn open(file: &str, services: &[String]) -> Result<(Vec<Access>, AtEn
     };
     // A node may also be paused because an earlier run could not clean up.
     let resume = format!("for node in {all}; do {engine} unpause $node 2>&1 || true; done");
+    // The image is in use until the engine has removed the agents that ended by themselves.
     let at_end = AtEnd::new(&format!(
-        "{engine} rm --force $({engine} ps -a -q --filter label={image}); {engine} rmi {image}; \
+        "for _ in 1 2 3 4 5; do {engine} rm --force $({engine} ps -a -q --filter label={image}); \
+         {engine} rmi {image} || ! {engine} image inspect {image} && break; sleep 1; done; \
          {resume}; {restore}"
     ))?;
     let binary = quote(&agent_binary()?.to_string_lossy());
