@@ -83,7 +83,7 @@ pub fn main_begin(history: &History) -> Nanos {
 pub fn begin(history: &History) -> Option<EventView<'_>> {
     let mut marks = history.nemesis().filter(|event| event.f().as_str() == FINAL_PHASE);
     marks.next().or_else(|| {
-        let first = history.may_have_field("final?").then(|| history.ops().find(is_final))??;
+        let first = history.may_have_fields().then(|| history.ops().find(is_final))??;
         history.events().get((first.invoke.index.0 as usize).checked_sub(1)?)
     })
 }
@@ -91,7 +91,7 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
 /// Returns the first operation of a key with the field `final?`, unless an event begins the final
 /// phase for all keys at once.
 pub(crate) fn begin_of_key(group: &KeyGroup<'_>) -> Option<OpIndex> {
-    let first = group.history().may_have_field("final?").then(|| group.ops().find(is_final))??;
+    let first = group.history().may_have_fields().then(|| group.ops().find(is_final))??;
     let has_mark = group.history().nemesis().any(|event| event.f().as_str() == FINAL_PHASE);
     (!has_mark).then_some(first.invoke.index)
 }

@@ -315,9 +315,9 @@ impl History {
         })
     }
 
-    /// Returns whether any event may have this extra field, without a pass over the others.
-    pub(crate) fn may_have_field(&self, field: &str) -> bool {
-        self.tables.extras.iter().flatten().any(|(name, _)| name.as_str() == field)
+    /// Returns whether any event may have an extra field, in constant time.
+    pub(crate) fn may_have_fields(&self) -> bool {
+        !self.tables.extras.is_empty()
     }
 
     /// Groups the client operations by key, in O(n) time and with 4 bytes for each operation.
