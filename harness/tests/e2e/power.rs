@@ -21,16 +21,13 @@ fn as_each_user(bench: &Bench, run: &str, check: impl Fn(&Ran)) {
     bench.expect_served(true);
 }
 
-/// Redis syncs its log once per second, unless it is configured to sync before it answers.
+/// With `everysec`, the cut may come right after a sync, and the next write to a register hides
+/// a loss. So Redis never syncs here, and has lists, whose later reads all show the loss.
 #[test]
 fn a_power_cut_loses_writes_that_redis_has_not_synced() {
     let Some(bench) = bench_with(&["redis-server", "mkfs.ext4"]) else { return };
-    as_each_user(&bench, "redis --target-opt fsync=everysec", |lost| {
-        assert!(
-            lost.expect(1).stdout.contains("violated linearizability: stale reads"),
-            "{}",
-            lost.stdout
-        );
+    as_each_user(&bench, "redis --workload append --target-opt fsync=no", |lost| {
+        assert!(lost.expect(1).stdout.contains("incompatible-order"), "{}", lost.stdout);
     });
     as_each_user(&bench, "redis --target-opt fsync=always --keep-data", |kept| {
         kept.expect(0);
