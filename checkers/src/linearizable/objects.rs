@@ -155,7 +155,8 @@ fn has_codes(group: &KeyGroup<'_>) -> bool {
     let (mut numbers, mut granted, mut tried) = (Vec::new(), None::<i64>, None::<i64>);
     for op in group.ops() {
         if op.verb() == "release" && (op.output().is_none() || success(&op) == Some(false)) {
-            tried = tried.or(latest.get(&op.process()).copied());
+            let number = latest.get(&op.process()).copied();
+            tried = number.filter(|number| *number == 0).or(tried).or(number);
         } else if op.verb() == "release" {
             let number = latest.remove(&op.process());
             if number.is_some_and(|number| *granted.get_or_insert(number) != number) {

@@ -84,6 +84,9 @@ fn try_check(
     let mut report = check(&table, &options);
     if report.valid == Valid::False {
         expect_certain(&report, &table, workload, &options, &|table| check(table, &options))?;
+        if workload == Workload::ClosedPredicate {
+            expect_clean_reads(&report, &table, &options, stop)?;
+        }
     }
     // Lists show their order without a rule, so a rule is a further claim. Linearizability is
     // local: it holds for all keys if the single micro-operations are strictly serializable.
@@ -134,6 +137,30 @@ fn expect_certain(
         let why = "There is a violation if every delete wrote its row, but some may have found no \
                    row and written nothing. Record such a delete as a read that returned null, \
                    and read the row before each other delete.";
+        return Err(why.into());
+    }
+    Ok(())
+}
+
+/// Fails if each violation in rows may be due to a dirty read that the options allow.
+fn expect_clean_reads(
+    report: &CheckerReport,
+    table: &Table,
+    options: &Options,
+    stop: &Stop<'_>,
+) -> Result<(), String> {
+    let forbidden = options.forbidden();
+    // The inference of G0 allows for dirty reads, and a single transaction has no dependencies.
+    let is_certain = |anomaly: &Anomaly| anomaly.kind.starts_with("G0") || anomaly.ops.len() < 2;
+    if forbidden.contains(AnomalyKind::G1a) && forbidden.contains(AnomalyKind::G1b)
+        || report.anomalies.iter().any(is_certain)
+    {
+        return Ok(());
+    }
+    let rows = closed_predicate::infer(table, options, stop);
+    if report.anomalies.iter().all(|anomaly| rows.may_have_read_dirty(table, anomaly, forbidden)) {
+        let why = "The history shows this anomaly, unless it has dirty reads. To rule out both, \
+                   add --anomaly G1a --anomaly G1b.";
         return Err(why.into());
     }
     Ok(())

@@ -405,6 +405,7 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 lock null 0; 1 lock null 16; 1 unlock null false; 0 unlock null true
     - null Unknown 0 lock null 0; 1 lock null 16; 1 unlock null ?; 0 unlock null true
     - null Unknown 0 lock null 0; 0 unlock null false; 1 lock null 16
+    - null Unknown 0 lock null 0; 1 lock null 16; 1 unlock null false; 0 unlock null false
     - null Unknown 0 lock null 200; 1 lock null 409; 2 lock null 409; 0 unlock null 200
     - null Unknown 0 add 1 1; 0 remove null 1; 0 contains 1 false
     - null Unknown 0 lock null 200; 1 lock null 409; 0 unlock null 200; 1 lock null 200

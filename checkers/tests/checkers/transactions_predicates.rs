@@ -5,7 +5,7 @@ use crate::transactions_support::shown;
 use quorate_checkers::format::{Format, Options as Reading, read};
 use quorate_checkers::history::History;
 use quorate_checkers::models::Family;
-use quorate_checkers::transactions::{KeyRules, Options, Workload, check};
+use quorate_checkers::transactions::{AnomalyKind, KeyRules, Options, Workload, check};
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -187,6 +187,36 @@ fn a_missing_row_may_have_been_a_dirty_read() {
         assert_eq!(valid(dirty, "read-committed"), Valid::False);
     }
     assert_eq!(valid(r#"fail ["w","x",5]"#, "read-uncommitted"), Valid::False);
+}
+
+#[test]
+fn a_cycle_that_a_dirty_read_explains_is_certain_only_if_both_are_forbidden() {
+    let valid = |first: &str, names: &[&str]| {
+        let text = format!(
+            r#"0 init {{"x":0}}
+            0 {first}
+            1 ok ["r","x",null],["w","x",1]
+            2 ok ["r","x",1],["delete","x"]"#
+        );
+        let anomalies = names.iter().map(|name| AnomalyKind::from_name(name).unwrap()).collect();
+        let options = Options { anomalies, deletes_always_write: true, ..Options::default() };
+        check(&history(&text), &options).valid
+    };
+    assert_eq!(valid(r#"fail ["delete","x"]"#, &["G1c"]), Valid::Unknown);
+    assert_eq!(valid(r#"fail ["delete","x"]"#, &["G1c", "G1a"]), Valid::False);
+    assert_eq!(valid(r#"fail ["w","x",5]"#, &["G1c"]), Valid::False);
+}
+
+#[test]
+fn an_insertion_of_unknown_outcome_needs_an_absent_row_once_it_is_read() {
+    for (read, expected) in [(0, Valid::True), (1, Valid::Unknown)] {
+        let text = format!(
+            r#"0 init {{"x":0}}
+            1 info ["insert","x",1]
+            2 ok ["r","x",{read}]"#
+        );
+        assert_eq!(checked(&history(&text), "serializable", false).valid, expected);
+    }
 }
 
 #[test]

@@ -1,9 +1,13 @@
 //! Derives dependencies from reads that can have seen only one version.
 
-use super::{Universe, is_visible};
+use super::observations::Observation;
+use super::{RowWrite, Universe, is_visible};
+use crate::history::OpIndex;
 use crate::transactions::graph::{DependencyKind, RangeTree};
-use crate::transactions::table::{KeyId, Table, ValueId};
+use crate::transactions::kind::{AnomalyKind, KindSet};
+use crate::transactions::table::{KeyId, Outcome, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
+use crate::verdict::Anomaly;
 use std::collections::BTreeMap;
 
 impl Universe {
@@ -43,6 +47,32 @@ impl Universe {
             txns.retain(|txn| dirty.clone().all(|other| other.txn == *txn));
         }
         self.updates = updates;
+    }
+
+    /// Returns whether an anomaly rests on a read that an aborted or intermediate write explains,
+    /// too, and reading that write is not `forbidden`.
+    pub(in crate::transactions) fn may_have_read_dirty(
+        &self,
+        table: &Table,
+        anomaly: &Anomaly,
+        forbidden: KindSet,
+    ) -> bool {
+        let is_allowed = |other: &RowWrite| match table.txn(TxnId(other.txn)).outcome {
+            Outcome::Fail => !forbidden.contains(AnomalyKind::G1a),
+            _ => !other.last && !forbidden.contains(AnomalyKind::G1b),
+        };
+        let steps = anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps);
+        let keys: Vec<_> = steps.flat_map(|step| &step.key).chain(&anomaly.evidence.key).collect();
+        let is_dirty = |txn: u32, read: &Observation| {
+            let mut others = self.row(read.key).written.iter().filter(|other| other.txn != txn);
+            read.kind != ObservationKind::Insert
+                && keys.contains(&&table.key_json(read.key))
+                && others.any(|it| is_allowed(it) && self.fits(table, read.expected, it.state))
+        };
+        let is_named =
+            |txn: &u32| table.event(*txn).is_some_and(|it| anomaly.ops.contains(&OpIndex(it)));
+        let mut txns = (0..table.len() as u32).filter(is_named);
+        txns.any(|txn| self.observations(table, txn).iter().any(|read| is_dirty(txn, read)))
     }
 
     /// Adds the dependency edges.
