@@ -65,7 +65,8 @@ pub fn check(history: &History) -> CheckerReport {
             findings.undecided(|| undecided(group.key, why));
         } else if !reads.is_empty() {
             keys += 1;
-            match ending(&group, &reads) {
+            let (from, last) = (final_phase::begin_of_key(&group), reads.last().map(|it| it.op));
+            match ending(&group, &reads, from) {
                 Ending::Agreed(agreed) => {
                     let since = over.map_or(0, |over| history.event(over).time().0);
                     let since = begin.map_or(since, |event| event.time().0);
@@ -73,6 +74,9 @@ pub fn check(history: &History) -> CheckerReport {
                 }
                 Ending::Late(change) => {
                     findings.undecided(|| final_phase::late_change(group.key, change));
+                }
+                Ending::Diverged(..) if final_phase::is_left_out(begin, from, last) => {
+                    findings.undecided(|| undecided(group.key, final_phase::LEFT_OUT));
                 }
                 Ending::Diverged(one, other) => {
                     diverged += 1;
@@ -112,8 +116,11 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
 }
 
 /// Compares the last reads of all nodes.
-fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>]) -> Ending<'a, 'b> {
-    let from = final_phase::begin_of_key(group);
+fn ending<'a, 'b>(
+    group: &KeyGroup<'_>,
+    reads: &'a [Read<'b>],
+    from: Option<OpIndex>,
+) -> Ending<'a, 'b> {
     let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), from);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
     let chosen: Vec<&'a Read<'b>> = chosen.into_iter().map(|(_, read)| &reads[read]).collect();

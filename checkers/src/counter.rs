@@ -46,7 +46,7 @@ struct Possible {
 
 /// Checks every counter of a history.
 pub fn check(history: &History) -> CheckerReport {
-    let begin = final_phase::begin(history).map(|event| event.index);
+    let begin = final_phase::begin(history);
     let unfinished = final_phase::unfinished(history)
         .or_else(|| begin.is_none().then(|| "the history has no final phase".to_owned()));
     let (mut findings, mut totals) = (Findings::new("counter"), Totals::default());
@@ -69,17 +69,19 @@ pub fn check(history: &History) -> CheckerReport {
         let bounds =
             possible.sums.bounds().map(|sum| serde_json::Value::from(&Value::integer(sum)));
         totals.bounds.insert(name, bounds.to_vec().into());
-        let over = final_phase::last_change(group.ops()).max(begin);
+        let over = final_phase::last_change(group.ops()).max(begin.map(|event| event.index));
         let finals = reads.iter().map(|(op, _)| *op).enumerate();
         let finals = finals.filter(|(_, op)| Some(op.invoke.index) > over);
-        let last = final_phase::last_reads(finals, final_phase::begin_of_key(&group));
+        let from = final_phase::begin_of_key(&group);
+        let last = final_phase::last_reads(finals, from);
+        let is_left_out = final_phase::is_left_out(begin, from, reads.last().map(|(op, _)| *op));
         let fits = |read: usize| possible.sums.has(reads[read].1);
         let may_differ = last.values().all(|reads| reads.iter().copied().any(fits));
         for (node, read) in final_phase::final_reads(&last, |read| reads[read].1, fits) {
             totals.finals += 1;
             let (op, count) = &reads[read];
             let explain = || possible.explain(group.key, node, *count);
-            match &unfinished {
+            match unfinished.as_deref().or(is_left_out.then_some(final_phase::LEFT_OUT)) {
                 _ if fits(read) => {}
                 None if may_differ => findings.undecided(|| {
                     "the last reads overlap and agree only on a wrong sum, but each node also \

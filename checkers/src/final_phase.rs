@@ -96,6 +96,20 @@ pub(crate) fn begin_of_key(group: &KeyGroup<'_>) -> Option<OpIndex> {
     (!has_mark).then_some(first.invoke.index)
 }
 
+/// The reason why nothing is final for a key that [`is_left_out`].
+pub(crate) const LEFT_OUT: &str = "only other keys had their final reads";
+
+/// Returns whether the `last` answered read of a key is final only because the field `final?` of
+/// another key began the final phase. `from` is the result of [`begin_of_key`].
+pub(crate) fn is_left_out(
+    begin: Option<EventView<'_>>,
+    from: Option<OpIndex>,
+    last: Option<OpView<'_>>,
+) -> bool {
+    begin.is_some_and(|event| event.f().as_str() != FINAL_PHASE)
+        && last.is_some_and(|read| from.is_none_or(|from| read.invoke.index < from))
+}
+
 /// Like [`begin`], but only if the final phase has waited for everything that may lag.
 pub(crate) fn complete(history: &History) -> Option<EventView<'_>> {
     begin(history).filter(|_| unfinished(history).is_none())

@@ -182,7 +182,9 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         }
         // Jepsen records each action twice, and it is done at the second event.
         let is_repeated = just_ended.take() == Some(f) && outcome.is_none();
-        let faults: BTreeSet<_> = nodes(*event).into_iter().map(|node| (kind, node)).collect();
+        let action = events[..at].last().filter(|before| is_result_of(*event, **before));
+        let targets = nodes(*action.unwrap_or(event));
+        let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
             named.extend(faults.iter().filter(|(_, node)| node.is_some()).cloned());
             active.extend(faults);
@@ -211,6 +213,14 @@ fn nodes(event: EventView<'_>) -> Vec<Option<String>> {
     let names = names.map(final_phase::key_text).chain(event.node().map(str::to_owned));
     let nodes: Vec<Option<String>> = names.map(Some).collect();
     if nodes.is_empty() { vec![None] } else { nodes }
+}
+
+/// Checks whether an event repeats an action with a result for each of its nodes, as in Jepsen.
+fn is_result_of(event: EventView<'_>, action: EventView<'_>) -> bool {
+    let results = event.value().as_map().unwrap_or_default();
+    let named: BTreeSet<_> = results.iter().map(|it| Some(final_phase::key_text(&it.0))).collect();
+    let targets: BTreeSet<_> = nodes(action).into_iter().collect();
+    event.f() == action.f() && named == targets
 }
 
 /// Checks whether an action of the nemesis may not have taken effect.

@@ -122,13 +122,16 @@ struct Tally {
 
 /// Checks every set of a history.
 pub fn check(history: &History) -> CheckerReport {
-    let begin = final_phase::begin(history).map(|event| event.index);
+    let begin = final_phase::begin(history);
     let unfinished = final_phase::unfinished(history);
     let mut findings = Findings::new("set").only(history, &["add", "broadcast", "remove", "read"]);
     findings.need_real_time(history);
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
-        let mut set = Set::new(history, &group, begin, &mut findings);
+        let mut set = Set::new(history, &group, begin.map(|event| event.index), &mut findings);
+        if final_phase::is_left_out(begin, set.from, set.reads.last().map(|read| read.op)) {
+            (set.finality, set.doubt) = (Finality::None, final_phase::LEFT_OUT);
+        }
         if let Some(why) = &unfinished {
             (set.finality, set.doubt) = (Finality::None, why);
         }

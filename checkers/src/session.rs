@@ -11,7 +11,7 @@
 //! * *Monotonic writes*: once a session has read a write, it reads nothing older than the earlier
 //!   writes of that write's session, on any key.
 //! * *Writes follow reads*: a write is newer than everything that its session had read of the
-//!   key. And once another session has read the write, it reads nothing older than what the
+//!   key. And once a session has read the write, it reads nothing older than what the
 //!   write's session had read before it, on any key.
 //!
 //! This is the part of the definitions that clients can observe; the definitions themselves refer

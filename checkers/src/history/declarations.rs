@@ -1,8 +1,9 @@
 //! Fields of the first event that concern the whole history, and that its parts inherit.
 
 use super::{Event, EventType, EventView, History, Nanos, OpIndex, OpView, Process};
+use crate::linearizable::success;
 use crate::value::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The field that shows whether the order of events is that of real time.
 pub(crate) const REAL_TIME: &str = "real-time";
@@ -125,14 +126,35 @@ impl History {
     /// or `None` unless some events with equal times are in an arbitrary order.
     pub fn with_ties_overlapping(&self) -> Option<History> {
         self.declared(TIES)?;
-        let mut events = self.events().to_vec();
+        let (mut events, has_holders) = (self.events().to_vec(), self.has_holders());
         for event in &mut events {
             if let Some(op) = self.op_at(event.index) {
+                // The value names the holder of a lock in place of the process.
+                if let (Process::Client(holder), "acquire" | "release") = (op.process(), op.verb())
+                    && has_holders
+                    && event.kind == EventType::Invoke
+                    && event.value.is_null()
+                {
+                    event.value = holder.into();
+                }
                 event.process = Process::Client(op.position as u64);
             }
         }
         events.sort_by_key(|event| (event.time, event.kind != EventType::Invoke));
         Some(self.with_events(events.into_iter()))
+    }
+
+    /// Returns whether clients release only after they have acquired, and nothing was there at
+    /// first. A semaphore would then have no permits, so the objects are locks.
+    fn has_holders(&self) -> bool {
+        let mut done =
+            self.ops().filter(|op| op.outcome != EventType::Fail && success(op) != Some(false));
+        let mut holders: BTreeSet<Process> = BTreeSet::new();
+        let is_own = |op: OpView<'_>| {
+            holders.extend((op.verb() == "acquire").then_some(op.process()));
+            op.verb() != "release" || holders.contains(&op.process())
+        };
+        self.initial().is_null() && done.all(is_own)
     }
 
     /// Returns a history in which a failure without a reason shows nothing, or `None` unless the
@@ -187,5 +209,25 @@ impl History {
     pub fn set_initial(&mut self, value: Value) {
         self.declare(INITIAL, Some(value));
         self.set_from_start();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::format::{Format, Options, read};
+
+    #[test]
+    fn overlapping_operations_keep_the_holder_of_a_lock() {
+        for (releaser, expected) in [(7, "7 7"), (8, "null null")] {
+            let op = |(process, f): (u32, &str)| {
+                let rest = format!(":process {process} :f :{f} :arbitrary-ties true");
+                format!("{{:type :invoke {rest}}} {{:type :ok {rest}}}\n")
+            };
+            let text = [(7, "acquire"), (releaser, "release")].map(op).concat();
+            let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap();
+            let reading = loaded.history.with_ties_overlapping().unwrap();
+            let inputs: Vec<_> = reading.ops().map(|op| op.input().to_string()).collect();
+            assert_eq!(inputs.join(" "), expected);
+        }
     }
 }

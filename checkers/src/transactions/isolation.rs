@@ -103,6 +103,14 @@ fn despite_omissions(history: &History, options: &serial::Options<'_>) -> Conclu
     }
 }
 
+/// Returns why a violation is uncertain, if a read may have seen a write that the table omits. Only
+/// the levels that allow lost updates can put another write between a `cas` and the one it found.
+fn doubt(history: &History, model: Model, findings: &Conclusion) -> Option<String> {
+    let level = Level::ALL.into_iter().find(|level| level.model() == model)?;
+    let anomaly = findings.anomalies.first().filter(|anomaly| anomaly.kind == level.anomaly())?;
+    consistency::rewrite(history, &anomaly.ops)
+}
+
 /// Checks a history against some models. The weak levels and `causal` take the order of each
 /// session into account, as their definitions do. `serializable` and `snapshot-isolation` do not,
 /// but their `strong-session` variants do.
@@ -131,6 +139,9 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         };
         if has_omissions && findings.valid() == Valid::True {
             findings.clone_from(&whole);
+        }
+        if let Some(why) = doubt(history, *model, &findings) {
+            findings = Conclusion { anomalies: Vec::new(), undecided: Some(why) };
         }
         add(&mut report, *model, findings, effort);
     }

@@ -56,7 +56,7 @@ impl Level {
     }
 
     /// Returns the kind of anomaly for cycles that this level forbids and weaker ones allow.
-    fn anomaly(self) -> &'static str {
+    pub(super) fn anomaly(self) -> &'static str {
         match self {
             Level::ReadCommitted => "non-monotonic-read",
             Level::ReadAtomic => "fractured-read",

@@ -12,7 +12,8 @@ const SECOND: u64 = 1_000_000_000;
 
 /// Returns a history with these numbers of invocations and answers in each second, and one last
 /// invocation at its end. The other operations time out. Nemesis events are `SECOND:F`,
-/// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!` have an error.
+/// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!` have an error. With
+/// `==`, the nodes are the keys of a map.
 fn history(seconds: &[(u64, u64)], nemesis: &str) -> History {
     history_with_error(seconds, nemesis, Some("timeout"))
 }
@@ -26,7 +27,10 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
     for word in nemesis.split_whitespace() {
         let error = word.ends_with('!').then(|| "crashed".into());
         let (word, nodes) = word.split_once('=').unwrap_or((word.trim_end_matches('!'), ""));
-        let value = Value::List(nodes.split_terminator(',').map(Value::str).collect());
+        let value = match nodes.strip_prefix('=') {
+            Some(keys) => Value::object(keys.split(',').map(|node| (node, "done"))),
+            None => Value::List(nodes.split_terminator(',').map(Value::str).collect()),
+        };
         let parts: Vec<&str> = word.split(':').collect();
         let time = parts[0].parse::<u64>().unwrap() * SECOND;
         let extra = parts.get(2).map(|outcome| [("outcome".into(), (*outcome).into())].into());
@@ -85,6 +89,9 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=n1 4:kill=n2 5:start=n2 5:start=n1", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=all", "fell"),
         ("4:kill=n1,n2 5:start=n1 5:start=n1", "\"kill\" never ended"),
+        ("4:kill=n1,n2 4:kill==n1,n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
+        ("4:kill=n1 4:kill==n1 5:start=n1 5:start==n1", "fell"),
+        ("4:kill=all 4:kill==n1,n2 5:start=all 5:start==n1,n2", "fell"),
         ("4:start 4:start 5:stop 5:stop!", "\"start\" never ended"),
         ("4:start 4:start 5:stop 6:stop", "not 14.0 s"),
         ("4:kill 5:start 8:pause 9:resume", "not 11.0 s"),

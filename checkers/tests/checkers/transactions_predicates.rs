@@ -208,14 +208,17 @@ fn a_cycle_that_a_dirty_read_explains_is_certain_only_if_both_are_forbidden() {
 }
 
 #[test]
-fn an_insertion_of_unknown_outcome_needs_an_absent_row_once_it_is_read() {
-    for (read, expected) in [(0, Valid::True), (1, Valid::Unknown)] {
+fn read_skew_that_the_search_finds_may_be_a_dirty_read_too() {
+    for (aborted, expected) in [("x", Valid::Unknown), ("z", Valid::False)] {
         let text = format!(
-            r#"0 init {{"x":0}}
-            1 info ["insert","x",1]
-            2 ok ["r","x",{read}]"#
+            r#"0 init {{"x":0,"y":0}}
+            1 fail ["w","{aborted}",1]
+            2 ok ["rp",["=",0],{{"y":0}}]
+            3 ok ["w","x",3],["w","y",1]"#
         );
-        assert_eq!(checked(&history(&text), "serializable", false).valid, expected);
+        let anomalies = [AnomalyKind::GSingle].into_iter().collect();
+        let options = Options { anomalies, ..Options::default() };
+        assert_eq!(check(&history(&text), &options).valid, expected);
     }
 }
 

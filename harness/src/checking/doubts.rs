@@ -128,14 +128,14 @@ pub(super) fn of_excerpt(
     // Such an effect may also come between the last reads of two replicas.
     let may_follow = |kind: &String| is_uncaused(kind) || kind == "diverged";
     let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(may_follow);
-    // The events in a gap may have taken the items that seem to be lost.
-    let lacks_takes = history.has_gaps() && has_takes(history);
-    (lacks_causes || lacks_takes || may_repeat_earlier_writes(history)).then(|| {
-        "The history is an excerpt, and may show effects of operations that it does not \
+    (lacks_causes || may_lack_takes(history, objects) || may_repeat_earlier_writes(history)).then(
+        || {
+            "The history is an excerpt, and may show effects of operations that it does not \
          contain. Check the whole history, or say with --initial what the database held (`null` \
          for nothing)"
-            .to_owned()
-    })
+                .to_owned()
+        },
+    )
 }
 
 /// Checks whether an excerpt writes a value that it has written or read before, or has a list with
@@ -243,6 +243,23 @@ fn initial_item(history: &History, objects: &[ModelKind]) -> Option<(History, St
 /// Checks whether an operation takes items out of an object.
 fn has_takes(history: &History) -> bool {
     history.ops().any(|op| TAKES.contains(&op.verb()))
+}
+
+/// Checks whether an operation that an excerpt lacks may have taken an item, a lock, a row or the
+/// value of a register. No later read names such an operation, as it would name a write.
+fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
+    use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Stack, UnorderedQueue};
+    // These takes name no item, so even one from before the excerpt may get any.
+    let is_container =
+        objects.iter().any(|it| matches!(it, PriorityQueue | Queue | Stack | UnorderedQueue))
+            || history.ops().any(|op| op.verb() == "dequeue");
+    let may_remove = || {
+        objects.iter().any(|kind| matches!(kind, Mutex | OwnedLock))
+            || has_takes(history)
+            || history.ops().any(|op| op.verb() == "write" && op.input().is_null())
+            || Workload::guess(history) == Ok(Workload::ClosedPredicate)
+    };
+    is_container || history.has_gaps() && may_remove()
 }
 
 /// Checks whether an operation or a step of a transaction appends.

@@ -688,7 +688,7 @@ fn an_excerpt_may_begin_with_locks_held_and_items_present() {
         ("semaphore", 0, 2, "acquire nil true"),
         ("counter", 0, 2, "add 5 5; add -1 -1; read nil 5"),
         ("queue", 1, 2, "enqueue 1 1; dequeue nil nil"),
-        ("queue", 0, 1, "enqueue 1 1; dequeue nil nil"),
+        ("queue", 0, 2, "enqueue 1 1; dequeue nil nil"),
     ] {
         let numbered =
             |(event, index): (String, u32)| event.replace('}', &format!(" :index {index}}}"));
@@ -859,4 +859,25 @@ fn the_replicas_of_a_counter_may_differ_by_an_add_from_before_an_excerpt() {
     fs::write(&path, text).unwrap();
     expect(&path, &["-w", "pn-counter"], 2, "excerpt");
     expect(&path, &["-w", "pn-counter", "--initial", "0"], 1, "diverged");
+}
+
+#[test]
+fn a_gap_may_release_a_lock_or_remove_a_value() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    for ops in [
+        "acquire nil nil; acquire nil nil",
+        "acquire nil nil; release nil nil; release nil nil",
+        "enqueue 1 1; enqueue 2 2; peek nil 2",
+        "write 1 1; delete nil nil; write 2 2; read nil nil",
+        "txn [[:insert,1,7]] [[:insert,1,7]]; txn [[:rp,true,nil]] [[:rp,true,{}]]",
+    ] {
+        for (step, code, said) in [(1, 1, "INVALID"), (3, 2, "excerpt")] {
+            let numbered =
+                |(event, index): (String, u32)| format!("{{:index {index} {}", &event[1..]);
+            let lines = ops.split("; ").flat_map(events).zip((0..).step_by(step)).map(numbered);
+            fs::write(&path, lines.collect::<String>()).unwrap();
+            expect(&path, &[], code, said);
+        }
+    }
 }

@@ -25,12 +25,14 @@ pub(super) fn complete(drafts: Vec<Draft>, notes: &mut Notes) -> Vec<Draft> {
     for draft in drafts.iter().filter(|draft| draft.kind == EventType::Invoke) {
         *has_argument.entry(draft.f.as_str()).or_default() |= !draft.value.is_null();
     }
+    let has_statuses = has_statuses(&drafts);
     for (position, draft) in drafts.iter().enumerate() {
         let Some(process @ Process::Client(_)) = draft.process else { continue };
         let (earliest, busy) = processes.entry(process).or_insert((0, false));
         if draft.kind != EventType::Invoke && !*busy {
             notes.count("had no invocation and got one, marked `synthetic`");
-            let value = invocation_value(draft, has_argument.get(draft.f.as_str()).copied());
+            let has_argument = has_argument.get(draft.f.as_str()).copied();
+            let value = invocation_value(draft, has_argument, has_statuses);
             missing.push((*earliest, invocation(draft, value)));
         }
         (*earliest, *busy) = (position + 1, draft.kind == EventType::Invoke);
@@ -47,6 +49,22 @@ pub(super) fn complete(drafts: Vec<Draft>, notes: &mut Notes) -> Vec<Draft> {
     all
 }
 
+/// Returns whether a change of a set returned a status in place of its element.
+fn has_statuses(drafts: &[Draft]) -> bool {
+    let is_change = |f: &str| matches!(f, "add" | "insert" | "remove" | "delete");
+    let mut inputs: BTreeMap<Option<Process>, &Value> = BTreeMap::new();
+    for Draft { process, kind, value, .. } in drafts.iter().filter(|draft| is_change(&draft.f)) {
+        if *kind == EventType::Invoke {
+            inputs.insert(*process, value);
+        } else if inputs.remove(process).is_some_and(|input| input != value)
+            && !matches!(value, Value::Null | Value::List(_))
+        {
+            return true;
+        }
+    }
+    false
+}
+
 /// Derives the invocation that `completion` belongs to.
 fn invocation(completion: &Draft, value: Value) -> Draft {
     Draft {
@@ -61,8 +79,8 @@ fn invocation(completion: &Draft, value: Value) -> Draft {
 }
 
 /// Removes everything from the value of a completion that its invocation cannot contain. Other
-/// invocations may show whether the operation `has_argument`.
-fn invocation_value(completion: &Draft, has_argument: Option<bool>) -> Value {
+/// invocations may show whether the operation `has_argument`, and whether a set `has_statuses`.
+fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses: bool) -> Value {
     let (f, value) = (completion.f.as_str(), &completion.value);
     let steps = value.as_list().unwrap_or_default();
     let is_of_log = |step: &Value| {
@@ -76,7 +94,12 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>) -> Value {
             Value::Null
         }
         _ if has_argument == Some(false) && ANSWERED.contains(&f) => Value::Null,
-        ("add" | "remove" | "contains", [item, Value::Bool(_)]) => item.clone(),
+        ("add" | "insert" | "remove" | "delete" | "contains", [item, Value::Bool(_)]) => {
+            item.clone()
+        }
+        // A status does not show which element was removed. That matters unless none was.
+        ("remove" | "delete", _) if *value == Value::Bool(true) => Value::Null,
+        ("remove" | "delete", _) if has_statuses && *value != Value::Bool(false) => Value::Null,
         _ => value.clone(),
     }
 }
@@ -129,6 +152,21 @@ mod tests {
         assert!(loaded.notes.iter().any(|note| note == expected), "{:?}", loaded.notes);
         let strict = read(text.as_bytes(), "test", Format::ElleJson, Options::default());
         assert_eq!(strict.unwrap_err().line, 2);
+    }
+
+    #[test]
+    fn a_status_is_not_taken_for_the_removed_element() {
+        for (added, cut, expected) in [
+            ("7", ":remove 7", "7"),
+            ("7", ":remove true", "null"),
+            ("1", ":remove 1", "null"),
+            ("[7 true]", ":delete [7 true]", "7"),
+        ] {
+            let text = format!("0 :invoke :add 7\n0 :ok :add {added}\n0 :ok {cut}\n");
+            let options = Options { synthesise: true, ..Options::default() };
+            let loaded = read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
+            assert_eq!(loaded.history.op(1).input().to_string(), expected, "{text}");
+        }
     }
 
     #[test]

@@ -10,12 +10,15 @@ use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
 
 /// The number of empty polls in a row after which a log counts as read to its end.
 const EMPTY_POLLS: u32 = 3;
 /// The entry in [`Readings::of_step`] for a step that belongs to no reading.
 pub(super) const NO_READING: u32 = u32::MAX;
+/// The start of a process that was assigned a special offset.
+const ANYWHERE: i64 = i64::MAX;
 
 /// The anomaly types for two successive polls, and within one operation.
 const BETWEEN: [&str; 2] = ["nonmonotonic-poll", "poll-skip"];
@@ -73,9 +76,9 @@ struct Position {
 struct Client {
     /// Whether the database decides which keys the process polls.
     subscribed: bool,
+    /// The position in the history of its last `assign`.
+    assigned: Option<u32>,
     positions: ByKey<Position>,
-    /// The logs that it was assigned at a special offset, so that it may have begun anywhere.
-    unplaced: BTreeSet<u32>,
     /// The current reading of each log that the process reads from its beginning.
     readings: ByKey<u32>,
     /// The number of polls in a row that returned nothing, and the event that began the last.
@@ -88,10 +91,14 @@ struct Consumers<'s, 'a> {
     steps: &'s Steps<'a>,
     offsets: &'s Offsets,
     readings: Readings,
-    /// The lowest offset at which any client had to begin, for each log.
-    lowest: ByKey<i64>,
+    /// The highest offset at which any client had to begin, for each log. A process without a
+    /// position may continue where that client was.
+    highest: ByKey<i64>,
     /// Whether some clients are members of a group. Then others may continue where the group was.
     groups: bool,
+    /// Whether the history lacks its beginning, where clients may have subscribed. Finding out
+    /// takes a pass, so it waits for the first anomaly.
+    is_excerpt: OnceCell<bool>,
 }
 
 /// Follows every process through the history.
@@ -99,8 +106,8 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     let of_step = vec![NO_READING; steps.polled.len()];
     let readings = Readings { all: Vec::new(), of_step, reached: BTreeMap::new() };
     let groups = steps.history.names().contains("subscribe");
-    let lowest = ByKey::default();
-    let mut consumers = Consumers { steps, offsets, readings, lowest, groups };
+    let (highest, is_excerpt) = (ByKey::default(), OnceCell::new());
+    let mut consumers = Consumers { steps, offsets, readings, highest, groups, is_excerpt };
     let mut clients: HashMap<Process, Client, FxBuildHasher> = HashMap::default();
     let mut txn = 0;
     for op in steps.history.ops() {
@@ -145,9 +152,9 @@ impl<'a> Consumers<'_, 'a> {
 
     fn assign(&mut self, client: &mut Client, op: &OpView<'a>) {
         self.end_readings(client);
-        client.subscribed = false;
         let to_beginning = has_flag(op.invoke, "seek-to-beginning?");
         let by = op.position as u32;
+        (client.subscribed, client.assigned) = (false, Some(by));
         let before = std::mem::take(&mut client.positions);
         let mut keep = |key: &Value, from: Option<i64>| {
             let Some(key) = self.steps.known_key(key) else { return };
@@ -156,8 +163,11 @@ impl<'a> Consumers<'_, 'a> {
                 client.positions.extend(before.map(|position| (key, *position)));
                 return;
             };
-            let lowest = self.lowest.entry(key).or_insert(from);
-            *lowest = from.min(*lowest);
+            let highest = self.highest.entry(key).or_insert(from);
+            *highest = from.max(*highest);
+            if from == ANYWHERE {
+                return;
+            }
             client.positions.insert(key, Position { offset: from.saturating_sub(1), from, by });
             if self.offsets.between(key, i64::MIN, from).is_none() {
                 client.readings.insert(key, self.readings.all.len() as u32);
@@ -173,7 +183,7 @@ impl<'a> Consumers<'_, 'a> {
         for (key, from) in keys.as_map().unwrap_or_default() {
             match from {
                 Value::Null | Value::Int(0..) => keep(key, from.as_int()),
-                _ => client.unplaced.extend(self.steps.known_key(key)),
+                _ => keep(key, Some(ANYWHERE)),
             }
         }
     }
@@ -201,8 +211,7 @@ impl<'a> Consumers<'_, 'a> {
                 (Some(last).filter(|_| !is_next && !self.is_moved(op, key)), last.from, WITHIN)
             } else {
                 let last = client.positions.get(&key).copied();
-                let lowest = || self.lowest.get(&key).copied().unwrap_or(i64::MIN);
-                let start = || if client.unplaced.contains(&key) { offset } else { lowest() };
+                let start = || self.highest.get(&key).map_or(i64::MIN, |from| offset.min(*from));
                 let from = last.map_or_else(start, |last| last.from);
                 within.push((key, Position { offset, from, by }));
                 (last, from, BETWEEN)
@@ -215,7 +224,7 @@ impl<'a> Consumers<'_, 'a> {
                 *reached = (*reached).max((offset, by));
             }
             if let Some(last) = last {
-                self.compare_position(last, (step.message, offset), op, kinds, findings);
+                self.compare_position(client, last, (step.message, offset), op, kinds, findings);
             }
         }
         if op.outcome == EventType::Ok {
@@ -245,6 +254,7 @@ impl<'a> Consumers<'_, 'a> {
     /// Compares a polled message with the previous position of the process.
     fn compare_position(
         &self,
+        client: &Client,
         last: Position,
         (message, offset): (u32, i64),
         op: &OpView<'a>,
@@ -253,7 +263,26 @@ impl<'a> Consumers<'_, 'a> {
     ) {
         let ops = || [self.steps.history.op(last.by as usize), *op];
         let process = op.process();
-        if offset <= last.offset {
+        let key = self.steps.messages[message as usize].key;
+        let missed = self.offsets.between(key, last.offset, offset);
+        if offset > last.offset && missed.is_none() {
+            return;
+        }
+        let is_certain = last.by == op.position as u32
+            || client.assigned.is_some_and(|assigned| assigned <= last.by);
+        if !is_certain && *self.is_excerpt.get_or_init(|| self.steps.history.lacks_beginning()) {
+            findings.undecided(|| {
+                format!(
+                    "client {process} skipped messages or polled them again, but it may have \
+                     been in a group of subscribers before this excerpt began"
+                )
+            });
+        } else if let Some(missed) = missed {
+            findings.add(skip, ops(), || {
+                let message = describe(self.steps, message);
+                format!("Client {process} polled {message}, but skipped offset {missed}.")
+            });
+        } else {
             findings.add(back, ops(), || {
                 let message = describe(self.steps, message);
                 format!(
@@ -261,14 +290,6 @@ impl<'a> Consumers<'_, 'a> {
                      {}.",
                     last.offset
                 )
-            });
-            return;
-        }
-        let key = self.steps.messages[message as usize].key;
-        if let Some(missed) = self.offsets.between(key, last.offset, offset) {
-            findings.add(skip, ops(), || {
-                let message = describe(self.steps, message);
-                format!("Client {process} polled {message}, but skipped offset {missed}.")
             });
         }
     }

@@ -50,7 +50,7 @@ impl Universe {
     }
 
     /// Returns whether an anomaly rests on a read that an aborted or intermediate write explains,
-    /// too, and reading that write is not `forbidden`.
+    /// too, and reading that write is not `forbidden`. If it names no keys, all reads count.
     pub(in crate::transactions) fn may_have_read_dirty(
         &self,
         table: &Table,
@@ -66,7 +66,7 @@ impl Universe {
         let is_dirty = |txn: u32, read: &Observation| {
             let mut others = self.row(read.key).written.iter().filter(|other| other.txn != txn);
             read.kind != ObservationKind::Insert
-                && keys.contains(&&table.key_json(read.key))
+                && (keys.is_empty() || keys.contains(&&table.key_json(read.key)))
                 && others.any(|it| is_allowed(it) && self.fits(table, read.expected, it.state))
         };
         let is_named =

@@ -89,16 +89,14 @@ impl Universe {
     }
 
     /// Records the observations of all committed transactions, and reports those that nothing
-    /// explains. Of a transaction of unknown outcome, only the insertions observe anything.
+    /// explains.
     pub(super) fn add_observations(&mut self, table: &Table, stop: &Stop<'_>) {
         // The possible versions of earlier observations. They are the same for every reader that
         // expects the same state of a row and did not write the row.
         let mut known = HashMap::<(KeyId, Expected), u32, FxBuildHasher>::default();
         let mut count = 0;
-        // Reads show which transactions of unknown outcome committed, so these come last.
-        let with = |outcome| table.ids().filter(move |id| table.txn(*id).outcome == outcome);
-        for TxnId(txn) in with(Outcome::Ok).chain(with(Outcome::Info)).filter(|_| !stop.now()) {
-            if !self.committed.contains(txn) {
+        for txn in (0..table.len() as u32).filter(|_| !stop.now()) {
+            if table.txn(TxnId(txn)).outcome != Outcome::Ok {
                 continue;
             }
             self.check_inside(table, txn);

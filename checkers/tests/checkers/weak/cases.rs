@@ -419,3 +419,16 @@ fn a_node_that_only_completions_name_may_lag() {
     let text = "0 invoke add s 1\n0 ok add s 1 @n1\n0 invoke read s null\n0 ok read s [] @n2";
     expect(replicated_set::check, Valid::Unknown, &[], text);
 }
+
+#[test]
+fn a_read_may_have_seen_a_cas_that_keeps_the_value() {
+    let stale = sessions(&[(0, "w x 1"), (0, "w x 2"), (0, "r x 1")]);
+    let kept = format!("{stale}\n1 invoke cas x [1,1]\n1 ok cas x [1,1]");
+    let verdict = |text: &str, model| {
+        isolation::check(&history(text), &[model], &serial::Options::default()).valid
+    };
+    for model in [Model::SessionReadAtomic, Model::SessionCausal] {
+        assert_eq!((verdict(&stale, model), verdict(&kept, model)), (Valid::False, Valid::Unknown));
+    }
+    assert_eq!(verdict(&kept, Model::StrongSessionSnapshotIsolation), Valid::False);
+}

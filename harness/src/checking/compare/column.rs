@@ -182,7 +182,8 @@ fn add_doubts(
         undecide(cells, violated, why);
     }
     // Each model has its own name for an effect without a cause, so none of the types is certain.
-    let found: Vec<String> = remaining.into_values().map(|anomaly| anomaly.kind).collect();
+    let found: Vec<_> =
+        remaining.values().chain(anomalies.values()).map(|it| it.kind.clone()).collect();
     let objects = linearizable::guess(history);
     let why = doubts::of_excerpt(history, &objects, &found, &[]);
     if let Some(why) = why.or_else(|| doubts::undeclared(history, &objects, options)) {
