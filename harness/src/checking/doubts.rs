@@ -38,8 +38,9 @@ const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check 
 const TAKES: [&str; 6] = ["delete", "dequeue", "drain", "poll", "pop", "remove"];
 
 /// The types of anomaly that mean an effect without a cause. The refusal of a `cas` is one, too: it
-/// found another value.
-const UNCAUSED: [&str; 15] = [
+/// found another value. So is the value of a failed write, which others may have written as well.
+const UNCAUSED: [&str; 16] = [
+    "aborted-read",
     "contradictory-cas",
     "counter-out-of-bounds",
     "counter-wrong",
@@ -138,8 +139,8 @@ pub(super) fn of_excerpt(
     )
 }
 
-/// Checks whether an excerpt writes a value that it has written or read before, or has a list with
-/// the same element twice. If values repeat, any read may have seen a write from before the
+/// Checks whether an excerpt tries to write a value that it has tried or read before, or has a list
+/// with the same element twice. If values repeat, any read may have seen a write from before the
 /// excerpt. That also holds if the indices have gaps: unless they are marked `from-start`, all
 /// operations of one key look the same as its last ones.
 fn may_repeat_earlier_writes(history: &History) -> bool {
@@ -151,7 +152,6 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
         for (f, key, value) in accesses(&op, event.value()) {
             let one = std::slice::from_ref(value);
             let values = match (event.kind(), f) {
-                _ if op.outcome == EventType::Fail => continue,
                 (EventType::Invoke, "enqueue" | "push" | "insert") if !value.is_null() => one,
                 (EventType::Invoke, "add") if has_takes => one,
                 (EventType::Invoke, "append" | "send")
@@ -245,21 +245,20 @@ fn has_takes(history: &History) -> bool {
     history.ops().any(|op| TAKES.contains(&op.verb()))
 }
 
-/// Checks whether an operation that an excerpt lacks may have taken an item, a lock, a row or the
-/// value of a register. No later read names such an operation, as it would name a write.
+/// Checks whether an operation that an excerpt lacks may have taken something away. No later read
+/// names such an operation, as it would name a write.
 fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
-    use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Stack, UnorderedQueue};
-    // These takes name no item, so even one from before the excerpt may get any.
-    let is_container =
-        objects.iter().any(|it| matches!(it, PriorityQueue | Queue | Stack | UnorderedQueue))
-            || history.ops().any(|op| op.verb() == "dequeue");
-    let may_remove = || {
-        objects.iter().any(|kind| matches!(kind, Mutex | OwnedLock))
-            || has_takes(history)
-            || history.ops().any(|op| op.verb() == "write" && op.input().is_null())
-            || Workload::guess(history) == Ok(Workload::ClosedPredicate)
-    };
-    is_container || history.has_gaps() && may_remove()
+    use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Set, Stack, UnorderedQueue};
+    let is_any = |kinds: &[ModelKind]| objects.iter().any(|kind| kinds.contains(kind));
+    let clears = |op: OpView<'_>| op.verb() == "write" && op.input().is_null();
+    // These take whatever they find, so even one from before the excerpt may take what it added.
+    let takes_blindly = is_any(&[PriorityQueue, Queue, Stack, UnorderedQueue])
+        || history.ops().any(|op| op.verb() == "dequeue" || clears(op))
+        || Workload::guess(history) == Ok(Workload::ClosedPredicate);
+    let takes = is_any(&[Mutex, OwnedLock, Set])
+        || has_takes(history)
+        || history.ops().any(|op| op.verb() == "watch");
+    takes_blindly || takes && history.has_gaps()
 }
 
 /// Checks whether an operation or a step of a transaction appends.

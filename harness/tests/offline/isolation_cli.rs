@@ -582,6 +582,7 @@ fn an_excerpt_may_show_late_effects_of_earlier_operations() {
     for (first, code, said, ops) in [
         (0, 1, "INVALID", "write 1 1; read nil 7"),
         (40, 2, "--initial", "write 1 1; read nil 7"),
+        (40, 2, "--initial", "read nil 5; read nil 6"),
         (40, 1, "INVALID", "write 1 1; write 2 2; read nil 1"),
         (40, 2, "--initial", "write 1 1; read nil 2; write 2 2"),
         (0, 1, "INVALID", "write 1 1; write 2 2; write 2 2; read nil 1"),
@@ -650,6 +651,8 @@ fn an_excerpt_excuses_a_refused_cas_but_no_transaction_that_contradicts_itself()
     let refused = r#":fail :error ["precondition-failed"] :f :cas"#;
     for (code, ops) in [
         (2, "write 1 1; cas [1,2] [1,2]"),
+        (2, "write 1 1; cas [3,2] [3,2]; read nil 2"),
+        (2, "write 1 1; write 2 2; cas [3,1] [3,1]; read nil 1"),
         (1, "txn [[:w,1,1]] [[:w,1,1]]; txn [[:w,1,1],[:r,1,nil]] [[:w,1,1],[:r,1,nil]]"),
     ] {
         let text: String = ops.split("; ").flat_map(events).collect();
@@ -689,6 +692,7 @@ fn an_excerpt_may_begin_with_locks_held_and_items_present() {
         ("counter", 0, 2, "add 5 5; add -1 -1; read nil 5"),
         ("queue", 1, 2, "enqueue 1 1; dequeue nil nil"),
         ("queue", 0, 2, "enqueue 1 1; dequeue nil nil"),
+        ("register", 0, 2, "delete nil nil; write 1 1; read nil nil"),
     ] {
         let numbered =
             |(event, index): (String, u32)| event.replace('}', &format!(" :index {index}}}"));
@@ -869,6 +873,7 @@ fn a_gap_may_release_a_lock_or_remove_a_value() {
         "acquire nil nil; acquire nil nil",
         "acquire nil nil; release nil nil; release nil nil",
         "enqueue 1 1; enqueue 2 2; peek nil 2",
+        "add 1 true; contains 1 false",
         "write 1 1; delete nil nil; write 2 2; read nil nil",
         "txn [[:insert,1,7]] [[:insert,1,7]]; txn [[:rp,true,nil]] [[:rp,true,{}]]",
     ] {

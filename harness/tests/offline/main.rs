@@ -9,6 +9,7 @@ mod check_cases;
 mod clean;
 mod compare_cli;
 mod course;
+mod excerpts;
 mod files_cli;
 mod headlines;
 mod imports;

@@ -1,0 +1,78 @@
+//! Cuts correct runs as people do with `tail` and `grep`. No such excerpt may be invalid.
+
+use crate::binary::{expect, quorate};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+
+/// The number of excerpts of each run.
+const EXCERPTS: usize = 40;
+
+/// Returns a part of the events: a range, or a selection by one field, or some of the operations.
+fn cut(events: &[Value], rng: &mut ChaCha8Rng) -> Vec<Value> {
+    // Without event 0 alone, a history would count as numbered from 1.
+    let at = rng.random_range(2..events.len());
+    let (field, is_kept) = (["process", "node", "key", "f"][at % 4], rng.random_bool(0.5));
+    let mut kept = events.to_vec();
+    match rng.random_range(0..5) {
+        0 => kept = events[at..].to_vec(),
+        1 => kept = events[at..rng.random_range(at..=events.len())].to_vec(),
+        2 => kept.retain(|event| (event[field] == events[at][field]) == is_kept),
+        3 => kept.retain(|event| event["type"] == "ok"),
+        _ => {
+            let mut is_open_kept = BTreeMap::new();
+            kept.retain(|event| {
+                let keeps = is_open_kept.entry(event["process"].to_string()).or_insert(true);
+                if event["type"] == "invoke" {
+                    *keeps = rng.random_bool(0.8);
+                }
+                *keeps
+            });
+        }
+    }
+    kept
+}
+
+#[test]
+fn no_excerpt_of_a_correct_run_is_invalid() {
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    for run in [
+        "raft-kv -w register",
+        "raft-kv -w append",
+        "raft-kv -w wr",
+        "raft-kv -w bank",
+        "raft-kv -w closed-predicate",
+        "raft-kv -w monotonic",
+        "stream -w log",
+        "stream -w log --workload-opt subscribe=1",
+        "chunks -w list",
+        "queue -w queue",
+        "events -w feed",
+        "events -w once",
+        "eventual -w set --workload-opt type=or-set",
+        "eventual -w pn-counter",
+        "eventual -w session",
+        "saga-orders -w orders",
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let sim = format!("sim {run} -q --seed 3 -t 4s -r 40 --nemesis-interval 700ms");
+        let sim: Vec<_> = sim.split(' ').collect();
+        expect(&quorate(folder.path(), &sim), 0);
+        let text = fs::read_to_string(folder.path().join("results/latest/history.jsonl")).unwrap();
+        let events: Vec<Value> = text.lines().map(|line| line.parse().unwrap()).collect();
+        let mut checked = 0;
+        for _ in 0..EXCERPTS {
+            let lines: Vec<_> = cut(&events, &mut rng).iter().map(Value::to_string).collect();
+            let text = lines.join("\n");
+            fs::write(folder.path().join("part.jsonl"), &text).unwrap();
+            let output = quorate(folder.path(), &["check", "part.jsonl", "-w", sim[3]]);
+            let said = String::from_utf8_lossy(&output.stdout);
+            // A file is refused if it lacks an invocation whose argument cannot be derived.
+            assert!(matches!(output.status.code(), Some(0 | 2 | 254)), "{run}\n{said}\n{text}");
+            checked += usize::from(output.status.code() != Some(254));
+        }
+        assert!(checked > EXCERPTS / 2, "{run}: only {checked} excerpts were checked");
+    }
+}
