@@ -36,9 +36,9 @@
 //! read to its end after three polls in a row that return nothing, but a message that a later poll
 //! returns was only late. Then the others may be late too, unless a final phase waited for them.
 //! Messages that a subscriber skips or gets again between two operations are not reported, because
-//! the database may reassign its keys. In an excerpt or among subscribers, any client may be one
-//! until its first `assign`. The initial value lists the messages that each log had at first, in
-//! any order. They need no send, and a consumer that reads the log from the start must get them.
+//! the database may reassign its keys. In an excerpt, any client may be a subscriber until its
+//! first `assign`. The initial value lists the messages that each log had at first, in any order.
+//! They need no send, and a consumer that reads the log from its beginning must get them.
 //!
 //! The names are those of Jepsen's `jepsen.tests.kafka`. Jepsen reports every message that no
 //! poll returned as lost or unseen. Here this is unknown if a poll crashed or nobody read the log

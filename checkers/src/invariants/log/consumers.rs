@@ -270,12 +270,11 @@ impl<'a> Consumers<'_, 'a> {
         }
         let is_certain = last.by == op.position as u32
             || client.assigned.is_some_and(|assigned| assigned <= last.by);
-        let is_excerpt = || *self.is_excerpt.get_or_init(|| self.steps.history.lacks_beginning());
-        if !is_certain && (self.groups || is_excerpt()) {
+        if !is_certain && *self.is_excerpt.get_or_init(|| self.steps.history.lacks_beginning()) {
             findings.undecided(|| {
                 format!(
-                    "client {process} skipped messages or polled them again, but the history does \
-                     not show whether it was in a group of subscribers"
+                    "client {process} skipped messages or polled them again, but it may have \
+                     been in a group of subscribers before this excerpt began"
                 )
             });
         } else if let Some(missed) = missed {
