@@ -171,7 +171,9 @@ table! {
     TIMESTAMPS timestamps::CHECKER,
         "whether transactions are consistent with the timestamps of their database",
         |case| {
-            let sessions = case.claims.isolation.contains(&Model::StrongSessionSnapshotIsolation);
+            let Claims { isolation, transactions, .. } = case.claims;
+            let mut models = isolation.iter().chain(transactions.iter().flat_map(|it| &it.models));
+            let sessions = models.any(|model| *model == Model::StrongSessionSnapshotIsolation);
             timestamps::check(case.history, sessions)
         },
         if |checker, case| (is_claimed(checker, case)

@@ -83,6 +83,10 @@ pub fn check(history: &History) -> CheckerReport {
                     findings.add("diverged", [one.op, other.op], || explain(group.key, one, other));
                 }
             }
+        } else if begin.is_some_and(|event| event.f().as_str() != final_phase::FINAL_PHASE) {
+            // Other tools do not record that a final read was left out.
+            let key = final_phase::of_key(group.key);
+            findings.undecided(|| format!("no final read{key} was answered after its last change"));
         }
         nodes.extend(here);
     }
@@ -123,7 +127,21 @@ fn ending<'a, 'b>(
 ) -> Ending<'a, 'b> {
     let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), from);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
-    let chosen: Vec<&'a Read<'b>> = chosen.into_iter().map(|(_, read)| &reads[read]).collect();
+    let result = compare(group, reads, &chosen);
+    if !matches!(result, Ending::Diverged(..)) {
+        return result;
+    }
+    let mut others = final_phase::choices(&last).map(|choice| compare(group, reads, &choice));
+    others.find(|other| matches!(other, Ending::Late(_))).unwrap_or(result)
+}
+
+/// Compares one last read of each node.
+fn compare<'a, 'b>(
+    group: &KeyGroup<'_>,
+    reads: &'a [Read<'b>],
+    chosen: &[(&str, usize)],
+) -> Ending<'a, 'b> {
+    let chosen: Vec<&'a Read<'b>> = chosen.iter().map(|(_, read)| &reads[*read]).collect();
     let may_alternate = |old: &Value, new: &Value| {
         let crashed = group.ops().filter(|op| op.outcome == EventType::Info);
         let crashed = crashed.filter(|op| op.f().as_str() != "read").count();

@@ -217,6 +217,24 @@ pub(crate) fn final_reads<'a, V: PartialEq>(
     chosen.filter_map(|((node, _), reads)| Some((*node, choose(reads)?))).collect()
 }
 
+/// The maximum number of choices of last reads that are tried.
+const CHOICES_MAX: usize = 64;
+
+/// Returns the ways to choose one of the last reads of each node, if there are several. Crashed
+/// changes may explain one of them, although they do not explain that of [`final_reads`].
+pub(crate) fn choices<'a>(last: &LastReads<'a>) -> impl Iterator<Item = Vec<(&'a str, usize)>> {
+    let count = last.values().map(Vec::len).fold(1, usize::saturating_mul);
+    let count = if count > 1 { count.min(CHOICES_MAX) } else { 0 };
+    (0..count).map(move |mut number| {
+        let mut choice = Vec::new();
+        for ((node, _), reads) in last {
+            choice.push((*node, reads[number % reads.len()]));
+            number /= reads.len();
+        }
+        choice
+    })
+}
+
 /// Returns the name of the node of an operation; empty if the history does not record it.
 pub(crate) fn node<'a>(op: &OpView<'a>) -> &'a str {
     op.invoke.node().or_else(|| op.complete?.node()).unwrap_or("")

@@ -242,7 +242,25 @@ impl<'a> Set<'a> {
             numbers
         };
         let possible = |read| fate::is_possible(&self.elements, &self.reads, read);
-        final_phase::final_reads(&final_phase::last_reads(finals, self.from), elements, possible)
+        let last = final_phase::last_reads(finals, self.from);
+        let chosen = final_phase::final_reads(&last, elements, possible);
+        let mut others = final_phase::choices(&last).peekable();
+        let agree =
+            |two: &[(&str, usize)]| self.reads[two[0].1].elements == self.reads[two[1].1].elements;
+        if others.peek().is_none() || chosen.windows(2).all(agree) || self.is_excused(&chosen) {
+            return chosen;
+        }
+        others.find(|choice| self.is_excused(choice)).unwrap_or(chosen)
+    }
+
+    /// Returns whether these last reads prove no anomaly of any element.
+    fn is_excused(&self, last: &[(&str, usize)]) -> bool {
+        self.elements.iter().all(|element| {
+            let fate = fate::of_element(element, &self.reads, last);
+            fate.fate.anomaly().is_none()
+                || !self.is_final(element, &fate)
+                || self.late_change(element, fate.fate, last).is_some()
+        })
     }
 
     fn check_elements(&self, tally: &mut Tally, findings: &mut Findings) {

@@ -125,7 +125,10 @@ impl History {
     /// Returns a history in which operations that touch in time overlap, each with its own process,
     /// or `None` unless some events with equal times are in an arbitrary order.
     pub fn with_ties_overlapping(&self) -> Option<History> {
-        self.declared(TIES)?;
+        self.declared(TIES).map(|_| self.overlapping())
+    }
+
+    fn overlapping(&self) -> History {
         let (mut events, has_holders) = (self.events().to_vec(), self.has_holders());
         for event in &mut events {
             if let Some(op) = self.op_at(event.index) {
@@ -141,20 +144,23 @@ impl History {
             }
         }
         events.sort_by_key(|event| (event.time, event.kind != EventType::Invoke));
-        Some(self.with_events(events.into_iter()))
+        self.with_events(events.into_iter())
     }
 
     /// Returns whether clients release only after they have acquired, and nothing was there at
-    /// first. A semaphore would then have no permits, so the objects are locks.
+    /// first. A semaphore would then have no permits, so the objects are locks. After the first
+    /// acquire, a release of unknown outcome may have been refused.
     fn has_holders(&self) -> bool {
         let mut done =
             self.ops().filter(|op| op.outcome != EventType::Fail && success(op) != Some(false));
         let mut holders: BTreeSet<Process> = BTreeSet::new();
         let is_own = |op: OpView<'_>| {
             holders.extend((op.verb() == "acquire").then_some(op.process()));
-            op.verb() != "release" || holders.contains(&op.process())
+            let may_be_refused = op.outcome == EventType::Info && !holders.is_empty();
+            op.verb() != "release" || may_be_refused || holders.contains(&op.process())
         };
-        self.initial().is_null() && done.all(is_own)
+        let is_empty = matches!(self.initial(), Value::Null | Value::Bool(false) | Value::Int(0));
+        is_empty && done.all(is_own)
     }
 
     /// Returns a history in which a failure without a reason shows nothing, or `None` unless the
@@ -170,7 +176,8 @@ impl History {
 
     /// Returns the history in the order of its recorded times, or `None` if the file had this
     /// order. A client that begins an operation before its last one ended counts as a new client.
-    /// At equal times, an operation begins first, unless its client has just ended one.
+    /// At equal times, an operation begins first, unless its client has just ended one. If it then
+    /// follows the end of another client's operation, all operations that touch in time overlap.
     pub fn in_order_of_times(&self) -> Option<History> {
         self.events().iter().find_map(|event| event.field(ORIGINAL_TIME))?;
         let mut unused = self.unused_processes();
@@ -196,7 +203,15 @@ impl History {
             timed.push((place, Event { time: shown, process: *process, ..event.to_event() }));
         }
         timed.sort_by_key(|(place, _)| *place);
-        Some(self.with_events(timed.into_iter().map(|(_, event)| event)))
+        let has_ties = timed.chunk_by(|a, b| a.0 == b.0).any(|tied| {
+            let events = tied.iter().map(|(_, event)| (event.process, event.kind));
+            let first = tied[0].1.process;
+            events
+                .skip_while(|(process, kind)| *process == first || *kind == EventType::Invoke)
+                .any(|(_, kind)| kind == EventType::Invoke)
+        });
+        let history = self.with_events(timed.into_iter().map(|(_, event)| event));
+        Some(if has_ties { history.overlapping() } else { history })
     }
 
     /// Returns the value that each object had at first, unless it was written: `null`, or the field
@@ -228,6 +243,33 @@ mod tests {
             let reading = loaded.history.with_ties_overlapping().unwrap();
             let inputs: Vec<_> = reading.ops().map(|op| op.input().to_string()).collect();
             assert_eq!(inputs.join(" "), expected);
+        }
+    }
+
+    #[test]
+    fn a_lock_has_holders_despite_a_crashed_release_or_an_empty_initial_value() {
+        for (initial, expected) in [("nil", "7"), ("0", "7"), ("false", "7"), ("1", "null")] {
+            let text = format!(
+                "{{:type :invoke :process 7 :f :acquire :initial {initial}}}
+                 {{:type :invoke :process 8 :f :release}}"
+            );
+            let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap();
+            assert_eq!(loaded.history.overlapping().op(0).input().to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn in_the_order_of_times_an_end_does_not_precede_a_beginning_at_the_same_time() {
+        for (end, precedes) in [(4, true), (5, false)] {
+            let line = |(index, (process, kind, time)): (usize, (u32, &str, u32))| {
+                format!("{{:index {index} :process {process} :type :{kind} :time {time} :f :f}}")
+            };
+            let first = [(0, "invoke", 0), (0, "ok", end)];
+            let second = [(1, "invoke", 1), (1, "ok", 5), (1, "invoke", 5), (1, "ok", 6)];
+            let text: String = first.into_iter().chain(second).enumerate().map(line).collect();
+            let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap();
+            let reading = loaded.history.in_order_of_times().unwrap();
+            assert_eq!(reading.op(0).precedes(&reading.op(2)), precedes);
         }
     }
 }

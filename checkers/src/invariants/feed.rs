@@ -17,7 +17,7 @@
 //! | `feed-skip` | a poll passed the position of an event without returning it |
 //! | `lost` | the same after its acknowledgement, and no later poll has it; or the feed ends without it |
 //! | `duplicate` | an event has two positions, or a poll returned it twice or went back to it |
-//! | `unexpected` | a poll returned an event whose append had failed or had not begun |
+//! | `unexpected` | a poll returned an event whose append had failed, or a poll or view has one before its append |
 //! | `version-twice` | two events of a stream have the same version |
 //! | `version-gap` | a stream does not read 1, 2, 3, ..., or an append ignored its expected version |
 //! | `wrong-fold` | a view is not the sum of the events up to its position |
@@ -54,17 +54,21 @@ pub fn feeds(history: &History) -> Result<Vec<Feed<'_>>, String> {
 
 /// Checks whether readers get every event once, and whether versions and views match the events.
 pub fn check(history: &History) -> CheckerReport {
-    let feeds = match feeds(history) {
-        Ok(feeds) => feeds,
-        Err(why) => return CheckerReport::unknown(why),
-    };
     let mut findings = Findings::new("feed");
     findings.need_real_time(history);
     findings.need_empty_start(history);
-    let final_phase = final_phase::complete(history).map(|event| event.index);
-    for feed in &feeds {
-        deliveries::check(feed, final_phase, &mut findings);
-        folds::check(feed, final_phase, &mut findings);
+    let (begin, mut polls) = (final_phase::complete(history), 0);
+    let final_phase = begin.map(|event| event.index);
+    for group in history.by_key().groups() {
+        let feed = match Feed::of(group.ops().map(|op| history.op(op.position))) {
+            Ok(feed) => feed,
+            Err(why) => return CheckerReport::unknown(why),
+        };
+        let last = feed.polls.last().map(|poll| poll.op);
+        let left_out = || final_phase::is_left_out(begin, final_phase::begin_of_key(&group), last);
+        deliveries::check(&feed, final_phase, left_out, &mut findings);
+        folds::check(&feed, final_phase, &mut findings);
+        polls += feed.polls.len();
     }
-    findings.report(feeds.iter().map(|feed| feed.polls.len()).sum(), "no poll succeeded")
+    findings.report(polls, "no poll succeeded")
 }

@@ -18,7 +18,7 @@
 
 use crate::final_phase::{self, key_text};
 use crate::findings::{Findings, when};
-use crate::history::{EventType, History, OpIndex, OpView};
+use crate::history::{EventType, EventView, History, KeyGroup, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 
@@ -29,7 +29,7 @@ const SHOWN_MAX: usize = 4;
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("exactly-once").only(history, &["request", "effects"]);
     findings.need_real_time(history);
-    let final_phase = final_phase::complete(history).map(|event| event.index);
+    let begin = final_phase::complete(history);
     let mut repeated = 0;
     let has_keys = history.ops().any(|op| op.key().is_some());
     for group in history.by_key().groups() {
@@ -53,7 +53,7 @@ pub fn check(history: &History) -> CheckerReport {
             }
         }
         request.check_at_most_once(&counts, &mut findings);
-        request.check_at_least_once(&counts, final_phase, &mut findings);
+        request.check_at_least_once(&group, &counts, begin, &mut findings);
         // Two effects have two answers, which is not worth a second report.
         if counts.iter().all(|(_, count)| *count < 2) {
             request.check_answers(&mut findings);
@@ -90,8 +90,9 @@ impl<'a> Request<'a> {
 
     fn check_at_least_once(
         &self,
+        group: &KeyGroup<'_>,
         counts: &[(OpView<'a>, i64)],
-        final_phase: Option<OpIndex>,
+        begin: Option<EventView<'_>>,
         findings: &mut Findings,
     ) {
         let acknowledged = self.attempts.iter().filter(|op| op.outcome == EventType::Ok);
@@ -108,7 +109,9 @@ impl<'a> Request<'a> {
             return;
         }
         let key = key_text(self.key);
-        if final_phase.is_some_and(|begin| begin < read.invoke.index) {
+        if begin.is_some_and(|begin| begin.index < read.invoke.index)
+            && !final_phase::is_left_out(begin, final_phase::begin_of_key(group), Some(*read))
+        {
             findings.add("lost-effect", [*last, *read], || {
                 format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))
             });

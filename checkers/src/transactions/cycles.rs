@@ -63,6 +63,8 @@ pub(super) struct FoundCycles {
     pub(super) cycles: Vec<Cycle>,
     /// Kinds of cycles that certainly exist, although none could be constructed.
     pub(super) unshown: KindSet,
+    /// Kinds of cycles that may exist, hidden by shorter walks that are no cycles.
+    pub(super) undecided: KindSet,
     /// Whether the budget ran out before a search was decided.
     pub(super) gave_up: bool,
 }
@@ -120,7 +122,11 @@ fn search_component(
                 None if !known.contains(Shape::G1c.kind(level, false)) => {
                     found.unshown = found.unshown.with(shape.unshown(level, predicates));
                 }
-                _ => {}
+                None => {
+                    let (this, wide) = (shape.kind(level, predicates), shape.kind(level, true));
+                    found.undecided = found.undecided.with(this).with(wide);
+                }
+                Some(_) => {}
             }
         }
     }

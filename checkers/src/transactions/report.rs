@@ -353,15 +353,10 @@ impl Report<'_, '_> {
             (Workload::Append, _) => misses,
             _ => misses.or(AnomalyKind::G0.implies()),
         };
-        // Lost updates are found by their first read, and only if its version is certain.
-        let hides_updates = self.workload == Workload::ClosedPredicate
-            || self.kinds.contains(AnomalyKind::Internal);
-        let mut partly =
-            PARTLY_DETECTED.into_iter().chain(hides_updates.then_some(AnomalyKind::LostUpdate));
         let (kind, why) = match possible.and(cycles).iter().next() {
             Some(kind) => (kind, "the reads leave the order of versions open"),
             None => (
-                partly.find(|kind| possible.contains(*kind))?,
+                possible.iter().find(|kind| self.may_miss(*kind))?,
                 "Quorate does not detect all its forms",
             ),
         };
@@ -371,6 +366,24 @@ impl Report<'_, '_> {
                  known to hold."
             )
         })
+    }
+
+    /// Returns whether some forms of this anomaly would not be found in this history.
+    fn may_miss(&self, kind: AnomalyKind) -> bool {
+        use AnomalyKind::{DuplicateElements, G1a, IncompatibleOrder, Internal};
+        let has = |found| self.kinds.contains(found);
+        let has_rows = self.workload == Workload::ClosedPredicate;
+        match kind {
+            // Lost updates are found by their first read, and only if its version is certain.
+            AnomalyKind::LostUpdate => {
+                has_rows || has(Internal) || has(IncompatibleOrder) || has(DuplicateElements)
+            }
+            // A row that a read by predicate did not return is not compared with other reads.
+            Internal => has_rows,
+            // A read of a row counts only as aborted if it is intermediate, too.
+            AnomalyKind::G1b => has_rows && has(G1a),
+            _ => PARTLY_DETECTED.contains(&kind) || self.found.undecided.contains(kind),
+        }
     }
 
     fn details(&self, holds: &ModelVerdicts) -> (Map<String, serde_json::Value>, Figures) {

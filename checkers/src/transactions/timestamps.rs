@@ -21,7 +21,7 @@ use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload};
 use crate::history::{EventType, EventView, History};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
-use std::cell::OnceCell;
+use std::cell::{LazyCell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of this checker in reports.
@@ -246,10 +246,21 @@ impl<'t> Replay<'t> {
     /// Checks that the snapshots of a session include its own earlier transactions.
     fn sessions(&mut self, times: &Times) {
         let mut last: Vec<Option<(TxnId, i64)>> = vec![None; self.table.sessions()];
+        let commits = LazyCell::new(|| {
+            times.of.iter().flatten().filter_map(|(_, commit)| *commit).collect::<BTreeSet<i64>>()
+        });
         for id in self.table.ids() {
             let Some((start, commit)) = times.of[id.0 as usize] else { continue };
             let session = self.table.txn(id).session.0 as usize;
-            if let Some((other, before)) = last[session].filter(|(_, before)| *before > start) {
+            // Without a commit between them, two timestamps name the same snapshot.
+            let is_same = |before: i64| {
+                commits.range(start + 1..=before).next().is_none()
+                    && commit.is_none_or(|at| at > before)
+            };
+            let later = last[session].filter(|(_, before)| *before > start);
+            if later.is_some_and(|(_, before)| is_same(before)) {
+                self.unsure += 1;
+            } else if let Some((other, before)) = later {
                 let text = format!(
                     "{} has a snapshot of {start}, although {} of the same client had ended at \
                      {before}",

@@ -65,6 +65,18 @@ fn snapshots_of_a_session_must_not_go_back() {
 }
 
 #[test]
+fn snapshots_without_a_commit_between_them_are_the_same() {
+    let first = (0, r#"[["w","x",1]]"#, FIRST);
+    let late = (1, r#"[["r","x",1]]"#, r#","start-ts":10"#);
+    let early = (1, r#"[["r","x",1]]"#, r#","start-ts":8"#);
+    check(&[first, late, early], Valid::True, &[]);
+    let between = (0, r#"[["w","y",1]]"#, r#","start-ts":6,"commit-ts":9"#);
+    check(&[first, between, late, early], Valid::False, &["stale-snapshot"]);
+    let backdated = (1, r#"[["w","y",1]]"#, r#","start-ts":8,"commit-ts":8"#);
+    check(&[first, late, backdated], Valid::False, &["stale-snapshot"]);
+}
+
+#[test]
 fn equal_start_and_commit_timestamps_imply_serializability() {
     let first = (0, r#"[["w","x",1]]"#, r#","start-ts":5,"commit-ts":5"#);
     let second = (1, r#"[["r","x",1],["w","x",2]]"#, r#","start-ts":6,"commit-ts":6"#);

@@ -514,6 +514,54 @@ fn an_anomaly_that_may_be_hidden_is_not_called_absent() {
     assert_ne!(valid(Kind::LostUpdate, second_read), Valid::True);
 }
 
+/// Asserts that it remains open whether a history has an anomaly.
+fn check_undecided(kind: Kind, text: &str) {
+    let (anomalies, if_order_unknown) = (KindSet::EMPTY.with(kind), IfOrderUnknown::Search);
+    let options = Options { anomalies, if_order_unknown, ..Options::default() };
+    assert_eq!(check(&history(text), &options).valid, Valid::Unknown, "{text}");
+}
+
+#[test]
+fn a_wrong_read_may_hide_another_anomaly() {
+    let updates = |list: &str| {
+        format!(
+            r#"0 info ["append","x",1]
+            1 ok ["append","x",4],["append","x",5]
+            2 ok ["r","x",{list}],["append","x",2]
+            3 ok ["r","x",{list}],["append","x",3]"#
+        )
+    };
+    check_undecided(Kind::LostUpdate, &updates("[1,1]"));
+    check_undecided(Kind::LostUpdate, &format!("{}\n4 ok [\"r\",\"x\",[4,5]]", updates("[1]")));
+    let vanished = r#"0 init {"x":1}
+        1 ok ["delete","x"]
+        2 ok ["r","x",1],["rp",true,{}]"#;
+    check_undecided(Kind::Internal, vanished);
+    let aborted = r#"0 init {"x":0}
+        1 fail ["w","x",1],["w","x",2]
+        2 ok ["r","x",1]"#;
+    check_undecided(Kind::G1b, aborted);
+}
+
+#[test]
+fn circular_reads_may_hide_a_long_fork() {
+    // In each path, a transaction misses or reads an append of the next one. The long fork is
+    // ABIJKCDLMNA; the walks ABGBEA and CDHDFC are shorter.
+    let (misses, reads) = (["ABE", "CDF"], ["BGB", "EA", "DHD", "FC", "BIJKC", "DLMNA"]);
+    let mut txns = vec![Vec::new(); 14];
+    for (at, path) in misses.iter().chain(&reads).enumerate() {
+        for pair in path.as_bytes().windows(2) {
+            let [a, b] = [pair[0], pair[1]].map(|name| usize::from(name - b'A'));
+            let (reader, writer, seen) = if at < misses.len() { (a, b, "") } else { (b, a, "1") };
+            let key = 100 * a + b;
+            txns[reader].push(format!(r#"["r",{key},[{seen}]]"#));
+            txns[writer].push(format!(r#"["append",{key},1]"#));
+        }
+    }
+    let lines: Vec<String> = txns.iter().map(|ops| format!("0 ok {}", ops.join(","))).collect();
+    check_undecided(Kind::GNonadjacent, &lines.join("\n"));
+}
+
 #[test]
 fn an_initial_value_does_not_say_which_rows_existed() {
     let mut rows = history(r#"0 ok ["r",1,0],["insert",2,1]"#);

@@ -11,12 +11,14 @@ use super::{ModelOptions, Request, models};
 use crate::plan::Plan;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
-use quorate_checkers::checker::Claims;
+use quorate_checkers::checker::{Claims, TIMESTAMPS};
 use quorate_checkers::consistency;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{DecidedBy, Family, Model};
-use quorate_checkers::transactions::{IfOrderUnknown, Options, is_transactional, isolation};
+use quorate_checkers::transactions::{
+    IfOrderUnknown, Options, Workload, is_transactional, isolation,
+};
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry::{self, Entry};
 use std::collections::BTreeSet;
@@ -45,6 +47,9 @@ impl Request {
             options.keys.linearizable |= requested.linearizable_keys;
             options.keys.reads_before_writes |= requested.wfr_keys;
             options.transaction_order.clone_from(&requested.transaction_order);
+            if requested.names_anything() && has_snapshots(options) {
+                request.claims.guarantees.push(&TIMESTAMPS);
+            }
         }
         match plan {
             Some(plan) => request.claims = with_run(request.claims, plan),
@@ -52,6 +57,13 @@ impl Request {
         }
         Ok(request)
     }
+}
+
+/// Checks whether the options ask for snapshots of registers, which timestamps can contradict.
+fn has_snapshots(options: &Options) -> bool {
+    let snapshots = [Model::SnapshotIsolation, Model::StrongSessionSnapshotIsolation];
+    options.workload == Some(Workload::Register)
+        && options.models.iter().any(|model| snapshots.contains(model))
 }
 
 /// Returns the claims of the workload, or type of object, with this name.

@@ -250,10 +250,14 @@ fn has_takes(history: &History) -> bool {
 fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Set, Stack, UnorderedQueue};
     let is_any = |kinds: &[ModelKind]| objects.iter().any(|kind| kinds.contains(kind));
-    let clears = |op: OpView<'_>| op.verb() == "write" && op.input().is_null();
+    let clears = |(f, _, value): (&str, Option<&Value>, &Value)| match f {
+        "write" => value.is_null(),
+        "cas" => matches!(value.as_list(), Some([_, Value::Null])),
+        _ => matches!(f, "dequeue" | "drain"),
+    };
     // These take whatever they find, so even one from before the excerpt may take what it added.
     let takes_blindly = is_any(&[PriorityQueue, Queue, Stack, UnorderedQueue])
-        || history.ops().any(|op| op.verb() == "dequeue" || clears(op))
+        || history.ops().any(|op| accesses(&op, op.input()).any(clears))
         || Workload::guess(history) == Ok(Workload::ClosedPredicate);
     let takes = is_any(&[Mutex, OwnedLock, Set])
         || has_takes(history)

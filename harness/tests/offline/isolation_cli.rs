@@ -587,6 +587,7 @@ fn an_excerpt_may_show_late_effects_of_earlier_operations() {
         (40, 2, "--initial", "write 1 1; read nil 2; write 2 2"),
         (0, 1, "INVALID", "write 1 1; write 2 2; write 2 2; read nil 1"),
         (40, 2, "--initial", "write 1 1; write 2 2; write 2 2; read nil 1"),
+        (40, 2, "--initial", "enqueue 1 1; enqueue 2 2; drain nil [2]"),
     ] {
         let numbered =
             |(event, index): (String, u32)| event.replace('}', &format!(" :index {index}}}"));
@@ -875,6 +876,9 @@ fn a_gap_may_release_a_lock_or_remove_a_value() {
         "enqueue 1 1; enqueue 2 2; peek nil 2",
         "add 1 true; contains 1 false",
         "write 1 1; delete nil nil; write 2 2; read nil nil",
+        "write 1 1; cas [1,nil] [1,nil]; write 2 2; read nil nil",
+        "txn [[:write,1,nil]] [[:write,1,nil]]; txn [[:write,1,2]] [[:write,1,2]]; \
+         txn [[:read,1,nil]] [[:read,1,nil]]",
         "txn [[:insert,1,7]] [[:insert,1,7]]; txn [[:rp,true,nil]] [[:rp,true,{}]]",
     ] {
         for (step, code, said) in [(1, 1, "INVALID"), (3, 2, "excerpt")] {
@@ -883,6 +887,22 @@ fn a_gap_may_release_a_lock_or_remove_a_value() {
             let lines = ops.split("; ").flat_map(events).zip((0..).step_by(step)).map(numbered);
             fs::write(&path, lines.collect::<String>()).unwrap();
             expect(&path, &[], code, said);
+        }
+    }
+}
+
+#[test]
+fn timestamps_count_however_snapshot_isolation_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("stamped.edn");
+    for (start, code, said) in [(1, 0, "VALID"), (5, 1, "its snapshot contains 1")] {
+        let write = events("txn [[:w,1,1]] [[:w,1,1]]").concat();
+        let read = events("txn [[:r,1,nil]] [[:r,1,nil]]").concat().replace("s 0", "s 1");
+        let text = write.replace('}', " :start-ts 1 :commit-ts 2}")
+            + &read.replace('}', &format!(" :start-ts {start}}}"));
+        fs::write(&path, text).unwrap();
+        for more in ["--threads=1", "--workload=wr", "--wfr-keys", "--model=repeatable-read"] {
+            expect(&path, &["--model=snapshot-isolation", more], code, said);
         }
     }
 }

@@ -10,17 +10,25 @@ use crate::history::{EventType, OpIndex, OpView};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// Checks a feed. `final_phase` is the beginning of the final phase, if that is complete.
-pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
+/// `is_left_out` finds out whether only other feeds had their final polls.
+pub(super) fn check(
+    feed: &Feed<'_>,
+    final_phase: Option<OpIndex>,
+    is_left_out: impl FnOnce() -> bool,
+    findings: &mut Findings,
+) {
+    let is_left_out = LazyCell::new(is_left_out);
     let missed = check_passed(feed, findings);
     check_origins(feed, findings);
     let end = final_phase.and_then(|begin| end_of_feed(feed, begin));
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
     for Append { op, event, last_poll, .. } in feed.appends.iter().filter(is_due) {
         let last_seen = op.complete.map(|event| event.index).max(*last_poll);
-        match end.filter(|_| last_seen <= final_phase) {
+        match end.filter(|_| last_seen <= final_phase && !*is_left_out) {
             None if last_poll.is_some() => {}
             Some(poll) => findings.add("lost", [*op, poll.op], || {
                 format!(

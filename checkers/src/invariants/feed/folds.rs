@@ -109,11 +109,14 @@ fn first_wrong_version<'a>(
 }
 
 fn check_views(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
-    let sums = feed.entries().scan(0, |sum, entry| {
+    // For each entry: the sum up to there, and the append in it that began last.
+    let sums = feed.entries().scan((0, None::<&Append<'_>>), |(sum, latest), entry| {
         *sum += i128::from(entry[0].event);
-        Some((&entry[0], *sum))
+        let appends = latest.iter().copied().chain(feed.append(entry[0].event));
+        *latest = appends.max_by_key(|append| append.op.position);
+        Some((&entry[0], *sum, *latest))
     });
-    let sums: Vec<(&Sighting<'_>, i128)> = sums.collect();
+    let sums: Vec<_> = sums.take_while(|_| !feed.views.is_empty()).collect();
     for View { op, position, token, sum } in &feed.views {
         if position < token {
             findings.add("stale-token", [*op], || {
@@ -124,9 +127,14 @@ fn check_views(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
                 )
             });
         }
-        let last = sums[..sums.partition_point(|(seen, _)| seen.position <= *position)].last();
-        let expected = last.map_or(0, |(_, sum)| *sum);
+        let last = sums[..sums.partition_point(|(seen, ..)| seen.position <= *position)].last();
+        let expected = last.map_or(0, |(_, sum, _)| *sum);
         if i128::from(*sum) == expected {
+            if let Some(late) = last.and_then(|it| it.2).filter(|late| op.precedes(&late.op)) {
+                findings.add("unexpected", [*op, late.op], || {
+                    format!("A view counts event {}, but its append had not begun.", late.event)
+                });
+            }
             continue;
         }
         if *position > known {
@@ -135,7 +143,7 @@ fn check_views(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
             });
             continue;
         }
-        findings.add("wrong-fold", last.map(|(seen, _)| seen.op).into_iter().chain([*op]), || {
+        findings.add("wrong-fold", last.map(|(seen, ..)| seen.op).into_iter().chain([*op]), || {
             format!(
                 "The view at position {position} is {sum}, but the events up to there add up to \
                  {expected}."

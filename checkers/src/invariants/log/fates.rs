@@ -172,6 +172,21 @@ fn check_reader(steps: &Steps<'_>, number: u32, findings: &mut Findings) {
     }
 }
 
+/// Returns whether a client was assigned a start after a message while the poll at this position
+/// was in progress. The poll may have continued where that client was.
+fn is_moved_past(steps: &Steps<'_>, number: u32, position: u32) -> bool {
+    let (history, message) = (steps.history, &steps.messages[number as usize]);
+    let end = history.op(position as usize).complete.map(|event| event.index);
+    let later = (position as usize + 1..history.operations().len()).map(|at| history.op(at));
+    let during = later.take_while(|op| Some(op.invoke.index) < end);
+    let assigns = during.filter(|op| op.f().as_str() == "assign" && op.outcome != EventType::Fail);
+    let mut starts = assigns.flat_map(|op| op.input().as_map().unwrap_or_default());
+    starts.any(|(key, from)| {
+        let is_before = from.as_int().is_some_and(|from| from >= 0 && Some(from) <= message.offset);
+        steps.known_key(key) == Some(message.key) && !from.is_null() && !is_before
+    })
+}
+
 /// Reports a committed message that a consumer missed. `past` is the position of an operation that
 /// read past it. Returns false if an acknowledged message was never polled, but nothing shows that
 /// it was lost.
@@ -232,7 +247,8 @@ fn find(
     if message.reader.is_some() {
         return true;
     }
-    if let Some(past) = past.filter(|_| !steps.polls_crashed) {
+    if let Some(past) = past.filter(|by| !steps.polls_crashed && !is_moved_past(steps, number, *by))
+    {
         report("lost-write", past, &|| {
             let (message, key) = (describe(steps, number), key());
             format!(

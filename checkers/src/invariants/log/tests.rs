@@ -155,3 +155,20 @@ fn unread_messages_make_the_verdict_unknown() {
     );
     assert_eq!(checked(&[ONE, ["0", "send", "5", "5"]]).valid, Valid::Unknown);
 }
+
+#[test]
+fn a_slow_poll_may_continue_where_a_later_consumer_was() {
+    for (from, expected) in [(1, Valid::Unknown), (0, Valid::False)] {
+        let report = check(&history(&[
+            r#"0 invoke send - [["send","a",1],["send","a",2]]"#,
+            r#"0 ok send - [["send","a",[0,1]],["send","a",[1,2]]]"#,
+            r#"2 invoke subscribe - ["a"]"#,
+            "2 ok subscribe - null",
+            r#"2 invoke poll - [["poll"]]"#,
+            &format!(r#"1 invoke assign - {{"a":{from}}}"#),
+            "1 ok assign - null",
+            r#"2 ok poll - [["poll",{"a":[[1,2]]}]]"#,
+        ]));
+        assert_eq!(report.valid, expected, "{from}");
+    }
+}

@@ -136,6 +136,10 @@ fn feed_by_definition(history: &History) -> Valid {
         let [at, sum] = numbers(view.output().unwrap())[..] else { unreachable!() };
         let is_wrong = sum != feed.iter().filter(|it| it.0 <= at).map(|it| it.1).sum::<i64>();
         is_violated |= at < after(&view) || is_wrong && is_known(at);
+        let is_early = |op: &OpView<'_>| {
+            is_before(&view, op) && feed.iter().any(|it| it.0 <= at && it.1 == event(op))
+        };
+        is_violated |= !is_wrong && appends.iter().any(is_early);
         is_open |= is_wrong;
     }
     verdict(is_violated, is_open).and(end_by_definition(history))

@@ -432,3 +432,40 @@ fn a_read_may_have_seen_a_cas_that_keeps_the_value() {
     }
     assert_eq!(verdict(&kept, Model::StrongSessionSnapshotIsolation), Valid::False);
 }
+
+#[test]
+fn a_crashed_add_may_explain_any_of_the_overlapping_last_reads() {
+    for (first, second) in [("[]", "[2]"), ("[2]", "[]")] {
+        let text = format!(
+            "0 invoke add s 2 @n1
+            0 info add s 2 @n1
+            1 invoke add s 3 @n2
+            1 info add s 3 @n2
+            heal
+            4 invoke read s null @n2
+            4 ok read s [2] @n2
+            2 invoke read s null @n1
+            3 invoke read s null @n1
+            2 ok read s {first} @n1
+            3 ok read s {second} @n1
+            4 invoke read s null @n2
+            4 ok read s [2,3] @n2"
+        );
+        expect(replicated_set::check, Valid::Unknown, &[], &text);
+    }
+}
+
+#[test]
+fn replicas_have_not_diverged_if_a_crashed_add_explains_one_of_the_last_reads() {
+    let text = format!(
+        "{ADDED}
+        heal
+        2 invoke read s null @n1
+        3 invoke read s null @n1
+        2 ok read s [] @n1
+        3 ok read s [1] @n1
+        4 invoke read s null @n2
+        4 ok read s [1,2] @n2"
+    );
+    expect(convergence::check, Valid::Unknown, &[], &text);
+}
