@@ -17,7 +17,7 @@
 //! | `feed-skip` | a poll passed the position of an event without returning it |
 //! | `lost` | the same after its acknowledgement, and no later poll has it; or the feed ends without it |
 //! | `duplicate` | an event has two positions, or a poll returned it twice or went back to it |
-//! | `unexpected` | a poll returned an event whose append had failed, or a poll or view has one before its append |
+//! | `unexpected` | a read has an event whose append had not begun; or a poll, one that failed |
 //! | `version-twice` | two events of a stream have the same version |
 //! | `version-gap` | a stream does not read 1, 2, 3, ..., or an append ignored its expected version |
 //! | `wrong-fold` | a view is not the sum of the events up to its position |
