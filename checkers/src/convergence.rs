@@ -131,7 +131,8 @@ fn ending<'a, 'b>(
     if !matches!(result, Ending::Diverged(..)) {
         return result;
     }
-    let mut others = final_phase::choices(&last).map(|choice| compare(group, reads, &choice));
+    let choices = final_phase::choices(&last, |read| &reads[read].value);
+    let mut others = choices.map(|choice| compare(group, reads, &choice));
     others.find(|other| matches!(other, Ending::Late(_))).unwrap_or(result)
 }
 

@@ -220,14 +220,24 @@ pub(crate) fn final_reads<'a, V: PartialEq>(
 /// The maximum number of choices of last reads that are tried.
 const CHOICES_MAX: usize = 64;
 
-/// Returns the ways to choose one of the last reads of each node, if there are several. Crashed
-/// changes may explain one of them, although they do not explain that of [`final_reads`].
-pub(crate) fn choices<'a>(last: &LastReads<'a>) -> impl Iterator<Item = Vec<(&'a str, usize)>> {
-    let count = last.values().map(Vec::len).fold(1, usize::saturating_mul);
-    let count = if count > 1 { count.min(CHOICES_MAX) } else { 0 };
-    (0..count).map(move |mut number| {
+/// Returns the ways to choose one of the last reads of each node. Crashed changes may explain one
+/// of them, although they do not explain that of [`final_reads`]. Of the reads of a node with the
+/// same `value`, only the first to begin is tried, because it may have missed the most.
+pub(crate) fn choices<'a, V: Ord>(
+    last: &LastReads<'a>,
+    value: impl Fn(usize) -> V,
+) -> impl Iterator<Item = Vec<(&'a str, usize)>> {
+    let mut nodes: Vec<(&'a str, Vec<usize>)> = Vec::new();
+    for ((node, _), reads) in last {
+        let mut reads: Vec<(V, usize)> = reads.iter().map(|read| (value(*read), *read)).collect();
+        reads.sort_unstable();
+        reads.dedup_by(|next, kept| next.0 == kept.0);
+        nodes.push((*node, reads.into_iter().map(|(_, read)| read).collect()));
+    }
+    let count = nodes.iter().map(|(_, reads)| reads.len()).fold(1, usize::saturating_mul);
+    (0..count.min(CHOICES_MAX)).map(move |mut number| {
         let mut choice = Vec::new();
-        for ((node, _), reads) in last {
+        for (node, reads) in &nodes {
             choice.push((*node, reads[number % reads.len()]));
             number /= reads.len();
         }

@@ -244,13 +244,12 @@ impl<'a> Set<'a> {
         let possible = |read| fate::is_possible(&self.elements, &self.reads, read);
         let last = final_phase::last_reads(finals, self.from);
         let chosen = final_phase::final_reads(&last, elements, possible);
-        let mut others = final_phase::choices(&last).peekable();
-        let agree =
-            |two: &[(&str, usize)]| self.reads[two[0].1].elements == self.reads[two[1].1].elements;
-        if others.peek().is_none() || chosen.windows(2).all(agree) || self.is_excused(&chosen) {
+        let overlap = self.finality != Finality::None && last.values().any(|it| it.len() > 1);
+        let differs = |read: &usize| self.reads[*read].elements != self.reads[chosen[0].1].elements;
+        if !overlap || !last.values().flatten().any(differs) || self.is_excused(&chosen) {
             return chosen;
         }
-        others.find(|choice| self.is_excused(choice)).unwrap_or(chosen)
+        final_phase::choices(&last, elements).find(|it| self.is_excused(it)).unwrap_or(chosen)
     }
 
     /// Returns whether these last reads prove no anomaly of any element.

@@ -145,7 +145,7 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
 /// Only answers can show a violation, but without questions there is none. If every operation was
 /// refused, nothing happened, and nothing can be wrong.
 fn lacks_answers(history: &History) -> bool {
-    let asks = |op: OpView<'_>| op.input().is_null() || op.f().as_str() == "txn";
+    let asks = |op: OpView<'_>| op.input().is_null() || matches!(op.verb(), "txn" | "read");
     let has = |outcome| history.ops().any(|op| op.outcome == outcome);
     history.ops().any(asks) && !has(EventType::Ok) && has(EventType::Info)
 }

@@ -1,9 +1,8 @@
 //! Fields of the first event that concern the whole history, and that its parts inherit.
 
 use super::{Event, EventType, EventView, History, Nanos, OpIndex, OpView, Process};
-use crate::linearizable::success;
 use crate::value::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The field that shows whether the order of events is that of real time.
 pub(crate) const REAL_TIME: &str = "real-time";
@@ -128,39 +127,19 @@ impl History {
         self.declared(TIES).map(|_| self.overlapping())
     }
 
+    /// Returns such a history. It is empty for locks, whose holders are the processes.
     fn overlapping(&self) -> History {
-        let (mut events, has_holders) = (self.events().to_vec(), self.has_holders());
+        if self.ops().any(|op| op.verb() == "acquire") {
+            return History::default();
+        }
+        let mut events = self.events().to_vec();
         for event in &mut events {
             if let Some(op) = self.op_at(event.index) {
-                // The value names the holder of a lock in place of the process.
-                if let (Process::Client(holder), "acquire" | "release") = (op.process(), op.verb())
-                    && has_holders
-                    && event.kind == EventType::Invoke
-                    && event.value.is_null()
-                {
-                    event.value = holder.into();
-                }
                 event.process = Process::Client(op.position as u64);
             }
         }
         events.sort_by_key(|event| (event.time, event.kind != EventType::Invoke));
         self.with_events(events.into_iter())
-    }
-
-    /// Returns whether clients release only after they have acquired, and nothing was there at
-    /// first. A semaphore would then have no permits, so the objects are locks. After the first
-    /// acquire, a release of unknown outcome may have been refused.
-    fn has_holders(&self) -> bool {
-        let mut done =
-            self.ops().filter(|op| op.outcome != EventType::Fail && success(op) != Some(false));
-        let mut holders: BTreeSet<Process> = BTreeSet::new();
-        let is_own = |op: OpView<'_>| {
-            holders.extend((op.verb() == "acquire").then_some(op.process()));
-            let may_be_refused = op.outcome == EventType::Info && !holders.is_empty();
-            op.verb() != "release" || may_be_refused || holders.contains(&op.process())
-        };
-        let is_empty = matches!(self.initial(), Value::Null | Value::Bool(false) | Value::Int(0));
-        is_empty && done.all(is_own)
     }
 
     /// Returns a history in which a failure without a reason shows nothing, or `None` unless the
@@ -230,33 +209,6 @@ impl History {
 #[cfg(test)]
 mod tests {
     use crate::format::{Format, Options, read};
-
-    #[test]
-    fn overlapping_operations_keep_the_holder_of_a_lock() {
-        for (releaser, expected) in [(7, "7 7"), (8, "null null")] {
-            let op = |(process, f): (u32, &str)| {
-                let rest = format!(":process {process} :f :{f} :arbitrary-ties true");
-                format!("{{:type :invoke {rest}}} {{:type :ok {rest}}}\n")
-            };
-            let text = [(7, "acquire"), (releaser, "release")].map(op).concat();
-            let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap();
-            let reading = loaded.history.with_ties_overlapping().unwrap();
-            let inputs: Vec<_> = reading.ops().map(|op| op.input().to_string()).collect();
-            assert_eq!(inputs.join(" "), expected);
-        }
-    }
-
-    #[test]
-    fn a_lock_has_holders_despite_a_crashed_release_or_an_empty_initial_value() {
-        for (initial, expected) in [("nil", "7"), ("0", "7"), ("false", "7"), ("1", "null")] {
-            let text = format!(
-                "{{:type :invoke :process 7 :f :acquire :initial {initial}}}
-                 {{:type :invoke :process 8 :f :release}}"
-            );
-            let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap();
-            assert_eq!(loaded.history.overlapping().op(0).input().to_string(), expected);
-        }
-    }
 
     #[test]
     fn in_the_order_of_times_an_end_does_not_precede_a_beginning_at_the_same_time() {

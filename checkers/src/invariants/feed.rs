@@ -35,7 +35,7 @@ pub use observations::{Feed, Poll, Sighting, View};
 
 use crate::final_phase;
 use crate::findings::Findings;
-use crate::history::History;
+use crate::history::{History, OpView};
 use crate::verdict::CheckerReport;
 
 /// Returns whether the history is one of feeds: whether it appends an `event`.
@@ -64,8 +64,9 @@ pub fn check(history: &History) -> CheckerReport {
             Ok(feed) => feed,
             Err(why) => return CheckerReport::unknown(why),
         };
-        let last = feed.polls.last().map(|poll| poll.op);
-        let left_out = || final_phase::is_left_out(begin, final_phase::begin_of_key(&group), last);
+        let left_out = |end: Option<OpView<'_>>| {
+            final_phase::is_left_out(begin, final_phase::begin_of_key(&group), end)
+        };
         deliveries::check(&feed, final_phase, left_out, &mut findings);
         folds::check(&feed, final_phase, &mut findings);
         polls += feed.polls.len();

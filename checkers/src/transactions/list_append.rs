@@ -34,7 +34,7 @@ use super::finding::Findings;
 use super::graph::{DependencyKind, Edges, RangeTree};
 use super::scratch::{NONE, Scratch};
 use super::stop::Stop;
-use super::table::{Action, KeyId, ListId, Table, ValueId};
+use super::table::{Action, KeyId, ListId, Outcome, Table, ValueId};
 use rayon::prelude::*;
 use std::collections::BTreeSet;
 
@@ -183,16 +183,23 @@ fn infer_key(
 }
 
 impl Key<'_> {
-    /// Takes the longest read of a committed transaction as the version order.
+    /// Takes the longest read of a committed transaction as the version order. Elements at its end
+    /// that may have been rolled back only break ties, so that a dirty read hides no later one.
     fn find_order(&mut self, lists: &Lists, scratch: &mut Scratch) {
         let mut longest: Option<(u32, LongestRead)> = None;
+        let (txns, mut most) = (self.table.txns(), (0, 0));
         for access in self.accesses {
             let Action::ReadList(list) = access.action else { continue };
-            let most = longest.map_or(0, |(_, longest)| longest.len);
             let elements = self.table.list(list);
-            if elements.len() > most && lists.committed.contains(access.txn) {
+            if elements.len() > most.0 && lists.committed.contains(access.txn) {
                 let len = self.by_others(access.txn, elements, scratch).len();
-                if len > most {
+                let last_certain = elements[..len].iter().rposition(|element| {
+                    let writer = self.writer(scratch.entry(*element).writer);
+                    writer.is_none_or(|txn| txns[txn as usize].outcome == Outcome::Ok)
+                });
+                let lengths = (last_certain.map_or(0, |at| at + 1), len);
+                if lengths > most {
+                    most = lengths;
                     longest = Some((access.txn, LongestRead { list, len }));
                 }
             }
@@ -340,7 +347,6 @@ impl Key<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transactions::table::Outcome;
     use crate::value::Value;
     use rand::{RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;

@@ -382,6 +382,8 @@ impl Report<'_, '_> {
             Internal => has_rows,
             // A read of a row counts only as aborted if it is intermediate, too.
             AnomalyKind::G1b => has_rows && has(G1a),
+            // Only the version order of a list shows what a write builds on.
+            AnomalyKind::DirtyUpdate => has(G1a) || has(IncompatibleOrder),
             _ => PARTLY_DETECTED.contains(&kind) || self.found.undecided.contains(kind),
         }
     }

@@ -17,7 +17,7 @@
 //! The cost is that of sorting the timestamps, plus one step for each read and write.
 
 use super::check::table_of;
-use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload};
+use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
@@ -78,6 +78,7 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
     if sessions {
         replay.sessions(&times);
     }
+    replay.unsure += parse::skipped(history, Workload::Register).count();
     replay.report(&times, sessions)
 }
 
@@ -153,7 +154,8 @@ struct Replay<'t> {
     versions: OnceCell<Versions>,
     anomalies: Vec<Anomaly>,
     count: usize,
-    /// The number of reads and snapshots that depend on an order which the timestamps leave open.
+    /// The number of reads and snapshots that depend on an order which the timestamps leave open,
+    /// and of operations that are no transactions.
     unsure: usize,
 }
 

@@ -127,3 +127,11 @@ fn only_writers_need_a_commit_timestamp() {
 fn timestamps_prove_nothing_about_lists() {
     check(&[(0, r#"[["append","x",1],["r","x",[5]]]"#, FIRST)], Valid::Unknown, &[]);
 }
+
+#[test]
+fn operations_that_are_no_transactions_prove_nothing() {
+    let text = r#"{"time":0,"process":0,"type":"invoke","f":"read"}
+{"time":1,"process":0,"type":"ok","f":"read","value":7,"start-ts":3}"#;
+    let report = timestamps::check(&jsonl::read(text.as_bytes(), "test").unwrap(), true);
+    assert!(report.models.is_empty(), "{report:?}");
+}

@@ -541,6 +541,9 @@ fn a_wrong_read_may_hide_another_anomaly() {
         1 fail ["w","x",1],["w","x",2]
         2 ok ["r","x",1]"#;
     check_undecided(Kind::G1b, aborted);
+    let built_on = r#"0 fail ["append","x",1]
+        1 ok ["append","x",2],["r","x",[1,2]]"#;
+    check_undecided(Kind::DirtyUpdate, built_on);
 }
 
 #[test]
@@ -589,6 +592,21 @@ fn only_dirty_reads_may_disagree_on_the_order_of_a_list() {
         assert_eq!(check(&history(&format!("(\n{forked}\n)")), &options).valid, Valid::True);
     }
     assert_eq!(check(&history(forked), &model(Model::ReadCommitted)).valid, Valid::False);
+}
+
+#[test]
+fn a_dirty_read_does_not_hide_a_dirty_write() {
+    let text = r#"0 fail ["append",1,7],["append",1,8]
+        1 ok ["r",1,[7,8]]
+        2 ok ["append",1,2],["append",2,2]
+        3 ok ["append",1,3],["append",2,3]
+        4 ok ["r",1,[2,3]],["r",2,[3,2]]"#;
+    let options = Options { models: vec![Model::ReadUncommitted], ..Options::default() };
+    let valid = |text: &str| check(&history(text), &options).valid;
+    for text in [text.to_owned(), text.replace("fail", "info")] {
+        assert_eq!(valid(&text), Valid::False);
+        assert_eq!(valid(&text.replace("[3,2]", "[2,3]")), Valid::True);
+    }
 }
 
 #[test]

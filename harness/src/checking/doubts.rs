@@ -126,8 +126,10 @@ pub(super) fn of_excerpt(
     let is_uncaused = |kind: &String| {
         UNCAUSED.contains(&kind.as_str()) || lacks_reads && OF_LAST_READS.contains(&kind.as_str())
     };
-    // Such an effect may also come between the last reads of two replicas.
-    let may_follow = |kind: &String| is_uncaused(kind) || kind == "diverged";
+    // Such an effect may also come between the last reads of two replicas, or before a snapshot.
+    let may_follow = |kind: &String| {
+        is_uncaused(kind) || matches!(kind.as_str(), "diverged" | "stale-snapshot-read")
+    };
     let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(may_follow);
     (lacks_causes || may_lack_takes(history, objects) || may_repeat_earlier_writes(history)).then(
         || {

@@ -352,6 +352,36 @@ fn a_run_with_gaps_is_an_excerpt() {
 }
 
 #[test]
+fn a_run_that_was_sorted_or_lacks_invocations_has_other_readings() {
+    let bench = tempfile::tempdir().unwrap();
+    let client = |process: u32, written: u32, read: u32| {
+        [
+            (1, process, "invoke", "write", json!(written)),
+            (2, process, "ok", "write", json!(written)),
+            (2, process, "invoke", "read", Value::Null),
+            (3, process, "ok", "read", json!(read)),
+        ]
+    };
+    let sorted = [client(0, 1, 2), client(1, 2, 1)].concat();
+    let sums = vec![
+        (1, 0, "ok", "inc", json!(1)),
+        (2, 0, "ok", "inc", json!(2)),
+        (3, 0, "ok", "read", json!(2)),
+    ];
+    for (events, reason) in [(sorted, "Several clients"), (sums, "Additions lack")] {
+        let begin = json!({"time": 0, "process": "nemesis", "type": "info", "f": "main-phase"});
+        let mut text = begin.to_string();
+        for (at, process, kind, f, value) in events {
+            let it = json!({"time": at, "process": process, "type": kind, "f": f, "value": value});
+            write!(text, "\n{it}").unwrap();
+        }
+        fs::write(bench.path().join("h.jsonl"), text).unwrap();
+        let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+        assert!(text.contains(reason), "{text}");
+    }
+}
+
+#[test]
 fn the_gaps_of_a_run_may_contain_its_last_reads() {
     let bench = tempfile::tempdir().unwrap();
     for (last, code) in [(5, 1), (40, 2)] {

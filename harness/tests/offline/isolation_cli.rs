@@ -626,6 +626,8 @@ fn a_whole_key_is_no_excerpt_and_keeps_the_declarations() {
         ("", 0, "read nil 7", 2),
         (":initial 7", 0, "read nil 7", 0),
         (":arbitrary-ties true", 0, stale, 2),
+        ("", 0, "acquire nil nil; acquire nil nil", 1),
+        (":arbitrary-ties true", 0, "acquire nil nil; acquire nil nil", 2),
     ] {
         let other =
             events("write 5 5").map(|it| it.replace('}', &format!(" :key 0 {declaration}}}")));
@@ -904,5 +906,21 @@ fn timestamps_count_however_snapshot_isolation_is_named() {
         for more in ["--threads=1", "--workload=wr", "--wfr-keys", "--model=repeatable-read"] {
             expect(&path, &["--model=snapshot-isolation", more], code, said);
         }
+    }
+}
+
+#[test]
+fn a_snapshot_may_contain_a_write_from_a_gap() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("stamped.edn");
+    for (value, code, said) in [("2", 2, "excerpt"), ("nil", 1, "its snapshot contains 1")] {
+        let write = events("txn [[:w,1,1]] [[:w,1,1]]")
+            .map(|event| event.replace('}', " :start-ts 1 :commit-ts 2}"));
+        let read = events(&format!("txn [[:r,1,nil]] [[:r,1,{value}]]"))
+            .map(|event| event.replace('}', " :start-ts 5}"));
+        let numbered = |(event, index): (String, u32)| format!("{{:index {index} {}", &event[1..]);
+        let lines = write.into_iter().chain(read).zip([0, 1, 4, 5]).map(numbered);
+        fs::write(&path, lines.collect::<String>()).unwrap();
+        expect(&path, &["--model=snapshot-isolation"], code, said);
     }
 }

@@ -14,17 +14,17 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// Checks a feed. `final_phase` is the beginning of the final phase, if that is complete.
-/// `is_left_out` finds out whether only other feeds had their final polls.
+/// `is_left_out` finds out whether a poll came before the final polls of its own feed.
 pub(super) fn check(
     feed: &Feed<'_>,
     final_phase: Option<OpIndex>,
-    is_left_out: impl FnOnce() -> bool,
+    is_left_out: impl FnOnce(Option<OpView<'_>>) -> bool,
     findings: &mut Findings,
 ) {
-    let is_left_out = LazyCell::new(is_left_out);
     let missed = check_passed(feed, findings);
     check_origins(feed, findings);
     let end = final_phase.and_then(|begin| end_of_feed(feed, begin));
+    let is_left_out = LazyCell::new(|| is_left_out(end.map(|poll| poll.op)));
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
     for Append { op, event, last_poll, .. } in feed.appends.iter().filter(is_due) {
         let last_seen = op.complete.map(|event| event.index).max(*last_poll);

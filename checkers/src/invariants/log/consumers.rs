@@ -26,6 +26,10 @@ const WITHIN: [&str; 2] = ["int-nonmonotonic-poll", "int-poll-skip"];
 
 type ByKey<T> = HashMap<u32, T, FxBuildHasher>;
 
+/// The positions in the history of the operation that reached an offset, and of that with which
+/// its process began to read the log.
+pub(super) type Span = (u32, u32);
+
 /// A process's reading of a log from its beginning.
 pub(super) struct Reading {
     pub(super) key: u32,
@@ -49,13 +53,13 @@ pub(super) struct Readings {
     pub(super) all: Vec<Reading>,
     pub(super) of_step: Vec<u32>,
     /// For each key and each offset at which a process began to read, the highest offset that a
-    /// process which began there or before reached, and the position of the operation.
-    reached: BTreeMap<(u32, i64), (i64, u32)>,
+    /// process which began there or before reached, and the operations.
+    reached: BTreeMap<(u32, i64), (i64, Span)>,
 }
 
 impl Readings {
-    /// Returns the position of an operation of a process that read past this offset.
-    pub(super) fn past(&self, key: u32, offset: i64) -> Option<u32> {
+    /// Returns the operations of a process that read past this offset.
+    pub(super) fn past(&self, key: u32, offset: i64) -> Option<Span> {
         let (_, (reached, by)) = self.reached.range((key, i64::MIN)..=(key, offset)).next_back()?;
         (*reached > offset).then_some(*by)
     }
@@ -65,8 +69,9 @@ impl Readings {
 #[derive(Clone, Copy)]
 struct Position {
     offset: i64,
-    /// The offset at which the process began to read.
+    /// The offset at which the process began to read, and the position of that operation.
     from: i64,
+    since: u32,
     /// The position in the history of the operation that moved the process there.
     by: u32,
 }
@@ -131,7 +136,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     if final_phase::unfinished(steps.history).is_some() {
         consumers.readings.all.iter_mut().for_each(|reading| reading.ended = false);
     }
-    let mut most: Option<(u32, (i64, u32))> = None;
+    let mut most: Option<(u32, (i64, Span))> = None;
     for ((key, _), reached) in &mut consumers.readings.reached {
         let before = most.filter(|(other, _)| other == key).map(|(_, before)| before);
         *reached = (*reached).max(before.unwrap_or(*reached));
@@ -168,7 +173,8 @@ impl<'a> Consumers<'_, 'a> {
             if from == ANYWHERE {
                 return;
             }
-            client.positions.insert(key, Position { offset: from.saturating_sub(1), from, by });
+            let offset = from.saturating_sub(1);
+            client.positions.insert(key, Position { offset, from, since: by, by });
             if self.offsets.between(key, i64::MIN, from).is_none() {
                 client.readings.insert(key, self.readings.all.len() as u32);
                 let begin = op.invoke.index.0;
@@ -204,24 +210,26 @@ impl<'a> Consumers<'_, 'a> {
             }
             let Some(offset) = offset else { continue };
             let before = within.iter_mut().find(|(other, _)| *other == key);
-            let (last, from, kinds) = if let Some((_, last)) = before {
+            let (last, Position { from, since, .. }, kinds) = if let Some((_, last)) = before {
                 let next = Position { offset, ..*last };
                 let last = std::mem::replace(last, next);
                 let is_next = last.offset.checked_add(1) == Some(offset);
-                (Some(last).filter(|_| !is_next && !self.is_moved(op, key)), last.from, WITHIN)
+                (Some(last).filter(|_| !is_next && !self.is_moved(op, key)), next, WITHIN)
             } else {
                 let last = client.positions.get(&key).copied();
                 let start = || self.highest.get(&key).map_or(i64::MIN, |from| offset.min(*from));
-                let from = last.map_or_else(start, |last| last.from);
-                within.push((key, Position { offset, from, by }));
-                (last, from, BETWEEN)
+                let (from, since) = last.map_or_else(|| (start(), by), |it| (it.from, it.since));
+                let next = Position { offset, from, since, by };
+                within.push((key, next));
+                (last, next, BETWEEN)
             };
             let goes_on = polled.get(at + 1).is_some_and(|next| {
                 next.offset > Some(offset) && self.steps.messages[next.message as usize].key == key
             });
             if !goes_on {
-                let reached = self.readings.reached.entry((key, from)).or_insert((offset, by));
-                *reached = (*reached).max((offset, by));
+                let here = (offset, (by, since));
+                let reached = self.readings.reached.entry((key, from)).or_insert(here);
+                *reached = (*reached).max(here);
             }
             if let Some(last) = last {
                 self.compare_position(client, last, (step.message, offset), op, kinds, findings);
@@ -301,10 +309,8 @@ impl<'a> Consumers<'_, 'a> {
             // A database that recognizes a retry returns the offset of the first attempt.
             let offset = step.offset.or(message.offset).filter(|_| message.sends == 1);
             let Some(offset) = offset else { continue };
-            let Some(last) = client.sent.insert(message.key, Position { offset, from: offset, by })
-            else {
-                continue;
-            };
+            let next = Position { offset, from: offset, since: by, by };
+            let Some(last) = client.sent.insert(message.key, next) else { continue };
             if offset > last.offset {
                 continue;
             }

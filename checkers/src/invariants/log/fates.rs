@@ -2,7 +2,7 @@
 //! consumers.
 
 use super::super::Findings;
-use super::consumers::{NO_READING, Reading, Readings};
+use super::consumers::{NO_READING, Reading, Readings, Span};
 use super::steps::{Step, Steps};
 use super::{describe, name};
 use crate::final_phase;
@@ -187,15 +187,14 @@ fn is_moved_past(steps: &Steps<'_>, number: u32, position: u32) -> bool {
     })
 }
 
-/// Reports a committed message that a consumer missed. `past` is the position of an operation that
-/// read past it. Returns false if an acknowledged message was never polled, but nothing shows that
-/// it was lost.
+/// Reports a committed message that a consumer missed. `past` shows a process that read past it.
+/// Returns false if an acknowledged message was never polled, but nothing shows that it was lost.
 fn find(
     steps: &Steps<'_>,
     number: u32,
     log: &Log,
     missed_by: Option<&Reading>,
-    past: Option<u32>,
+    past: Option<Span>,
     findings: &mut Findings,
 ) -> bool {
     let message = &steps.messages[number as usize];
@@ -247,7 +246,9 @@ fn find(
     if message.reader.is_some() {
         return true;
     }
-    if let Some(past) = past.filter(|by| !steps.polls_crashed && !is_moved_past(steps, number, *by))
+    if let Some((past, since)) = past
+        && !steps.polls_crashed
+        && !is_moved_past(steps, number, since)
     {
         report("lost-write", past, &|| {
             let (message, key) = (describe(steps, number), key());

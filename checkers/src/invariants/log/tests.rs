@@ -172,3 +172,24 @@ fn a_slow_poll_may_continue_where_a_later_consumer_was() {
         assert_eq!(report.valid, expected, "{from}");
     }
 }
+
+#[test]
+fn later_polls_go_on_from_where_a_slow_poll_began() {
+    for (from, expected) in [(1, Valid::Unknown), (0, Valid::False)] {
+        let report = check(&history(&[
+            r#"0 invoke send - [["send","a",1],["send","a",2],["send","a",3]]"#,
+            r#"0 ok send - [["send","a",[0,1]],["send","a",[1,2]],["send","a",[2,3]]]"#,
+            r#"3 invoke subscribe - ["b"]"#,
+            "3 ok subscribe - null",
+            r#"2 invoke assign - ["a"]"#,
+            "2 ok assign - null",
+            r#"2 invoke poll - [["poll"]]"#,
+            &format!(r#"1 invoke assign - {{"a":{from}}}"#),
+            "1 ok assign - null",
+            r#"2 ok poll - [["poll",{"a":[[1,2]]}]]"#,
+            r#"2 invoke poll - [["poll"]]"#,
+            r#"2 ok poll - [["poll",{"a":[[2,3]]}]]"#,
+        ]));
+        assert_eq!(report.valid, expected, "{from}");
+    }
+}

@@ -469,3 +469,30 @@ fn replicas_have_not_diverged_if_a_crashed_add_explains_one_of_the_last_reads() 
     );
     expect(convergence::check, Valid::Unknown, &[], &text);
 }
+
+/// Returns [`ADDED`] and a final phase in which these reads, given by node and result, all overlap.
+fn overlapping(reads: &[(usize, &str)]) -> String {
+    let mut lines = vec![format!("{ADDED}heal")];
+    for kind in ["invoke", "ok"] {
+        for (process, (node, result)) in (2_usize..).zip(reads) {
+            let value = if kind == "ok" { *result } else { "null" };
+            lines.push(format!("{process} {kind} read s {value} @n{node}"));
+        }
+    }
+    lines.join("\n")
+}
+
+#[test]
+fn a_stale_value_that_all_nodes_returned_need_not_be_their_last() {
+    let text = overlapping(&[(1, "[]"), (1, "[1]"), (2, "[]"), (2, "[1,2]")]);
+    expect(replicated_set::check, Valid::Unknown, &[], &text);
+    let text = overlapping(&[(1, "[]"), (1, "[1]"), (2, "[]"), (2, "[2]")]);
+    expect(replicated_set::check, Valid::False, &["lost-element"], &text);
+}
+
+#[test]
+fn equal_last_reads_do_not_use_up_the_choices() {
+    let mut reads = [(1, "[1,2]"), (2, "[1,2]"), (3, "[1,2]"), (4, "[1,2]")].repeat(3);
+    reads.extend([(5, "[]"), (5, "[1]"), (5, "[]")]);
+    expect(convergence::check, Valid::Unknown, &[], &overlapping(&reads));
+}

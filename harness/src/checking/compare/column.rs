@@ -169,8 +169,7 @@ fn add_doubts(
     if let Some(why) = final_phase::unfinished(history).or_else(silent) {
         undecide(cells, models(cells, Valid::True), why);
     }
-    let is_run = history.nemesis().any(|event| event.f().as_str() == final_phase::MAIN_PHASE);
-    if models(cells, Valid::False).is_empty() || is_run && !history.has_gaps() {
+    if models(cells, Valid::False).is_empty() || is_intact_run(history) {
         return Ok(());
     }
     let mut remaining = anomalies.clone();
@@ -190,6 +189,14 @@ fn add_doubts(
         undecide(cells, models(cells, Valid::False), why);
     }
     Ok(())
+}
+
+/// Checks whether the history is a run with all of its events, in the order of their recording.
+fn is_intact_run(history: &History) -> bool {
+    history.nemesis().any(|event| event.f().as_str() == final_phase::MAIN_PHASE)
+        && !history.has_gaps()
+        && history.ops().all(|op| op.invoke.field("synthetic").is_none())
+        && history.with_ties_overlapping().or_else(|| history.in_order_of_times()).is_none()
 }
 
 fn undecide(cells: &mut BTreeMap<Model, Cell>, models: Vec<Model>, why: String) {
