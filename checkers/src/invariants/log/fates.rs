@@ -246,10 +246,9 @@ fn find(
     if message.reader.is_some() {
         return true;
     }
-    if let Some((past, since)) = past
-        && !steps.polls_crashed
-        && !is_moved_past(steps, number, since)
-    {
+    let is_certain =
+        |(_, since): &Span| !(steps.polls_crashed || is_moved_past(steps, number, *since));
+    if let Some((past, _)) = past.filter(is_certain) {
         report("lost-write", past, &|| {
             let (message, key) = (describe(steps, number), key());
             format!(
