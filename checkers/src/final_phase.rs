@@ -13,7 +13,7 @@
 
 use crate::history::{EventType, EventView, History, KeyGroup, Nanos, OpIndex, OpView, Process};
 use crate::value::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The nemesis event with which every run begins.
 pub const MAIN_PHASE: &str = "main-phase";
@@ -161,22 +161,24 @@ pub(crate) fn alternations<'a>(reads: impl Iterator<Item = (OpView<'a>, bool)>) 
 }
 
 /// The reads that may have been the last at each node, by number, in the order of their ends. If a
-/// final read has no node, each process counts as one.
+/// read with the field `final?` has no node, its process counts as one, also for its other reads.
 pub(crate) type LastReads<'a> = BTreeMap<(&'a str, Option<Process>), Vec<usize>>;
 
 /// Finds the last reads among answered ones, which must be sorted by invocation. `from` is the
 /// result of [`begin_of_key`].
 pub(crate) fn last_reads<'a>(
-    reads: impl Iterator<Item = (usize, OpView<'a>)>,
+    reads: impl Iterator<Item = (usize, OpView<'a>)> + Clone,
     mut from: Option<OpIndex>,
 ) -> LastReads<'a> {
+    let finals = reads.clone().filter(|(_, op)| node(op).is_empty() && is_final(op));
+    let as_nodes: BTreeSet<Process> = finals.map(|(_, op)| op.process()).collect();
     let mut by_node: BTreeMap<_, Vec<(Option<OpIndex>, usize)>> = BTreeMap::new();
     for (number, op) in reads {
         // The final phase may have begun earlier for other keys.
         if from.take_if(|from| op.invoke.index >= *from).is_some() {
             by_node.clear();
         }
-        let process = (node(&op).is_empty() && is_final(&op)).then(|| op.process());
+        let process = as_nodes.get(&op.process()).copied().filter(|_| node(&op).is_empty());
         let last = by_node.entry((node(&op), process)).or_default();
         last.retain(|(end, _)| *end > Some(op.invoke.index));
         last.push((op.complete.map(|event| event.index), number));

@@ -40,7 +40,7 @@ impl History {
     pub(super) fn with_events(&self, events: impl Iterator<Item = Event>) -> History {
         let events = events.zip(0..).map(|(event, at)| Event { index: OpIndex(at), ..event });
         let mut history = History::collect(events).unwrap_or_default();
-        for field in [REAL_TIME, INITIAL] {
+        for field in [REAL_TIME, INITIAL, TIES] {
             history.declare(field, self.declared(field).cloned());
         }
         history

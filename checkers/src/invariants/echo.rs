@@ -7,7 +7,7 @@ use crate::value::Value;
 use crate::verdict::CheckerReport;
 
 /// Events that excuse a node from answering.
-const EXCUSES: [&str; 2] = ["kill", "pause"];
+const EXCUSES: [&str; 3] = ["kill", "pause", "power-off"];
 
 /// Checks whether each reply repeats its request.
 pub fn check(history: &History) -> CheckerReport {
@@ -60,5 +60,16 @@ mod tests {
         assert_eq!(kinds(&report(&[request, "0 info echo - \"a\""])), ["no-echo"]);
         assert_eq!(report(&[request]).valid, Valid::Unknown);
         assert_eq!(report(&[]).valid, Valid::Unknown);
+    }
+
+    #[test]
+    fn only_a_running_node_must_answer() {
+        let valid = |fault: &str| {
+            let fault = format!("\"nemesis\" info {fault} - null");
+            let request = "0 invoke echo - 1";
+            check(&history(&[request, "0 ok echo - 1", &fault, request, "0 info echo - 1"])).valid
+        };
+        assert_eq!(["kill", "pause", "power-off"].map(valid), [Valid::True; 3]);
+        assert_eq!(valid("start-partition"), Valid::False);
     }
 }

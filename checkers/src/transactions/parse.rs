@@ -367,11 +367,13 @@ fn outcome(op: &OpView<'_>) -> Outcome {
 
 /// Returns the event that best describes what an operation did.
 fn best_event<'a>(op: &OpView<'a>) -> EventView<'a> {
+    // Some clients record the steps only in the completion.
     let requested = op.input().as_list().map(<[Value]>::len);
     let same = |event: &EventView<'_>| {
         op.outcome == EventType::Ok && !event.value().is_null()
             || event.value().as_list().is_some_and(|items| {
-                Some(items.len()) == requested && items.iter().all(|item| item.as_list().is_some())
+                requested.is_some_and(|count| count == 0 || count == items.len())
+                    && items.iter().all(|item| item.as_list().is_some())
             })
     };
     op.complete.filter(same).unwrap_or(op.invoke)
@@ -388,6 +390,13 @@ mod tests {
             lines.iter().map(|line| format!("{{\"time\":0,{line}}}\n")).collect();
         let text = lines.concat();
         Table::from_history(&jsonl::read(text.as_bytes(), "test").unwrap())
+    }
+
+    #[test]
+    fn a_completion_supplies_the_steps_that_its_invocation_lacks() {
+        let begin = r#""process":0,"type":"invoke","f":"txn","value":[]"#;
+        let end = r#""process":0,"type":"info","f":"txn","value":[["w","x",1]]"#;
+        assert_eq!(parse(&[begin, end]).unwrap().all_ops().len(), 1);
     }
 
     #[test]

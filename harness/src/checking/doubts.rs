@@ -83,15 +83,13 @@ pub(super) fn doubt(
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
 }
 
-/// Returns why the guess of these `objects` may be too narrow. A priority queue may have the
-/// opposite order in any reading.
+/// Returns why the guess of these `objects` may be too narrow in any reading.
 pub(super) fn undeclared(
     history: &History,
     objects: &[ModelKind],
     options: &linearizable::Options<'_>,
 ) -> Option<String> {
-    let is_queue = objects.contains(&ModelKind::PriorityQueue);
-    let others = if is_queue { readings(history, &Claims::default()) } else { Vec::new() };
+    let others = readings(history, &Claims::default());
     let mut all = [history].into_iter().chain(others.iter().map(|(reading, _)| reading));
     all.find_map(|reading| linearizable::undeclared(reading, objects, options)).map(str::to_owned)
 }
@@ -210,6 +208,9 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let both = reordered.as_ref().and_then(|(history, _)| earlier(history));
     let attempts = history.with_earlier_attempts();
     let after_attempts = attempts.as_ref().and_then(earlier);
+    let excerpt = reordered.as_ref().filter(|_| history.lacks_beginning());
+    let reordered_attempts = excerpt.and_then(|(history, _)| history.with_earlier_attempts());
+    let after_reordered_attempts = reordered_attempts.as_ref().and_then(earlier);
     let unrefused = history.without_assumed_refusals();
     let after_unrefused = unrefused.as_ref().and_then(earlier);
     let readings = [
@@ -222,6 +223,8 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         unclear.map(|why| (History::default(), why)),
         reordered,
         both,
+        reordered_attempts.map(|history| (history, ATTEMPTS.to_owned())),
+        after_reordered_attempts,
         initial_item(history, &claims.objects),
     ];
     readings.into_iter().flatten().collect()
@@ -383,6 +386,32 @@ mod tests {
             let reading = readings.iter().find(|(_, why)| why == REFUSALS);
             let error = reading.map(|(history, _)| history.events().last().unwrap().error());
             assert_eq!(error, is_doubted.then_some(None), "{text}");
+        }
+    }
+
+    #[test]
+    fn what_came_before_a_history_counts_in_the_order_of_times_too() {
+        use crate::checking::{Request, check};
+        let lock = |end| {
+            vec![(0, "release", 1), (1, "acquire", 10), (2, "acquire", 30), (1, "release", end)]
+        };
+        let permits = vec![(0, "release", 30), (1, "acquire", 10), (2, "acquire", 20)];
+        for (object, first, value, ops, valid) in [
+            (ModelKind::Mutex, 100, "nil", lock(20), Valid::Unknown),
+            (ModelKind::Mutex, 100, "nil", lock(40), Valid::False),
+            (ModelKind::Semaphore, 0, "2", permits, Valid::Unknown),
+        ] {
+            let events = ops.into_iter().flat_map(|op| [(op, "invoke"), (op, "ok")]);
+            let lines = events.zip(first..).map(|(((process, f, time), kind), index)| {
+                let place = format!(":index {index} :process {process} :time {time}");
+                format!("{{{place} :type :{kind} :f :{f} :value {value}}}")
+            });
+            let text = lines.collect::<Vec<_>>().join("\n");
+            let read = format::read(text.as_bytes(), "test", Format::Edn, Options::default());
+            let claims = Claims { objects: vec![object], ..Claims::default() };
+            let source = Some("guessed".to_owned());
+            let request = Request { source, starts_empty: false, ..claims.into() };
+            assert_eq!(check(&read.unwrap().history, &request).valid, valid, "{text}");
         }
     }
 

@@ -25,6 +25,12 @@ pub(super) fn complete(drafts: Vec<Draft>, notes: &mut Notes) -> Vec<Draft> {
     for draft in drafts.iter().filter(|draft| draft.kind == EventType::Invoke) {
         *has_argument.entry(draft.f.as_str()).or_default() |= !draft.value.is_null();
     }
+    // If no acquire has its invocation, releases show whether holders are named.
+    for (acquire, release) in [("acquire", "release"), ("lock", "unlock")] {
+        if let Some(is_named) = has_argument.get(release).copied() {
+            has_argument.entry(acquire).or_insert(is_named);
+        }
+    }
     let has_statuses = has_statuses(&drafts);
     for (position, draft) in drafts.iter().enumerate() {
         let Some(process @ Process::Client(_)) = draft.process else { continue };
@@ -166,6 +172,16 @@ mod tests {
             let options = Options { synthesise: true, ..Options::default() };
             let loaded = read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
             assert_eq!(loaded.history.op(1).input().to_string(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_token_is_not_taken_for_the_holder() {
+        for holder in [("nil", "null"), ("5", "5")] {
+            let text = format!("0 :ok :acquire 5\n0 :invoke :release {}\n", holder.0);
+            let options = Options { synthesise: true, ..Options::default() };
+            let loaded = read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
+            assert_eq!(loaded.history.op(0).input().to_string(), holder.1, "{text}");
         }
     }
 

@@ -56,6 +56,8 @@ fn attempts<'a>(
     for op in ops {
         let Some(end) = op.output().and(op.complete) else { continue };
         let (element, needs) = match (op.verb(), success(&op)) {
+            // An invocation that the reader added may repeat this result.
+            ("acquire" | "release", _) if *end.value() == Value::Bool(false) => continue,
             (f @ ("acquire" | "release"), None | Some(true)) => (None, f == "release"),
             ("add" | "insert", is_new) => (Some(op.input()), is_new == Some(false)),
             ("contains" | "remove" | "delete", Some(true)) => (Some(op.input()), true),
@@ -79,4 +81,19 @@ fn attempts<'a>(
         Event { key: key.cloned(), ..Event::new(process, EventType::Invoke, f.into(), value) }
     };
     needed.into_iter().zip(unused).map(attempt).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::format::{Format, Options, read};
+
+    #[test]
+    fn a_refused_acquire_without_its_invocation_explains_no_release() {
+        for (result, has_attempts) in [(false, true), (true, false)] {
+            let text = format!("1 :ok :acquire {result}\n0 :invoke :release 0\n0 :ok :release 0");
+            let options = Options { synthesise: true, ..Options::default() };
+            let loaded = read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
+            assert_eq!(loaded.history.with_earlier_attempts().is_some(), has_attempts, "{text}");
+        }
+    }
 }

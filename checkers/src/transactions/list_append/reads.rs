@@ -35,19 +35,24 @@ impl Key<'_> {
     }
 
     /// Returns whether a read and the longest one differ in a way that no dirty read explains: each
-    /// continues with an append that had committed before its reader began. Adya and Elle do not
-    /// forbid that at read uncommitted, but the list then shows no order in which to look for `G0`.
+    /// continues with an append that had committed before its reader began, or the longest one
+    /// lacks such an append. Adya and Elle do not forbid that at read uncommitted, but the list
+    /// then shows no order in which to look for `G0`.
     fn has_fork(&self, lists: &Lists, scratch: &mut Scratch) -> bool {
         let (Some((longest, _)), txns) = (self.longest, self.table.txns()) else { return false };
-        let mut is_settled = |reader: u32, elements: &[ValueId]| {
-            let writers = elements.iter().filter_map(|e| self.writer(scratch.entry(*e).writer));
+        let mut is_settled = |reader: u32, elements: &[ValueId], only_lacking: bool| {
+            let entries = elements.iter().map(|element| *scratch.entry(*element));
+            let entries = entries.filter(|entry| !only_lacking || entry.place == NONE);
+            let writers = entries.filter_map(|entry| self.writer(entry.writer));
             let mut writers = writers.map(|writer| txns[writer as usize]);
             writers.any(|w| w.outcome == Outcome::Ok && w.complete < txns[reader as usize].invoke)
         };
         self.accesses.iter().filter(|access| lists.committed.contains(access.txn)).any(|access| {
             let elements = self.table.list_read(access.action).unwrap_or_default();
             let at = elements.iter().zip(&self.order).take_while(|(a, b)| a == b).count();
-            is_settled(access.txn, &elements[at..]) && is_settled(longest, &self.order[at..])
+            is_settled(access.txn, &elements[at..], false)
+                && (is_settled(access.txn, &elements[at..], true)
+                    || is_settled(longest, &self.order[at..], false))
         })
     }
 
