@@ -608,7 +608,8 @@ fn a_dirty_read_does_not_hide_a_dirty_write() {
         assert_eq!(valid(&text.replace("[3,2]", "[2,3]")), Valid::True);
     }
     let built_on = format!("(\n{text}").replace("[7,8]", "[7,8,2]").replace("4 ok", ")\n4 ok");
-    assert_eq!(valid(&built_on), Valid::Unknown);
+    assert_eq!(valid(&built_on), Valid::False);
+    assert_ne!(valid(&built_on.replace("[3,2]", "[2,3]")), Valid::False);
 }
 
 #[test]
