@@ -177,6 +177,9 @@ fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIn
             "read" => {}
             "add" | "broadcast" => added.push(op),
             "remove" => removed.push(op),
+            "write" if op.input().is_null() && matches!(new.as_list(), Some([])) => {
+                return Some(op.invoke.index);
+            }
             "write" if plain(op.input()) != *new => is_overwritten = true,
             _ => return Some(op.invoke.index),
         }

@@ -610,6 +610,8 @@ fn a_dirty_read_does_not_hide_a_dirty_write() {
     let built_on = format!("(\n{text}").replace("[7,8]", "[7,8,2]").replace("4 ok", ")\n4 ok");
     assert_eq!(valid(&built_on), Valid::False);
     assert_ne!(valid(&built_on.replace("[3,2]", "[2,3]")), Valid::False);
+    // The database may have repeated the append of 2 after the rollback.
+    assert_ne!(valid(&built_on.replace("[2,3]", "[3,2]")), Valid::False);
 }
 
 #[test]

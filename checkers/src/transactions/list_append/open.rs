@@ -3,8 +3,9 @@
 
 use super::Lists;
 use crate::transactions::access::Accesses;
+use crate::transactions::kind::AnomalyKind;
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, KeyId, Table, ValueId};
+use crate::transactions::table::{Action, KeyId, Outcome, Table, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind, VersionFacts};
 
 /// Returns everything that the reads of lists show about versions. Takes linear time, like the
@@ -27,7 +28,7 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
         let mut note = |txn: u32| std::mem::replace(&mut noted[txn as usize], key.0) != key.0;
         let (mut known, mut unread) = (Vec::new(), Vec::new());
         // For each number of elements, the writer of the version with that length.
-        let order = order_of(table, lists, key);
+        let order = agreed_order(table, lists, key, &mut scratch);
         let mut left_by = vec![NO_WRITER];
         for element in order {
             let writer = scratch.entry(*element).writer;
@@ -64,6 +65,34 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
         }
     }
     facts.arrange(table)
+}
+
+/// Returns the known order of a key's elements, or none of them if another read disagrees on the
+/// committed ones: the longest read may then be the dirty one. `scratch` has their writers.
+fn agreed_order<'t>(
+    table: &'t Table,
+    lists: &Lists,
+    key: KeyId,
+    scratch: &mut Scratch,
+) -> &'t [ValueId] {
+    let order = order_of(table, lists, key);
+    if !lists.findings.kinds.contains(AnomalyKind::IncompatibleOrder) {
+        return order;
+    }
+    let mut committed = |elements: &[ValueId]| -> Vec<ValueId> {
+        let is_committed = |element: &ValueId| {
+            let writer = table.txns().get(scratch.entry(*element).writer as usize);
+            writer.is_some_and(|writer| writer.outcome == Outcome::Ok)
+        };
+        elements.iter().copied().filter(is_committed).collect()
+    };
+    let longest = committed(order);
+    let accesses = lists.accesses.of_key(key).iter();
+    let agrees = accesses
+        .filter(|access| lists.committed.contains(access.txn))
+        .filter_map(|access| table.list_read(access.action))
+        .all(|read| committed(read).iter().zip(&longest).all(|(a, b)| a == b));
+    if agrees { order } else { &[] }
 }
 
 /// Returns the known order of a key's elements.
