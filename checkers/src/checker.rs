@@ -246,7 +246,7 @@ table! {
 }
 
 /// The models whose definition refers to snapshots, so that timestamps can violate them.
-const SNAPSHOTS: [Model; 2] = [Model::SnapshotIsolation, Model::StrongSessionSnapshotIsolation];
+pub const SNAPSHOTS: [Model; 2] = [Model::SnapshotIsolation, Model::StrongSessionSnapshotIsolation];
 
 fn is_claimed(checker: &Checker, case: &Case<'_>) -> bool {
     case.claims.guarantees.contains(&checker)

@@ -98,7 +98,9 @@ use crate::linearizable::ModelKind;
 /// called.
 ///
 /// Clones share one record. Each clone is a client, and its successive operations form a session.
-/// This matters for locks and for models weaker than linearizability.
+/// This matters for locks and for models weaker than linearizability. After an unknown outcome, or
+/// if its operations overlap, it counts as several clients; then name the holder of a `lock` in the
+/// value of `acquire` and `release`.
 #[derive(Debug)]
 pub struct Recorder {
     record: Arc<Mutex<Record>>,

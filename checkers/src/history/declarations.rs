@@ -124,7 +124,7 @@ impl History {
     /// Returns a history in which operations that touch in time overlap, each with its own process,
     /// or `None` unless some events with equal times are in an arbitrary order.
     pub fn with_ties_overlapping(&self) -> Option<History> {
-        self.declared(TIES).map(|_| self.overlapping())
+        self.declared(TIES).filter(|ties| **ties != Value::Bool(false)).map(|_| self.overlapping())
     }
 
     /// Returns such a history. It is empty for locks, whose holders are the processes.

@@ -87,6 +87,9 @@ fn try_check(
         if workload == Workload::ClosedPredicate {
             expect_clean_reads(&report, &table, &options, stop)?;
         }
+        if workload == Workload::Append && may_rest_on_dirty_reads(&report, &options) {
+            expect_agreed_order(&table.with_unknown_as_aborted(), stop, &|it| check(it, &options))?;
+        }
     }
     // Lists show their order without a rule, so a rule is a further claim. Linearizability is
     // local: it holds for all keys if the single micro-operations are strictly serializable.
@@ -120,7 +123,8 @@ fn expect_certain(
 ) -> Result<(), String> {
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
     if (workload != Workload::Register || is_searched)
-        && may_rest_on_dirty_reads(report, table, options)
+        && may_rest_on_dirty_reads(report, options)
+        && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
         && check(&table.with_unknown_as_aborted()).valid != Valid::False
     {
         let why = "There are dirty writes (G0) only if transactions of unknown outcome committed. \
@@ -166,12 +170,26 @@ fn expect_clean_reads(
     Ok(())
 }
 
-/// Returns whether the only violations are dirty writes, which need committed writers. If aborted
-/// reads are allowed, a read does not show that a writer of unknown outcome committed.
-fn may_rest_on_dirty_reads(report: &CheckerReport, table: &Table, options: &Options) -> bool {
+/// Fails if dirty writes show only in lists whose reads disagree on the order of committed appends.
+fn expect_agreed_order(
+    table: &Table,
+    stop: &Stop<'_>,
+    check: &dyn Fn(&Table) -> CheckerReport,
+) -> Result<(), String> {
+    let disputed = list_append::disputed_keys(table, &list_append::infer(table, stop));
+    if disputed.is_empty() || check(&table.without_reads_of(&disputed)).valid == Valid::False {
+        return Ok(());
+    }
+    let why = "Some reads of a list show dirty writes (G0), but others show another order of the \
+               same appends. Either may have been dirty reads.";
+    Err(why.into())
+}
+
+/// Returns whether the only violations are dirty writes while dirty reads are allowed. A read then
+/// shows neither that a writer of unknown outcome committed, nor the final order of a list.
+fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
     report.anomalies.iter().all(|anomaly| anomaly.kind.starts_with("G0"))
         && !options.forbidden().contains(AnomalyKind::G1a)
-        && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
 }
 
 /// Checks lists for causal consistency: first which elements each read returned, then their order.

@@ -39,7 +39,7 @@ use rayon::prelude::*;
 use std::collections::BTreeSet;
 
 pub(super) use explain::explain;
-pub(super) use open::facts;
+pub(super) use open::{disputed_keys, facts};
 
 /// The number of micro-operations that are worth another thread.
 const SHARE_MIN: usize = 1 << 15;

@@ -22,7 +22,7 @@ use crate::models::{Boundary, Family, Model};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of edges that may be visited for a model that was requested, and for any other
 /// model.
@@ -94,6 +94,17 @@ fn search(
     cycles::search(&graph, &intervals, &levels, options.steps, stop)
 }
 
+/// Removes the anomalies after the first `direct` ones that have the kind and the transactions of
+/// an earlier one. The search for each model may find the same violation again.
+fn without_repetitions(anomalies: Vec<Anomaly>, direct: usize) -> Vec<Anomaly> {
+    let mut seen = BTreeSet::new();
+    let is_kept = |(at, anomaly): &(usize, Anomaly)| {
+        let ops: BTreeSet<_> = anomaly.ops.iter().copied().collect();
+        seen.insert((anomaly.kind.clone(), ops)) || *at < direct
+    };
+    anomalies.into_iter().enumerate().filter(is_kept).map(|(_, anomaly)| anomaly).collect()
+}
+
 /// The data for a report.
 struct Report<'a, 'i> {
     table: &'a Table,
@@ -115,7 +126,7 @@ impl Report<'_, '_> {
     fn assemble(&self) -> CheckerReport {
         let requested = self.options.requested_models();
         let mut anomalies = self.anomalies(&requested);
-        let open = self.undecided();
+        let (open, direct) = (self.undecided(), anomalies.len());
         let mut holds = self.verdicts(&requested, open.is_some());
         let how = (self.workload == Workload::Register).then_some(self.options.if_order_unknown);
         match how {
@@ -128,6 +139,7 @@ impl Report<'_, '_> {
             Some(_) => {}
             None => anomalies.extend(self.decide_open(&mut holds, &requested, open.is_none())),
         }
+        let anomalies = without_repetitions(anomalies, direct);
         let timeless = || {
             let why = "The history has no real-time order, but the model requires one.";
             self.lacks_real_time(self.options.forbidden()).then(|| why.to_owned())

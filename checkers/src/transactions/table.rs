@@ -364,6 +364,17 @@ impl Table {
         table
     }
 
+    /// Returns a copy in which the results of all reads of these sorted lists are unknown.
+    pub(super) fn without_reads_of(&self, keys: &[KeyId]) -> Table {
+        let mut table = self.clone();
+        for op in table.ops.iter_mut().filter(|op| keys.binary_search(&op.key).is_ok()) {
+            if self.list_read(op.action).is_some() {
+                op.action = Action::ReadUnknown;
+            }
+        }
+        table
+    }
+
     /// Returns a copy with another action at a position of [`Table::all_ops`].
     pub(super) fn with_action(&self, at: usize, action: Action) -> Table {
         let mut table = self.clone();

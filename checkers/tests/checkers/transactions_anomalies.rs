@@ -612,6 +612,30 @@ fn a_dirty_read_does_not_hide_a_dirty_write() {
     assert_ne!(valid(&built_on.replace("[3,2]", "[2,3]")), Valid::False);
     // The database may have repeated the append of 2 after the rollback.
     assert_ne!(valid(&built_on.replace("[2,3]", "[3,2]")), Valid::False);
+    // The last reader need not wait for the writers.
+    let concurrent = format!("(\n{text}\n)").replace("[7,8]", "[7,8,2]");
+    assert_eq!(valid(&concurrent), Valid::False);
+    assert_eq!(valid(&concurrent.replace("fail", "info")), Valid::False);
+    assert_ne!(valid(&concurrent.replace("[3,2]", "[2,3]")), Valid::False);
+}
+
+#[test]
+fn a_dirty_read_in_another_order_shows_no_dirty_write() {
+    let text = r#"(
+        1 ok ["r",1,[2,3]]
+        2 ok ["append",1,2],["append",2,2],["append",3,2]
+        3 ok ["append",1,3],["append",2,3],["append",3,3]
+        )
+        4 ok ["r",1,[3,2]],["r",2,[3,2]],["r",3,[3,2]]"#;
+    let options = Options { models: vec![Model::ReadUncommitted], ..Options::default() };
+    let valid = |text: &str| check(&history(text), &options).valid;
+    assert_eq!(valid(text), Valid::Unknown);
+    assert_eq!(valid(&text.replace("3,[3,2]", "3,[2,3]")), Valid::False);
+    // A second dirty write does not help if it needs a transaction of unknown outcome.
+    let unsure = r#"5 info ["append",5,5],["append",6,5]
+        6 ok ["append",5,6],["append",6,6]
+        7 ok ["r",5,[5,6]],["r",6,[6,5]]"#;
+    assert_eq!(valid(&format!("{text}\n{unsure}")), Valid::Unknown);
 }
 
 #[test]
@@ -626,6 +650,14 @@ fn a_dirty_read_does_not_show_that_its_writer_committed() {
     assert_eq!(valid(Model::ReadUncommitted, text), Valid::Unknown);
     assert_eq!(valid(Model::ReadCommitted, text), Valid::False);
     assert_eq!(valid(Model::ReadUncommitted, &text.replace("info", "ok")), Valid::False);
+}
+
+#[test]
+fn a_cycle_that_several_models_forbid_is_one_anomaly() {
+    let text = r#"0 ok ["insert","x",2]
+        1 ok ["rp",true,{}],["rp",true,{"x":2}]"#;
+    let options = Options { models: vec![Model::SnapshotIsolation], ..Options::default() };
+    assert_eq!(check(&history(text), &options).anomalies.len(), 1);
 }
 
 #[test]

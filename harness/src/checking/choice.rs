@@ -11,7 +11,7 @@ use super::{ModelOptions, Request, models};
 use crate::plan::Plan;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
-use quorate_checkers::checker::{Claims, TIMESTAMPS};
+use quorate_checkers::checker::{Claims, SNAPSHOTS, TIMESTAMPS};
 use quorate_checkers::consistency;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -61,9 +61,8 @@ impl Request {
 
 /// Checks whether the options ask for snapshots of registers, which timestamps can contradict.
 fn has_snapshots(options: &Options) -> bool {
-    let snapshots = [Model::SnapshotIsolation, Model::StrongSessionSnapshotIsolation];
     options.workload == Some(Workload::Register)
-        && options.models.iter().any(|model| snapshots.contains(model))
+        && options.models.iter().any(|model| SNAPSHOTS.contains(model))
 }
 
 /// Returns the claims of the workload, or type of object, with this name.

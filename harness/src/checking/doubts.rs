@@ -31,8 +31,16 @@ const KEYS: &str = "Reads have arguments, but no operation has a key, so all wer
                     those of one register. Record each key in the field `key`";
 const AMOUNTS: &str = "Additions lack their invocations, so their values may be sums instead of \
                        amounts. Check the whole history";
+const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
+                        of the item that it added. Check the whole history, with invocations";
+const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
+                       not contain. Check the whole history, or say with --initial what the \
+                       database held (`null` for nothing)";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
+
+/// The operations that add an item to an object.
+const GIVES: [&str; 6] = ["add", "append", "broadcast", "enqueue", "insert", "push"];
 
 /// The operations that take items out of an object.
 const TAKES: [&str; 6] = ["delete", "dequeue", "drain", "poll", "pop", "remove"];
@@ -107,6 +115,9 @@ pub(super) fn of_excerpt(
     if objects.contains(&ModelKind::Counter) && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
+    if may_lack_item(history) {
+        return Some(STATUSES.to_owned());
+    }
     let is_excerpt = history.lacks_beginning() || history.has_gaps();
     // No earlier operation explains a transaction that contradicts itself.
     if !is_excerpt || certain.iter().any(|kind| kind == "internal") {
@@ -129,14 +140,30 @@ pub(super) fn of_excerpt(
         is_uncaused(kind) || matches!(kind.as_str(), "diverged" | "stale-snapshot-read")
     };
     let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(may_follow);
-    (lacks_causes || may_lack_takes(history, objects) || may_repeat_earlier_writes(history)).then(
-        || {
-            "The history is an excerpt, and may show effects of operations that it does not \
-         contain. Check the whole history, or say with --initial what the database held (`null` \
-         for nothing)"
-                .to_owned()
-        },
-    )
+    (lacks_causes || may_lack_takes(history, objects) || may_repeat_earlier_writes(history))
+        .then(|| EXCERPT.to_owned())
+}
+
+/// Checks whether an invocation that the reader added may have a status in place of its item. The
+/// results of its kind count as items if they repeat the arguments. Without any argument, they must
+/// differ from each other, and another operation must have found one of them.
+fn may_lack_item(history: &History) -> bool {
+    let is_cut = |op: &OpView<'_>| op.invoke.field("synthetic").is_some();
+    let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
+    let of_rows = linearizable::has_rows(history).then_some("write");
+    GIVES.into_iter().chain(of_rows).any(|f| {
+        let (cut, whole): (Vec<_>, Vec<_>) = done().filter(|op| op.verb() == f).partition(is_cut);
+        if cut.is_empty() || !whole.is_empty() {
+            return !cut.is_empty() && whole.iter().any(|op| op.output() != Some(op.input()));
+        }
+        let results: BTreeSet<_> = cut.iter().map(|op| (op.key(), op.input())).collect();
+        let finds = |op: OpView<'_>| {
+            let found = op.output().unwrap_or(op.input());
+            let items = found.as_items().unwrap_or_default().iter();
+            items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))
+        };
+        results.len() < cut.len() || !done().filter(|op| op.verb() != f).any(finds)
+    })
 }
 
 /// Checks whether an excerpt tries to write a value that it has tried or read before, or has a list
@@ -345,7 +372,7 @@ fn may_name_keys(history: &History) -> bool {
 /// Names an operation that adds something without saying what.
 fn missing_argument(history: &History) -> Option<String> {
     let lacks_argument = |op: &OpView<'_>| {
-        matches!(op.f().as_str(), "add" | "append" | "broadcast" | "enqueue" | "insert" | "push")
+        GIVES.contains(&op.f().as_str())
             && op.input().is_null()
             && op.output().is_some_and(|value| !matches!(value, Value::Null | Value::Bool(_)))
     };
@@ -412,6 +439,25 @@ mod tests {
             let source = Some("guessed".to_owned());
             let request = Request { source, starts_empty: false, ..claims.into() };
             assert_eq!(check(&read.unwrap().history, &request).valid, valid, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_status_is_no_item() {
+        for (adds, seen, is_doubted) in [
+            ("1 :ok :add true\n0 :invoke :add 1\n0 :ok :add true", "[1]", true),
+            ("1 :ok :enqueue 7\n0 :invoke :enqueue 1\n0 :ok :enqueue 8", "[1]", true),
+            ("1 :ok :write true\n0 :invoke :write 1\n0 :ok :write true", "[1]", true),
+            ("1 :ok :add 2\n0 :invoke :add 1\n0 :ok :add 1", "[]", false),
+            ("0 :invoke :add 1\n0 :ok :add true", "[]", false),
+            ("1 :ok :broadcast :ok", "[3]", true),
+            ("1 :ok :append 1\n2 :ok :append 1", "[1 2]", true),
+            ("1 :ok :add 1\n2 :ok :add 2", "[1]", false),
+        ] {
+            let text = format!("{adds}\n0 :invoke :read nil\n0 :ok :read {seen}\n");
+            let options = Options { synthesise: true, ..Options::default() };
+            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
+            assert_eq!(may_lack_item(&read.unwrap().history), is_doubted, "{text}");
         }
     }
 

@@ -10,7 +10,7 @@ use quorate_checkers::checker::{
 use quorate_checkers::history::{History, KeyGroup, OpView};
 use quorate_checkers::invariants;
 use quorate_checkers::linearizable::{self, ModelKind};
-use quorate_checkers::models::Model;
+use quorate_checkers::models::{Family, Model};
 use quorate_checkers::orders;
 use quorate_checkers::transactions::{self, IfOrderUnknown, Options, Table, Workload, isolation};
 use quorate_checkers::verdict::Verdict;
@@ -57,9 +57,14 @@ pub(super) fn guess(history: &History, requested: &ModelOptions) -> Result<Reque
 pub(super) fn guess_transactions(history: &History, options: Options) -> Result<Request> {
     expect_transactions(history)?;
     let workload = Workload::guess(history).map_err(usage_error_from)?;
+    let has_two_meanings = |model: &&Model| Family::Sessions.find(model.name()).is_some();
+    let weaker = options.models.iter().find(has_two_meanings);
+    let weaker = weaker.filter(|_| workload == Workload::Register);
+    let weaker = weaker.map(|model| format!("; here {model} ignores the order of each session"));
     let source = format!(
         "checked as transactions of the workload {workload} (guessed from the operations; choose \
-         with --workload)"
+         with --workload){}",
+        weaker.unwrap_or_default()
     );
     let transactions = Some(Options { workload: Some(workload), ..options });
     let claims = Claims { transactions, ..Claims::default() };

@@ -171,6 +171,16 @@ fn verdict(path: &Path, options: &[&str]) -> serde_json::Value {
 }
 
 #[test]
+fn a_name_with_two_meanings_says_when_it_ignores_sessions() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("forgetful.plume");
+    fs::write(&path, "w(1,5,1,1)\nr(1,0,1,2)\n").unwrap();
+    expect(&path, &["--model", "read-atomic"], 1, "read-atomic");
+    let both = ["--model", "read-atomic", "--model", "cursor-stability"];
+    expect(&path, &both, 0, "read-atomic ignores the order of each session");
+}
+
+#[test]
 fn models_without_anomalies_are_checked_by_their_definition() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("fractured.jsonl");

@@ -7,10 +7,11 @@ use super::message::{Key, Message, OperationId, Record, Timer};
 use crate::node::{Context, NodeId};
 use std::time::Duration;
 
-/// The maximum number of hints that are sent at once.
-const HINTS_MAX: usize = 64;
-/// The number of sent hints whose acknowledgements are still awaited.
-const SENT_MAX: usize = 64 * HINTS_MAX;
+/// The number of hints that are sent at once. A larger backlog sends an eighth of its hints, so
+/// that it is gone before the final phase of a run ends.
+const BATCH_MIN: usize = 64;
+/// The number of rounds whose acknowledgements are still awaited.
+const ROUNDS_MAX: usize = 64;
 /// The maximum time until the next round while hints remain. A round skips suspected homes and
 /// may lose messages, so a hint needs many rounds before the final phase of a run ends.
 const RETRY_MAX: Duration = Duration::from_millis(500);
@@ -28,13 +29,14 @@ impl Eventual {
     pub(super) fn on_handoff_due(&mut self, cx: &mut Context<'_, Eventual>) {
         // Unacknowledged hints are sent again, but a late acknowledgement still counts: a round
         // trip may take longer than the interval.
-        while self.sent_hints.len() > SENT_MAX {
+        let batch = BATCH_MIN.max(self.hints() / 8);
+        while self.sent_hints.len() > ROUNDS_MAX * batch {
             self.sent_hints.pop_first();
         }
         let alive = self.hints.iter().filter(|(home, _)| self.detector.is_alive(**home));
         let hints: Vec<_> = alive
             .flat_map(|(home, hints)| hints.iter().map(|(key, cell)| (*home, key, cell)))
-            .take(HINTS_MAX)
+            .take(batch)
             .map(|(home, key, cell)| (home, key.clone(), cell.clone()))
             .collect();
         for (home, key, cell) in hints {

@@ -47,7 +47,8 @@ pub struct PartitionState {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ControllerCommand {
-    /// A node has started. The partitions that it leads begin a new epoch.
+    /// A node has started. The partitions that it leads begin a new epoch, and its open
+    /// transactions are aborted.
     NodeStarted {
         /// The node.
         node: NodeId,
@@ -211,6 +212,11 @@ impl StateMachine for ControllerState {
                     return;
                 }
                 self.boots.insert(*node, *boot);
+                // Otherwise a commit from before the restart could precede the polls of a retry.
+                let open = self.txns.open().filter(|(_, coordinator)| coordinator == node);
+                for (name, _) in open.collect::<Vec<_>>() {
+                    self.txns.end(name, false, false);
+                }
                 for partition in 0..rules.partitions {
                     let mut state = self.partition(partition, rules);
                     if state.leader == *node {
@@ -249,4 +255,32 @@ impl StateMachine for ControllerState {
     }
 
     fn error(_: &ControllerCommand, _: bool, _: &str) {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::txns::TxnState;
+    use super::*;
+
+    #[test]
+    fn a_commit_from_before_a_restart_comes_too_late() {
+        let (node, name) = (NodeId(1), Session { client: 1, seq: 1 });
+        let rules = Rules {
+            members: [node].into(),
+            partitions: 1,
+            acks: Acks::All,
+            min_in_sync: 1,
+            accepts_expelled: false,
+            ends_current: false,
+        };
+        let mut state = ControllerState::default();
+        for command in [
+            ControllerCommand::BeginTxn { name, node, partitions: [0].into() },
+            ControllerCommand::NodeStarted { node, boot: 2 },
+            ControllerCommand::EndTxn { name, commits: true },
+        ] {
+            state.apply(&command, Index(1), &rules);
+        }
+        assert_eq!(state.txns.state(name), TxnState::Ended { commits: false });
+    }
 }

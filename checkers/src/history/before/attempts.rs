@@ -19,12 +19,11 @@ const GIVES: [&str; 6] = ["add", "broadcast", "enqueue", "insert", "push", "rele
 impl History {
     /// Returns this excerpt after attempts to acquire the locks that it first releases, and to add
     /// the elements that it first finds. Adds and releases that began before it become attempts
-    /// too, because others may have undone them by then, or a status hides their element. Returns
-    /// `None` if nothing changes.
+    /// too, because others may have undone them by then. Returns `None` if nothing changes.
     pub fn with_earlier_attempts(&self) -> Option<History> {
         let is_log = crate::invariants::is_log(self);
         let has_takes = || is_log || self.ops().any(|op| TAKES.contains(&op.verb()));
-        if !(self.lacks_beginning() && (has_takes() || adds_return_statuses(self))) {
+        if !(self.lacks_beginning() && has_takes()) {
             return None;
         }
         let is_cut = |op: &OpView<'_>| {
@@ -46,19 +45,6 @@ impl History {
         }
         Some(self.with_events(events.into_iter()))
     }
-}
-
-/// Returns whether the adds of a set return a status. An invocation that the reader added has this
-/// status in place of its element.
-fn adds_return_statuses(history: &History) -> bool {
-    let has_status = |op: OpView<'_>| match op.output() {
-        _ if !matches!(op.verb(), "add" | "broadcast") || op.input().is_null() => false,
-        None | Some(Value::Null | Value::List(_)) => false,
-        Some(result) => matches!(result, Value::Bool(_)) || result != op.input(),
-    };
-    let reads_items =
-        |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_items).is_some();
-    history.ops().any(has_status) && history.ops().any(reads_items)
 }
 
 /// Returns an acquire for each lock that was released before any acquire had ended, and an add for
@@ -102,23 +88,6 @@ fn attempts<'a>(
 #[cfg(test)]
 mod tests {
     use crate::format::{Format, Options, read};
-
-    #[test]
-    fn a_status_is_no_element_that_reads_must_return() {
-        for (f, result, seen, has_attempts) in [
-            ("add", "false", "[3]", true),
-            ("broadcast", ":ok", "[3]", true),
-            ("add", "3", "[]", false),
-            ("add", "6", "6", false),
-        ] {
-            let text = format!(
-                "0 :invoke :{f} 3\n0 :ok :{f} {result}\n1 :ok :{f} {result}\n0 :ok :read {seen}"
-            );
-            let options = Options { synthesise: true, ..Options::default() };
-            let loaded = read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
-            assert_eq!(loaded.history.with_earlier_attempts().is_some(), has_attempts, "{text}");
-        }
-    }
 
     #[test]
     fn a_refused_acquire_without_its_invocation_explains_no_release() {

@@ -17,14 +17,8 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
     let mut noted = vec![NONE; table.len()];
     let mut own: Vec<ValueId> = Vec::new();
     for key in (0..table.keys() as u32).map(KeyId) {
-        scratch.next_key();
         let accesses = lists.accesses.of_key(key);
         let counts = |txn: &u32| lists.committed.contains(*txn);
-        for access in accesses.iter().filter(|access| counts(&access.txn)) {
-            if let Action::Append(element) = access.action {
-                scratch.entry(element).writer = access.txn;
-            }
-        }
         let mut note = |txn: u32| std::mem::replace(&mut noted[txn as usize], key.0) != key.0;
         let (mut known, mut unread) = (Vec::new(), Vec::new());
         // For each number of elements, the writer of the version with that length.
@@ -67,14 +61,31 @@ pub(in crate::transactions) fn facts(table: &Table, lists: &Lists) -> VersionFac
     facts.arrange(table)
 }
 
+/// Returns the keys whose reads disagree on the order of committed elements, in ascending order.
+pub(in crate::transactions) fn disputed_keys(table: &Table, lists: &Lists) -> Vec<KeyId> {
+    let mut scratch = Scratch::new(table.values());
+    let is_disputed = |key: &KeyId| {
+        agreed_order(table, lists, *key, &mut scratch) != order_of(table, lists, *key)
+    };
+    (0..table.keys() as u32).map(KeyId).filter(is_disputed).collect()
+}
+
 /// Returns the known order of a key's elements, or none of them if another read disagrees on the
-/// committed ones: the longest read may then be the dirty one. `scratch` has their writers.
+/// committed ones: the longest read may then be the dirty one. Leaves their writers in `scratch`.
 fn agreed_order<'t>(
     table: &'t Table,
     lists: &Lists,
     key: KeyId,
     scratch: &mut Scratch,
 ) -> &'t [ValueId] {
+    scratch.next_key();
+    let accesses = lists.accesses.of_key(key).iter();
+    let accesses = accesses.filter(|access| lists.committed.contains(access.txn));
+    for access in accesses.clone() {
+        if let Action::Append(element) = access.action {
+            scratch.entry(element).writer = access.txn;
+        }
+    }
     let order = order_of(table, lists, key);
     if !lists.findings.kinds.contains(AnomalyKind::IncompatibleOrder) {
         return order;
@@ -87,9 +98,7 @@ fn agreed_order<'t>(
         elements.iter().copied().filter(is_committed).collect()
     };
     let longest = committed(order);
-    let accesses = lists.accesses.of_key(key).iter();
     let agrees = accesses
-        .filter(|access| lists.committed.contains(access.txn))
         .filter_map(|access| table.list_read(access.action))
         .all(|read| committed(read).iter().zip(&longest).all(|(a, b)| a == b));
     if agrees { order } else { &[] }

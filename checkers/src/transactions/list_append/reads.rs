@@ -37,22 +37,31 @@ impl Key<'_> {
     /// Returns whether a read and the longest one differ in a way that no dirty read explains: each
     /// continues with an append that had committed before its reader began, or the longest one
     /// lacks such an append. Adya and Elle do not forbid that at read uncommitted, but the list
-    /// then shows no order in which to look for `G0`.
+    /// then shows no order in which to look for `G0`. Neither does a longest read that lacks a
+    /// committed append, if another one builds on an append that may have been rolled back.
     fn has_fork(&self, lists: &Lists, scratch: &mut Scratch) -> bool {
         let (Some((longest, _)), txns) = (self.longest, self.table.txns()) else { return false };
-        let mut is_settled = |reader: u32, elements: &[ValueId], only_lacking: bool| {
+        let writers = self.writers.iter().filter(|writer| **writer != NONE);
+        let commits = writers.map(|writer| self.outcome(*writer) == Outcome::Ok);
+        let builds_on_dirty = commits.skip_while(|is_ok| *is_ok).any(|is_ok| is_ok);
+        let mut first_commit = |elements: &[ValueId], only_lacking: bool| {
             let entries = elements.iter().map(|element| *scratch.entry(*element));
             let entries = entries.filter(|entry| !only_lacking || entry.place == NONE);
             let writers = entries.filter_map(|entry| self.writer(entry.writer));
-            let mut writers = writers.map(|writer| txns[writer as usize]);
-            writers.any(|w| w.outcome == Outcome::Ok && w.complete < txns[reader as usize].invoke)
+            let writers = writers.map(|writer| txns[writer as usize]);
+            writers.filter(|writer| writer.outcome == Outcome::Ok).map(|w| w.complete).min()
+        };
+        let precedes = |commit: Option<_>, reader: u32| {
+            commit.is_some_and(|commit| commit < txns[reader as usize].invoke)
         };
         self.accesses.iter().filter(|access| lists.committed.contains(access.txn)).any(|access| {
             let elements = self.table.list_read(access.action).unwrap_or_default();
             let at = elements.iter().zip(&self.order).take_while(|(a, b)| a == b).count();
-            is_settled(access.txn, &elements[at..], false)
-                && (is_settled(access.txn, &elements[at..], true)
-                    || is_settled(longest, &self.order[at..], false))
+            let lacking = first_commit(&elements[at..], true);
+            lacking.is_some() && builds_on_dirty
+                || precedes(lacking, access.txn)
+                || precedes(first_commit(&elements[at..], false), access.txn)
+                    && precedes(first_commit(&self.order[at..], false), longest)
         })
     }
 
