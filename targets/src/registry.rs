@@ -392,6 +392,7 @@ mod tests {
             ("paxos-kv", "election-timeout-ms=12000", false),
             ("shards", "patience-ms=10000", false),
             ("eventual", "handoff-ms=100000", false),
+            ("eventual", "gossip-ms=20000", false),
             ("eventual", "timeout-ms=200000 patience-ms=100000", false),
             ("raft-kv", "txn-timeout-ms=5", false),
             ("raft-kv", "txn-timeout-ms=60000", false),

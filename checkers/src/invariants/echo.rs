@@ -1,7 +1,7 @@
 //! Echo: a node must answer each request, and repeat exactly what it received.
 
 use super::Findings;
-use crate::final_phase::{disturbance, node};
+use crate::final_phase::{disturbance, has_flag, node};
 use crate::history::{EventView, History, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -22,6 +22,8 @@ pub fn check(history: &History) -> CheckerReport {
     for op in history.ops() {
         let request = op.input();
         match op.output() {
+            // The reader copied the reply into the missing request.
+            Some(_) if has_flag(op.invoke, "synthetic") => {}
             Some(reply) => {
                 answered += 1;
                 // Maelstrom records the whole body of the reply.
@@ -42,7 +44,7 @@ pub fn check(history: &History) -> CheckerReport {
             }),
         }
     }
-    findings.report(answered, "no echo was answered")
+    findings.report(answered, "no echo has both a request and an answer")
 }
 
 #[cfg(test)]

@@ -183,8 +183,9 @@ impl Findings {
 }
 
 /// Returns the kinds that a read counts as if it contradicts its own transaction. At weaker
-/// levels two reads may differ, but at no level does a read miss its own transaction's last write
-/// (`own`): the histories for which Adya defines his levels rule that out (ICDE 2000, §4.2).
+/// levels two reads may differ, but a read must not miss its own transaction's last write (`own`):
+/// the histories for which Adya defines his levels rule that out (ICDE 2000, §4.2). Only read
+/// uncommitted allows it, where the rollback of another transaction may undo that write.
 pub(super) fn internal(own: bool) -> KindSet {
     let reads = KindSet::EMPTY.with(AnomalyKind::Internal);
     if own { reads.with(AnomalyKind::G1) } else { reads }

@@ -620,6 +620,24 @@ fn a_dirty_read_does_not_hide_a_dirty_write() {
 }
 
 #[test]
+fn an_append_that_the_longest_read_lacks_may_hide_a_dirty_write() {
+    let text = r#"(
+        1 ok ["append",1,1],["append",2,1]
+        2 ok ["append",1,2]
+        3 ok ["append",1,3],["append",2,3]
+        4 ok ["r",1,[1,2]]
+        5 ok ["r",1,[1,3]]
+        )
+        6 ok ["r",2,[3,1]]"#;
+    let options = Options { models: vec![Model::ReadUncommitted], ..Options::default() };
+    let valid = |text: &str| check(&history(text), &options).valid;
+    assert_eq!(valid(text), Valid::Unknown);
+    for read in ["[1,2]]", "[1,3]]"] {
+        assert_eq!(valid(&text.replace(read, "[1]]")), Valid::False);
+    }
+}
+
+#[test]
 fn a_dirty_read_in_another_order_shows_no_dirty_write() {
     let text = r#"(
         1 ok ["r",1,[2,3]]

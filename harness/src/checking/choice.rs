@@ -235,6 +235,12 @@ fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Erro
             "`{name}` is a model for {of}, but `{other}` is an object type; choose one of the two"
         ));
     }
+    if !is_of_registers && names.iter().any(|other| is_linearizable(other)) {
+        return usage_error(format!(
+            "`{name}` is a model for transactions, but `linearizable` is one for single \
+             operations; for transactions, it is called `strict-serializable`"
+        ));
+    }
     usage_error(format!(
         "`{name}` is a model for {of}, but this history contains other operations: {}",
         operation_names(history)

@@ -110,15 +110,14 @@ pub(super) fn of_excerpt(
     found: &[String],
     certain: &[String],
 ) -> Option<String> {
-    let lacks_amount =
-        |op: OpView<'_>| op.verb() == "add" && op.invoke.field("synthetic").is_some();
+    let lacks_amount = |op: OpView<'_>| op.verb() == "add" && is_cut(&op);
     if objects.contains(&ModelKind::Counter) && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
     if may_lack_item(history) {
         return Some(STATUSES.to_owned());
     }
-    let is_excerpt = history.lacks_beginning() || history.has_gaps();
+    let is_excerpt = history.lacks_beginning() || history.has_gaps() || may_hide_crash(history);
     // No earlier operation explains a transaction that contradicts itself.
     if !is_excerpt || certain.iter().any(|kind| kind == "internal") {
         return None;
@@ -144,15 +143,30 @@ pub(super) fn of_excerpt(
         .then(|| EXCERPT.to_owned())
 }
 
+/// Checks whether a change of unknown outcome lacks its invocation, and its completion has no value
+/// or a text. If that is a message such as `timed-out`, the history lacks what was attempted.
+fn may_hide_crash(history: &History) -> bool {
+    let crashed = history.ops().filter(|op| op.outcome == EventType::Info && op.verb() != "read");
+    crashed.filter(is_cut).any(|op| op.input().is_null() || op.input().as_str().is_some())
+}
+
+/// Checks whether the reader added the invocation of an operation.
+fn is_cut(op: &OpView<'_>) -> bool {
+    op.invoke.field("synthetic").is_some()
+}
+
 /// Checks whether an invocation that the reader added may have a status in place of its item. The
 /// results of its kind count as items if they repeat the arguments. Without any argument, they must
-/// differ from each other, and another operation must have found one of them.
+/// differ from each other, and another operation must have found one of them. A boolean or `null`
+/// is never an item.
 fn may_lack_item(history: &History) -> bool {
-    let is_cut = |op: &OpView<'_>| op.invoke.field("synthetic").is_some();
     let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
     let of_rows = linearizable::has_rows(history).then_some("write");
     GIVES.into_iter().chain(of_rows).any(|f| {
         let (cut, whole): (Vec<_>, Vec<_>) = done().filter(|op| op.verb() == f).partition(is_cut);
+        if cut.iter().any(|op| matches!(op.input(), Value::Bool(_) | Value::Null)) {
+            return true;
+        }
         if cut.is_empty() || !whole.is_empty() {
             return !cut.is_empty() && whole.iter().any(|op| op.output() != Some(op.input()));
         }
@@ -450,6 +464,7 @@ mod tests {
             ("1 :ok :write true\n0 :invoke :write 1\n0 :ok :write true", "[1]", true),
             ("1 :ok :add 2\n0 :invoke :add 1\n0 :ok :add 1", "[]", false),
             ("0 :invoke :add 1\n0 :ok :add true", "[]", false),
+            ("1 :ok :add false\n0 :invoke :add 1\n0 :ok :add 1", "[1]", true),
             ("1 :ok :broadcast :ok", "[3]", true),
             ("1 :ok :append 1\n2 :ok :append 1", "[1 2]", true),
             ("1 :ok :add 1\n2 :ok :add 2", "[1]", false),
@@ -458,6 +473,33 @@ mod tests {
             let options = Options { synthesise: true, ..Options::default() };
             let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
             assert_eq!(may_lack_item(&read.unwrap().history), is_doubted, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_message_hides_what_a_crashed_write_wrote() {
+        use crate::checking::{Request, check};
+        for (crashed, last, valid) in [
+            (":timed-out", "4", Valid::Unknown),
+            ("nil", "4", Valid::Unknown),
+            (":timed-out", "1", Valid::False),
+            ("3", "4", Valid::False),
+        ] {
+            let ops = [
+                (0, "ok", "write", "1"),
+                (0, "ok", "write", "2"),
+                (1, "info", "write", crashed),
+                (0, "ok", "read", last),
+            ];
+            let line = |(process, kind, f, value): (u32, &str, &str, &str)| {
+                format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
+            };
+            let text = ops.map(line).concat();
+            let options = Options { synthesise: true, ..Options::default() };
+            let read = format::read(text.as_bytes(), "test", Format::Edn, options).unwrap();
+            let claims = Claims { objects: vec![ModelKind::Register], ..Claims::default() };
+            let request = Request { starts_empty: false, ..claims.into() };
+            assert_eq!(check(&read.history, &request).valid, valid, "{text}");
         }
     }
 

@@ -178,6 +178,8 @@ fn a_name_with_two_meanings_says_when_it_ignores_sessions() {
     expect(&path, &["--model", "read-atomic"], 1, "read-atomic");
     let both = ["--model", "read-atomic", "--model", "cursor-stability"];
     expect(&path, &both, 0, "read-atomic ignores the order of each session");
+    let mixed = ["--model", "linearizable", "--model", "cursor-stability"];
+    expect(&path, &mixed, 254, "it is called `strict-serializable`");
 }
 
 #[test]

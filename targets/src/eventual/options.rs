@@ -35,7 +35,7 @@ pub struct Options {
     pub patience: Duration,
     /// `timeout-ms` (500): the time after which an operation fails.
     pub timeout: Duration,
-    /// `gossip-ms` (100): the interval between two heartbeats.
+    /// `gossip-ms` (100, at most 1000): the interval between two heartbeats.
     pub gossip: Duration,
     /// `suspect-after` (10): the number of missed heartbeats after which a node is suspected.
     pub suspect_after: u64,
@@ -64,12 +64,14 @@ impl Options {
         let nanos = |ms: u64| ms.saturating_mul(1_000_000);
         let quorum = 2.min(replicas);
         let mut ms = |name, default| Duration::from_millis(reader.positive(name, default));
-        let (patience, gossip) = (ms("patience-ms", 150), ms("gossip-ms", 100));
+        let patience = ms("patience-ms", 150);
         let (anti_entropy, sweep) = (ms("anti-entropy-ms", 1000), ms("sweep-ms", 1000));
         // A node with too many open operations refuses all others until these have timed out.
         let timeout = Duration::from_millis(reader.number("timeout-ms", 500, 1..=10_000));
         // An update that is only in a hint when the final phase of a run ends would count as lost.
         let handoff = Duration::from_millis(reader.number("handoff-ms", 500, 1..=10_000));
+        // A hint waits while its home is suspected, which can last for several rounds of gossip.
+        let gossip = Duration::from_millis(reader.number("gossip-ms", 100, 1..=1000));
         let options = Options {
             replicas: replicas as usize,
             read_quorum: reader.positive("read-quorum", quorum) as usize,

@@ -34,34 +34,26 @@ impl Key<'_> {
         beyond.map(|access| access.txn)
     }
 
-    /// Returns whether a read and the longest one differ in a way that no dirty read explains: each
-    /// continues with an append that had committed before its reader began, or the longest one
-    /// lacks such an append. Adya and Elle do not forbid that at read uncommitted, but the list
-    /// then shows no order in which to look for `G0`. Neither does a longest read that lacks a
-    /// committed append, if another one builds on an append that may have been rolled back.
+    /// Returns whether a read and the longest one leave the order of committed appends open: the
+    /// longest one lacks a committed append that the read shows of another transaction, or each
+    /// continues with an append that had committed before its reader began. Adya and Elle do not
+    /// forbid that at read uncommitted, but the list then shows no order in which to look for `G0`.
     fn has_fork(&self, lists: &Lists, scratch: &mut Scratch) -> bool {
         let (Some((longest, _)), txns) = (self.longest, self.table.txns()) else { return false };
-        let writers = self.writers.iter().filter(|writer| **writer != NONE);
-        let commits = writers.map(|writer| self.outcome(*writer) == Outcome::Ok);
-        let builds_on_dirty = commits.skip_while(|is_ok| *is_ok).any(|is_ok| is_ok);
-        let mut first_commit = |elements: &[ValueId], only_lacking: bool| {
+        let mut shows_commit = |reader: u32, elements: &[ValueId], lacking: bool| {
+            let begin = txns[reader as usize].invoke;
             let entries = elements.iter().map(|element| *scratch.entry(*element));
-            let entries = entries.filter(|entry| !only_lacking || entry.place == NONE);
+            let entries = entries.filter(|entry| !lacking || entry.place == NONE);
             let writers = entries.filter_map(|entry| self.writer(entry.writer));
-            let writers = writers.map(|writer| txns[writer as usize]);
-            writers.filter(|writer| writer.outcome == Outcome::Ok).map(|w| w.complete).min()
-        };
-        let precedes = |commit: Option<_>, reader: u32| {
-            commit.is_some_and(|commit| commit < txns[reader as usize].invoke)
+            let mut others = writers.filter(|txn| *txn != reader).map(|txn| txns[txn as usize]);
+            others.any(|txn| txn.outcome == Outcome::Ok && (lacking || txn.complete < begin))
         };
         self.accesses.iter().filter(|access| lists.committed.contains(access.txn)).any(|access| {
             let elements = self.table.list_read(access.action).unwrap_or_default();
             let at = elements.iter().zip(&self.order).take_while(|(a, b)| a == b).count();
-            let lacking = first_commit(&elements[at..], true);
-            lacking.is_some() && builds_on_dirty
-                || precedes(lacking, access.txn)
-                || precedes(first_commit(&elements[at..], false), access.txn)
-                    && precedes(first_commit(&self.order[at..], false), longest)
+            shows_commit(access.txn, &elements[at..], true)
+                || shows_commit(access.txn, &elements[at..], false)
+                    && shows_commit(longest, &self.order[at..], false)
         })
     }
 
