@@ -119,6 +119,8 @@ impl Task for Converge {
         let value = if is_empty_set { &empty } else { &event.value };
         let answer = (event.kind == EventType::Ok).then(|| sorted(value));
         let is_new = answer.clone().is_some_and(|answer| self.seen[self.turn].insert(answer));
+        let before = &self.answers[(self.turn + self.nodes.len() - 1) % self.nodes.len()];
+        let is_sound = answer == *before && self.acknowledged.is_in(value);
         self.answers[self.turn] = answer;
         self.turn = (self.turn + 1) % self.nodes.len();
         let began = *self.began.get_or_insert(event.time);
@@ -129,6 +131,8 @@ impl Task for Converge {
                 Progress::Complete
             }
             EventType::Ok if is_new => Progress::New,
+            // Only an older answer is amiss, and its node may have caught up since.
+            EventType::Ok if is_sound && !agreed => Progress::Partial,
             EventType::Ok => Progress::Same,
             _ => Progress::Failed,
         }

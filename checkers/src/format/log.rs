@@ -253,12 +253,27 @@ fn log_line(out: &mut String, history: &History, event: EventView<'_>) -> std::f
 
 /// Writes Porcupine's key-value data, without times, nodes, extra fields and the nemesis.
 pub(super) fn write_kv(output: &mut impl Write, history: &History) -> Result<(), WriteError> {
+    let unrepresentable = |at, why| WriteError::Unrepresentable { format: Format::KvLog, at, why };
+    check_kv(history).map_err(|why| unrepresentable(OpIndex(0), why))?;
     for event in history.events().iter().filter(|event| event.process() != Process::Nemesis) {
-        let (format, at) = (Format::KvLog, event.index);
-        let unrepresentable = |why| WriteError::Unrepresentable { format, at, why };
-        writeln!(output, "{}", kv_line(history, event).map_err(unrepresentable)?)?;
+        let line = kv_line(history, event).map_err(|why| unrepresentable(event.index, why))?;
+        writeln!(output, "{line}")?;
     }
     Ok(())
+}
+
+/// Fails if the meaning of a history depends on its times or extra fields.
+fn check_kv(history: &History) -> Result<(), &'static str> {
+    let reordered = || history.with_ties_overlapping().or_else(|| history.in_order_of_times());
+    if !history.has_real_time() || reordered().is_some() {
+        Err("the history has no certain real-time order, but the lines would imply one")
+    } else if history.lacks_beginning() || history.has_gaps() {
+        Err("the history is an excerpt, but the lines would look complete")
+    } else if !history.initial().is_null() && history.initial().as_str() != Some("") {
+        Err("the format has no initial value")
+    } else {
+        Ok(())
+    }
 }
 
 fn kv_line(history: &History, event: EventView<'_>) -> Result<String, &'static str> {
@@ -267,9 +282,6 @@ fn kv_line(history: &History, event: EventView<'_>) -> Result<String, &'static s
         let plain = |c: char| c != '"' && c != '\\' && !c.is_control();
         text.chars().all(plain).then(|| format!("\"{text}\""))
     };
-    if !history.has_real_time() {
-        return Err("the history has no real-time order, but the lines would imply one");
-    }
     let op = history.op_at(event.index);
     if op.is_none_or(|op| op.outcome != EventType::Ok) {
         return Err("each operation must have succeeded");

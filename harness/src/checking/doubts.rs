@@ -143,16 +143,15 @@ pub(super) fn of_excerpt(
         .then(|| EXCERPT.to_owned())
 }
 
-/// Checks whether a change of unknown outcome lacks its invocation, and its completion has no value
-/// or a text. If that is a message such as `timed-out`, the history lacks what was attempted.
+/// Checks whether a change of unknown outcome lacks its invocation. Its completion may have a
+/// message such as `timed-out` in place of what was attempted.
 fn may_hide_crash(history: &History) -> bool {
-    let crashed = history.ops().filter(|op| op.outcome == EventType::Info && op.verb() != "read");
-    crashed.filter(is_cut).any(|op| op.input().is_null() || op.input().as_str().is_some())
+    history.ops().any(|op| op.outcome == EventType::Info && op.verb() != "read" && is_cut(&op))
 }
 
 /// Checks whether the reader added the invocation of an operation.
 fn is_cut(op: &OpView<'_>) -> bool {
-    op.invoke.field("synthetic").is_some()
+    op.invoke.field("synthetic") == Some(&Value::Bool(true))
 }
 
 /// Checks whether an invocation that the reader added may have a status in place of its item. The
@@ -305,10 +304,13 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     let takes_blindly = is_any(&[PriorityQueue, Queue, Stack, UnorderedQueue])
         || history.ops().any(|op| accesses(&op, op.input()).any(clears))
         || Workload::guess(history) == Ok(Workload::ClosedPredicate);
+    // Without the invocation, the value may be a message or a status instead of what was removed.
+    let hides_item =
+        |op: OpView<'_>| matches!(op.verb(), "delete" | "remove") && op.outcome != EventType::Fail;
     let takes = is_any(&[Mutex, OwnedLock, Set])
         || has_takes(history)
         || history.ops().any(|op| op.verb() == "watch");
-    takes_blindly || takes && history.has_gaps()
+    takes_blindly || takes && history.has_gaps() || history.ops().filter(is_cut).any(hides_item)
 }
 
 /// Checks whether an operation or a step of a transaction appends.
@@ -359,11 +361,15 @@ fn may_have_tuples(history: &History) -> bool {
     let is_pair = |value: &Value| matches!(value.as_list(), Some([key, _]) if is_key(key));
     let is_read = |op: OpView<'_>| op.verb() == "read";
     let has_tuple = |op: OpView<'_>| {
-        let lacks_input = is_read(op) && op.invoke.field("synthetic").is_some();
+        let lacks_input = is_read(op) && is_cut(&op);
         let fits = if lacks_input { op.output().is_none_or(is_pair) } else { is_pair(op.input()) };
         fits && op.key().is_none()
     };
-    history.ops().all(has_tuple) && history.ops().any(is_read) && !history.ops().all(is_read)
+    // Other reads may ask for all keys at once.
+    let names_key = |op: OpView<'_>| is_read(op) && !is_cut(&op) && has_tuple(op);
+    let fits = history.ops().all(has_tuple)
+        || history.ops().any(names_key) && history.ops().all(|op| is_read(op) || has_tuple(op));
+    fits && history.ops().any(is_read) && !history.ops().all(is_read)
 }
 
 /// Checks whether the keys of registers may be in the arguments in another form: each write has a
@@ -483,7 +489,7 @@ mod tests {
             (":timed-out", "4", Valid::Unknown),
             ("nil", "4", Valid::Unknown),
             (":timed-out", "1", Valid::False),
-            ("3", "4", Valid::False),
+            ("{:error :timeout}", "4", Valid::Unknown),
         ] {
             let ops = [
                 (0, "ok", "write", "1"),
@@ -500,6 +506,36 @@ mod tests {
             let claims = Claims { objects: vec![ModelKind::Register], ..Claims::default() };
             let request = Request { starts_empty: false, ..claims.into() };
             assert_eq!(check(&read.history, &request).valid, valid, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_an_invocation_says_what_was_removed() {
+        for (remove, is_doubted) in [
+            (r#":info :remove "no-answer""#, true),
+            (r#":ok :remove "OK""#, true),
+            (r#":fail :remove "busy""#, false),
+            (":ok :remove 2", true),
+        ] {
+            let rest = "0 :invoke :add 1\n0 :ok :add 1\n0 :invoke :read nil\n0 :ok :read []";
+            let text = format!("1 {remove}\n{rest}\n");
+            let options = Options { synthesise: true, ..Options::default() };
+            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
+            let kinds = ["lost-element".to_owned()];
+            let why = of_excerpt(&read.history, &[], &kinds, &kinds);
+            assert_eq!(why.is_some(), is_doubted, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_read_without_a_key_does_not_rule_out_tuples() {
+        for (asked, is_doubted) in [("[1 nil]", true), ("nil", false)] {
+            let text = format!(
+                "0 :invoke :write [1 5]\n0 :ok :write [1 5]\n1 :invoke :read nil\n\
+                 0 :invoke :read {asked}\n0 :ok :read [1 5]\n"
+            );
+            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
+            assert_eq!(may_have_tuples(&read.unwrap().history), is_doubted, "{text}");
         }
     }
 

@@ -53,6 +53,17 @@ fn hints_for_a_home_that_is_often_suspected_arrive_in_time() {
 }
 
 #[test]
+fn a_node_that_caught_up_is_read_again_before_the_run_ends() {
+    let args = "--nodes 25 --concurrency 25 --rate 50 -t 5s --nemesis pause,kill --seed 36 \
+                --nemesis-interval 800ms --conditions random --target-opt anti-entropy-ms=300 \
+                --target-opt gossip-ms=1000 --target-opt handoff-ms=10000 --target-opt replicas=1 \
+                --target-opt read-quorum=1 --target-opt write-quorum=1 \
+                --target-opt suspect-after=1";
+    let (code, verdict) = sim(&args.split(' ').collect::<Vec<_>>());
+    assert_eq!(code, 0, "{}", verdict["why"]);
+}
+
+#[test]
 fn each_bug_is_caught_by_clients_within_five_runs() {
     for entry in bugs::of("eventual") {
         let found = ["1", "2", "3", "4", "5"].iter().find_map(|seed| {
