@@ -33,6 +33,8 @@ fn etcd_reports_progress_before_sending_all_changes() {
 }
 
 /// With this seed, the primary is paused for 4.6 s, which is long enough for a failover.
+/// The control waits for both replicas. One is not enough: if the primary resumes during the
+/// failover, the replica that was not promoted still acknowledges its writes.
 #[test]
 fn redis_loses_writes_that_no_replica_has() {
     let Some(bench) = bench_with(&["redis-server", "redis-cli"]) else { return };
@@ -41,7 +43,7 @@ fn redis_loses_writes_that_no_replica_has() {
     let run = ["redis-sentinel", "--workload", "set", "--workload-opt", "read=0"];
     let pause = ["--nemesis", "pause", "--nemesis-aim", "leader", "--nemesis-interval", "6"];
     let run = [&run[..], &pause, &["-t", "12", "--seed", "11"]].concat();
-    shows(&bench, &run, &[], "lost-element", &["--target-opt", "wait=1"]);
+    shows(&bench, &run, &[], "lost-element", &["--target-opt", "wait=2"]);
 }
 
 /// Every node accepts writes, and a commit is only checked for conflicting writes.
