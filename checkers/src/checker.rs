@@ -266,7 +266,7 @@ fn options<'a>(case: &Case<'a>) -> linearizable::Options<'a> {
 fn linearizable(case: &Case<'_>) -> CheckerReport {
     let objects = &case.claims.objects;
     let mut report = linearizable::check_each(case.history, objects, &options(case));
-    if case.claims.staleness {
+    if case.claims.staleness && case.history.has_real_time() {
         let (why, measured) = match objects[..] {
             [ModelKind::Register, ..] => {
                 let staleness = linearizable::staleness(case.history, &options(case));

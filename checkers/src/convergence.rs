@@ -40,8 +40,8 @@ struct Read<'a> {
 enum Ending<'a, 'b> {
     /// All nodes reached this value.
     Agreed(&'a Value),
-    /// They differ, but this crashed change may have taken effect between them.
-    Late(OpIndex),
+    /// They differ, but for this reason that proves nothing.
+    Undecided(String),
     /// The last reads of two nodes that disagree.
     Diverged(&'a Read<'b>, &'a Read<'b>),
 }
@@ -72,9 +72,7 @@ pub fn check(history: &History) -> CheckerReport {
                     let since = begin.map_or(since, |event| event.time().0);
                     latencies.push(latency(since, &reads, agreed));
                 }
-                Ending::Late(change) => {
-                    findings.undecided(|| final_phase::late_change(group.key, change));
-                }
+                Ending::Undecided(why) => findings.undecided(|| why),
                 Ending::Diverged(..) if final_phase::is_left_out(begin, from, last) => {
                     findings.undecided(|| undecided(group.key, final_phase::LEFT_OUT));
                 }
@@ -131,9 +129,11 @@ fn ending<'a, 'b>(
     if !matches!(result, Ending::Diverged(..)) {
         return result;
     }
-    let choices = final_phase::choices(&last, |read| &reads[read].value);
-    let mut others = choices.map(|choice| compare(group, reads, &choice));
-    others.find(|other| matches!(other, Ending::Late(_))).unwrap_or(result)
+    let fit = |some: &[(&str, usize)]| !matches!(compare(group, reads, some), Ending::Diverged(..));
+    match final_phase::find_choice(&last, |read| &reads[read].value, fit) {
+        Ok(choice) => choice.map_or(result, |choice| compare(group, reads, &choice)),
+        Err(why) => Ending::Undecided(why.to_owned()),
+    }
 }
 
 /// Compares one last read of each node.
@@ -159,7 +159,7 @@ fn compare<'a, 'b>(
     for (at, &one) in chosen.iter().enumerate() {
         for &other in chosen[at..].iter().filter(|other| other.value != one.value) {
             match late(one, other).or_else(|| late(other, one)) {
-                Some(change) => result = Ending::Late(change),
+                Some(op) => result = Ending::Undecided(final_phase::late_change(group.key, op)),
                 None => return Ending::Diverged(one, other),
             }
         }

@@ -232,7 +232,7 @@ impl Possible {
         let Possible { certain, crashed, .. } = self;
         let [low, high] = self.sums.bounds();
         let mut text = format!(
-            "the last read of {what}{} returned {count}, but the acknowledged adds add up to \
+            "the last read of {what}{} returned {count}, but the acknowledged adds bring it to \
              {certain}",
             at(node)
         );

@@ -219,32 +219,44 @@ pub(crate) fn final_reads<'a, V: PartialEq>(
     chosen.filter_map(|((node, _), reads)| Some((*node, choose(reads)?))).collect()
 }
 
-/// The maximum number of choices of last reads that are tried.
-const CHOICES_MAX: usize = 64;
+/// The number of dead ends after which [`find_choice`] gives up.
+const DEAD_ENDS_MAX: usize = 1_000;
 
-/// Returns the ways to choose one of the last reads of each node. Crashed changes may explain one
-/// of them, although they do not explain that of [`final_reads`]. Of the reads of a node with the
-/// same `value`, only the first to begin is tried, because it may have missed the most.
-pub(crate) fn choices<'a, V: Ord>(
+/// Searches for one last read of each node, such that each of them and any two `fit`. Crashed
+/// changes may explain such a choice, although they do not explain that of [`final_reads`]. Of the
+/// reads of a node with the same `value`, only the first to begin is tried, because it may have
+/// missed the most. An error explains why it is unknown whether there is such a choice.
+pub(crate) fn find_choice<'a, V: Ord>(
     last: &LastReads<'a>,
     value: impl Fn(usize) -> V,
-) -> impl Iterator<Item = Vec<(&'a str, usize)>> {
-    let mut nodes: Vec<(&'a str, Vec<usize>)> = Vec::new();
+    fit: impl Fn(&[(&'a str, usize)]) -> bool,
+) -> Result<Option<Vec<(&'a str, usize)>>, &'static str> {
+    let mut nodes: Vec<Vec<(&'a str, usize)>> = Vec::new();
     for ((node, _), reads) in last {
         let mut reads: Vec<(V, usize)> = reads.iter().map(|read| (value(*read), *read)).collect();
         reads.sort_unstable();
         reads.dedup_by(|next, kept| next.0 == kept.0);
-        nodes.push((*node, reads.into_iter().map(|(_, read)| read).collect()));
+        nodes.push(reads.iter().map(|(_, read)| (*node, *read)).filter(|it| fit(&[*it])).collect());
     }
-    let count = nodes.iter().map(|(_, reads)| reads.len()).fold(1, usize::saturating_mul);
-    (0..count.min(CHOICES_MAX)).map(move |mut number| {
-        let mut choice = Vec::new();
-        for (node, reads) in &nodes {
-            choice.push((*node, reads[number % reads.len()]));
-            number /= reads.len();
+    // Each entry has the reads chosen so far, and those of the other nodes that fit all of them.
+    let mut open = vec![(Vec::new(), nodes)];
+    for _ in 0..DEAD_ENDS_MAX {
+        let Some((mut chosen, mut nodes)) = open.pop() else { return Ok(None) };
+        loop {
+            nodes.sort_by_key(Vec::len);
+            let Some(fewest) = nodes.first_mut() else { return Ok(Some(chosen)) };
+            let Some(read) = fewest.pop() else { break };
+            if !fewest.is_empty() {
+                open.push((chosen.clone(), nodes.clone()));
+            }
+            chosen.push(read);
+            nodes.remove(0);
+            for reads in &mut nodes {
+                reads.retain(|other| fit(&[read, *other]));
+            }
         }
-        choice
-    })
+    }
+    Err("too many of the last reads overlap; read all nodes once more")
 }
 
 /// Returns the name of the node of an operation; empty if the history does not record it.

@@ -231,8 +231,8 @@ impl<'a> Set<'a> {
         }
     }
 
-    /// Returns the last read of each node.
-    fn last(&self) -> Vec<(&'a str, usize)> {
+    /// Returns the last read of each node. If it is unknown which to choose, nothing is final.
+    fn last(&mut self) -> Vec<(&'a str, usize)> {
         let finals = self.reads.iter().map(|read| read.op).enumerate().skip(self.finals);
         let elements = |read: usize| {
             let numbers = self.reads[read].elements.iter().map(|value| self.numbers[value]);
@@ -249,20 +249,25 @@ impl<'a> Set<'a> {
         if !overlap || !last.values().flatten().any(differs) || self.is_excused(&chosen) {
             return chosen;
         }
-        final_phase::choices(&last, elements).find(|it| self.is_excused(it)).unwrap_or(chosen)
+        let choice = final_phase::find_choice(&last, elements, |some| self.is_excused(some));
+        if let Err(why) = choice {
+            (self.finality, self.doubt) = (Finality::None, why);
+        }
+        choice.ok().flatten().unwrap_or(chosen)
     }
 
-    /// Returns whether these last reads prove no anomaly of any element.
+    /// Returns whether these last reads prove no anomaly of any element. If they prove one, so do
+    /// one or two of them.
     fn is_excused(&self, last: &[(&str, usize)]) -> bool {
         self.elements.iter().all(|element| {
             let fate = fate::of_element(element, &self.reads, last);
-            fate.fate.anomaly().is_none()
+            !matches!(fate.fate, Fate::Missing | Fate::Lost | Fate::Resurrected)
                 || !self.is_final(element, &fate)
                 || self.late_change(element, fate.fate, last).is_some()
         })
     }
 
-    fn check_elements(&self, tally: &mut Tally, findings: &mut Findings) {
+    fn check_elements(&mut self, tally: &mut Tally, findings: &mut Findings) {
         let last = self.last();
         tally.observed += usize::from(!last.is_empty() && self.elements.is_empty());
         for element in &self.elements {

@@ -85,28 +85,60 @@ impl From<Claims> for Request {
 
 /// Checks a history.
 pub fn check(history: &History, request: &Request) -> Verdict {
-    let stop = stop_after(request.timeout);
-    let mut verdict = Verdict::merge(run_checkers(history, request, &stop));
+    check_until(history, request, &stop_after(request.timeout))
+}
+
+fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + Sync)) -> Verdict {
+    let mut verdict = Verdict::merge(run_checkers(history, request, stop));
+    simplest::sort_for_display(history, &mut verdict.anomalies);
     if verdict.valid == Valid::False && !request.starts_empty {
-        let recheck = |reading: &History| Verdict::merge(run_checkers(reading, request, &stop));
-        let doubt = || doubts::doubt(history, &request.claims, &verdict, recheck);
+        let recheck = |reading: &History| Verdict::merge(run_checkers(reading, request, stop));
+        let siblings = guess::siblings(history, request, &verdict);
+        let doubt = || doubts::doubt(history, &request.claims, &mut verdict, recheck);
         let undeclared = || {
             let Claims { variant, clients, .. } = request.claims;
             let options =
-                linearizable::Options { stop: Some(&stop), variant, clients, ..Default::default() };
+                linearizable::Options { stop: Some(stop), variant, clients, ..Default::default() };
             request.source.as_ref()?;
             doubts::undeclared(history, &request.claims.objects, &options)
         };
-        let why = guess::siblings(history, request, &verdict).or_else(doubt).or_else(undeclared);
-        if let Some(why) = why {
+        if let Some(why) = siblings.or_else(doubt).or_else(undeclared) {
             return Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))]);
         }
+        if let Some((assumed, mut verdict)) = with_likely_initial(history, request, stop) {
+            let initial = assumed.initial();
+            verdict.notes.push(format!("assumed --initial {initial}, as the first reads suggest"));
+            return verdict;
+        }
     }
-    simplest::sort_for_display(history, &mut verdict.anomalies);
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
-        add_longest_prefixes(history, *object, &mut verdict, &stop);
+        add_longest_prefixes(history, *object, &mut verdict, stop);
     }
     verdict
+}
+
+/// Returns an invalid history with the value of its first reads as its initial value, and its
+/// verdict, if this explains as much as earlier writes would. That verdict shows the violations
+/// that remain, instead of blaming these reads.
+fn with_likely_initial(
+    history: &History,
+    request: &Request,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Option<(History, Verdict)> {
+    let (earlier, value) = (!request.starts_empty).then(|| history.with_earlier_writes())??;
+    // An unexpected item would otherwise be reported as an initial one that was lost.
+    if value.as_items().is_some() {
+        return None;
+    }
+    let mut assumed = history.clone();
+    assumed.set_initial(value);
+    let certain = Verdict::merge(run_checkers(&earlier, request, stop));
+    let verdict = check_until(&assumed, request, stop);
+    let is_same = verdict.valid == Valid::False
+        && verdict.models == certain.models
+        && verdict.anomaly_types == certain.anomaly_types
+        && verdict.anomalies.len() == certain.anomalies.len();
+    is_same.then_some((assumed, verdict))
 }
 
 /// Returns the reports of all checkers that apply, by name.

@@ -68,6 +68,10 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
         is_other = false;
         match line_draft(at, line, skip, &mut names) {
             Ok(mut draft) => {
+                // The line counts, because logs that people write by hand often end like this.
+                if !whole && draft.kind == EventType::Ok && !line.ends_with([']', ')', '}', '"']) {
+                    notes.add("the last line has no line break; remove it if it was cut off");
+                }
                 let is_porcupine = line[..skip].split_whitespace().eq(["INFO", MARK, "-"]);
                 assumes_refusals |= apply_conventions(&mut draft, &mut open, is_porcupine);
                 add_fields(&mut draft, fields.take().as_ref(), &mut names);
@@ -92,8 +96,9 @@ const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
 fn event_begin(line: &str) -> Option<usize> {
     let (first, rest) = line.split_once([' ', '\t']).unwrap_or((line, ""));
     let is_process = first.starts_with(':') || first.parse::<u64>().is_ok();
-    let marked = [MARK, "jepsen.print"].iter().find_map(|mark| line.split_once(mark));
-    // The error of an event may mention the logger, too.
+    // The error of an event may mention a logger, too.
+    let marks = [MARK, "jepsen.print"].into_iter().filter_map(|mark| line.split_once(mark));
+    let marked = marks.min_by_key(|(before, _)| before.len());
     if is_process && (marked.is_none() || rest.trim_start().starts_with(':')) {
         return Some(0);
     }
@@ -182,13 +187,7 @@ pub(super) fn write(output: &mut impl Write, history: &History) -> Result<(), Wr
             "the values would be mistaken for tuples `[key value]`",
         ));
     }
-    if !history.has_real_time() {
-        return Err(unrepresentable(
-            OpIndex(0),
-            "the order of the lines would imply a real-time order, \
-                                          which the history does not have",
-        ));
-    }
+    check_order(history).map_err(|why| unrepresentable(OpIndex(0), why))?;
     let mut line = String::new();
     for event in history.events() {
         if event.key().is_some() {
@@ -262,12 +261,19 @@ pub(super) fn write_kv(output: &mut impl Write, history: &History) -> Result<(),
     Ok(())
 }
 
-/// Fails if the meaning of a history depends on its times or extra fields.
-fn check_kv(history: &History) -> Result<(), &'static str> {
+/// Fails unless the order of the events is certain without their times.
+fn check_order(history: &History) -> Result<(), &'static str> {
     let reordered = || history.with_ties_overlapping().or_else(|| history.in_order_of_times());
     if !history.has_real_time() || reordered().is_some() {
-        Err("the history has no certain real-time order, but the lines would imply one")
-    } else if history.lacks_beginning() || history.has_gaps() {
+        return Err("the history has no certain real-time order, but the lines would imply one");
+    }
+    Ok(())
+}
+
+/// Fails if the meaning of a history depends on its times or extra fields.
+fn check_kv(history: &History) -> Result<(), &'static str> {
+    check_order(history)?;
+    if history.lacks_beginning() || history.has_gaps() {
         Err("the history is an excerpt, but the lines would look complete")
     } else if !history.initial().is_null() && history.initial().as_str() != Some("") {
         Err("the format has no initial value")

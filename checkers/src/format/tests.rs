@@ -159,6 +159,8 @@ fn errors_name_the_line_and_the_problem() {
         "0 :invoke :read",
         "h:1: field `value` is missing: expected a line `process type f value`",
     );
+    let notes = load("0 :invoke :read nil\n0 :ok :read 1", Format::JepsenLog).notes;
+    assert!(notes.iter().any(|note| note.contains("cut off")), "{notes:?}");
     let error = read(&b"{}\n\xff"[..], "h", Format::Edn, Options::default()).unwrap_err();
     assert_eq!(error.to_string(), "h:2: column 1: not UTF-8");
 }
@@ -258,6 +260,8 @@ fn unrepresentable_events_are_errors() {
         let marked = load(&kv.replacen('}', &format!(" {field}}}"), 1), Format::KvLog).history;
         write(Vec::new(), Format::KvLog, &marked).unwrap_err();
     }
+    let late = load("{:type :invoke :f :get :process 0 :original-time 5}", Format::Edn).history;
+    write(Vec::new(), Format::JepsenLog, &late).unwrap_err();
     let quotes = kv.replace("x 0", "x\\\"0");
     refuse(
         &load(&quotes, Format::KvLog).history,
@@ -316,6 +320,7 @@ fn logs_of_all_versions_of_jepsen_are_read() {
         "INFO  jepsen.util - 0\t:invoke\t:write\t1\n",
         "INFO [2026-01-01 10:00:00,000] jepsen worker 0 - jepsen.util 0\t:invoke\t:write\t1\n",
         "2026-01-01 10:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:write\t1\n",
+        "INFO jepsen.print: 0\t:invoke\t:write\t1\tin jepsen.util$retry\n",
         "0\t:invoke\t:write\t1\n",
     ] {
         let log = format!("2026-01-01 10:00:00,000{{GMT}}\tINFO\t[main] jepsen.core: Run\n{line}");

@@ -8,7 +8,7 @@
 //!
 //! A process holds a lock once at a time. A client that crashed may go on under another process
 //! number, so an operation of a process that does not hold the lock belongs to the only process
-//! that acquired it with the same value, if there is one.
+//! that acquired it with the same value, unless another one has since tried that value too.
 //!
 //! If a lock returns numbers, these are fencing tokens, which must rise. Only 0 and 1 may also be
 //! a status; if that matters, the verdict is unknown.
@@ -86,10 +86,12 @@ pub fn check(history: &History) -> CheckerReport {
         }
     }
     for group in history.by_key().groups() {
-        if let Some(why) = unclear_tokens(&group, with_two_holders.contains(&group.key)) {
+        let fall = falling_tokens(&group);
+        let unclear = |is_violation: bool| unclear_tokens(&group, is_violation, fall.as_ref());
+        if let Some(why) = unclear(with_two_holders.contains(&group.key)) {
             findings.give_up(why);
-        } else if let Some((ops, explanation)) = falling_tokens(&group)
-            && unclear_tokens(&group, false).is_none()
+        } else if unclear(false).is_none()
+            && let Some((ops, explanation)) = fall
         {
             findings.add("falling-token", ops, || explanation);
         }
@@ -115,6 +117,10 @@ fn sections(history: &History) -> BTreeMap<Option<&Value>, Vec<Section<'_>>> {
                     let owner = owners.entry((lock, op.input())).or_insert(Some(own.1));
                     *owner = owner.filter(|owner| *owner == own.1);
                 }
+            }
+            "acquire" => {
+                let owner = owners.entry((lock, op.input()));
+                owner.and_modify(|owner| *owner = owner.filter(|owner| *owner == own.1));
             }
             "write" => {
                 if let Some(section) = hold.and_then(|hold| open.get_mut(&hold)) {

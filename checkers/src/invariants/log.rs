@@ -74,7 +74,7 @@ pub fn check(history: &History) -> CheckerReport {
     fates::check(&steps, &readings, &mut findings);
     cycles::check(&steps, &mut findings);
     if !findings.figures.found.is_empty() && steps.mixes_keys() {
-        let why = "operations with different values of `key` send to a log of the same name; check \
+        let why = "operations with different values of `key` may use logs of the same name; check \
                    one key at a time";
         findings.give_up(why.to_owned());
     }

@@ -258,7 +258,7 @@ impl<'a> Queue<'a> {
         match value {
             Value::Int(0..) => false,
             Value::Int(_) => true,
-            _ if value.as_str() == Some("empty") => true,
+            _ if matches!(value.as_str(), Some("empty" | "busy")) => true,
             _ => self.sent.iter().all(|(_, op)| op.input().kind() != value.kind()),
         }
     }

@@ -72,7 +72,11 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
         return Ok(decided(Algorithm::Zones, Some(incompatible(context, first, second))));
     }
     let report = lists.into_register(context).and_then(|calls| register::unique(context, &calls));
+    let by_last_elements = report.is_some();
     let mut report = report.map_or_else(|| search(context), Ok)?;
+    if let Some(found) = report.anomaly.as_mut().filter(|_| by_last_elements) {
+        found.explanation.push_str(" Lists are named by their last element.");
+    }
     report.anomaly =
         report.anomaly.map(|found| wrong_element(context, &found.ops).unwrap_or(found));
     Ok(report)

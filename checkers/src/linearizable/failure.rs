@@ -93,7 +93,7 @@ fn pattern<'a, S>(
 fn sentence(group: &KeyGroup<'_>, culprit: &OpView<'_>, states: &[Json], placed: usize) -> String {
     let mut possible: Vec<String> = states.iter().take(5).map(Json::to_string).collect();
     if states.len() > possible.len() {
-        possible.push(format!("{} others", states.len() - possible.len()));
+        possible.push("another one".to_owned());
     }
     let state = match possible.as_slice() {
         [one] => format!("the state must have been {one}"),

@@ -6,33 +6,95 @@
 //! after all other operations. An acquire with an unknown outcome and no release after it may not
 //! have happened.
 
-use super::Outcome;
+use super::by_model::ModelCalls;
+use super::describe::{describe, on_key};
 use super::key::{KeyContext, KeyReport, decided, undecided};
 use super::objects::{
-    falling_tokens, lock_client, lock_input, owned_lock, unclear_results, unclear_tokens,
+    Fall, falling_tokens, lock_client, lock_input, owned_lock, token, tokens, unclear_results,
+    unclear_tokens,
 };
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
+use super::{ModelKind, Outcome};
 use crate::history::OpView;
-use crate::model::MutexInput;
+use crate::model::{Model, MutexInput, OwnedLock};
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
 /// Adds to the report on a lock whether its fencing tokens rise, if it returns any.
-pub(crate) fn with_tokens(context: &KeyContext<'_, '_>, report: KeyReport) -> KeyReport {
+pub(crate) fn with_tokens(
+    context: &mut KeyContext<'_, '_>,
+    kind: ModelKind,
+    report: KeyReport,
+) -> KeyReport {
     let is_violation = report.outcome == Outcome::Violation;
-    if let Some(why) = unclear_tokens(&context.group, is_violation) {
+    let mut fall = falling_tokens(&context.group).filter(|_| !is_violation);
+    if fall.is_none() && report.outcome == Outcome::Linearizable {
+        match overlapping_fall(context, kind) {
+            Ok(found) => fall = found,
+            Err(why) => return undecided(report.algorithm, why),
+        }
+    }
+    if let Some(why) = unclear_tokens(&context.group, is_violation, fall.as_ref()) {
         return undecided(report.algorithm, Unknown::Input(why));
     }
     if let Some(why) = report.anomaly.as_ref().and_then(|found| unclear_release(context, found)) {
         return undecided(report.algorithm, Unknown::Input(why));
     }
-    let falling = falling_tokens(&context.group).filter(|_| !is_violation);
-    let Some((ops, explanation)) = falling else { return report };
+    let Some((ops, explanation)) = fall else { return report };
     let anomaly = Anomaly { explanation, ..context.anomaly("falling-token", &ops, "") };
     decided(report.algorithm, Some(anomaly))
+}
+
+/// A lock that remembers its last fencing token. Inputs include the token, if there is one.
+struct Fenced;
+
+impl Model for Fenced {
+    type State = (Option<u64>, Option<Value>);
+    type Input = ((u64, MutexInput), Option<Value>);
+    type Output = ();
+    type Next = Option<Self::State>;
+
+    fn initial(&self) -> Self::State {
+        (None, None)
+    }
+
+    fn step(
+        &self,
+        (holder, last): &Self::State,
+        (input, new): &Self::Input,
+        _: Option<&()>,
+    ) -> Self::Next {
+        let holder = OwnedLock.step(holder, input, None)?;
+        (new.is_none() || new > last).then(|| (holder, new.as_ref().or(last.as_ref()).cloned()))
+    }
+}
+
+/// Finds a falling token among acquires that overlap. They usually hold the lock in the order of
+/// their ends. If tokens do not rise in this order, the search looks for another one.
+fn overlapping_fall<'a>(
+    context: &mut KeyContext<'a, '_>,
+    kind: ModelKind,
+) -> Result<Option<Fall<'a>>, Unknown> {
+    let ended = tokens(&context.group);
+    let Some(pair) = ended.windows(2).find(|pair| pair[0].0 >= pair[1].0) else { return Ok(None) };
+    let calls = ModelCalls::<Fenced>::of(&context.group, |op| {
+        let client = if kind == ModelKind::OwnedLock { lock_client(op)? } else { Some(0) };
+        Ok(client.zip(lock_input(op)?).map(|input| ((input, token(op).cloned()), Some(()))))
+    })?;
+    let text = format!(
+        "No order of the operations makes the fencing tokens rise: {} ended after {}{}.",
+        describe(&pair[1].1),
+        describe(&pair[0].1),
+        on_key(context.group.key)
+    );
+    match calls.explain(context, &Fenced).outcome {
+        Outcome::Linearizable => Ok(None),
+        Outcome::Violation => Ok(Some(([pair[0].1, pair[1].1], text))),
+        Outcome::Unknown(why) => Err(why),
+    }
 }
 
 /// Returns why an anomaly that blames a release is uncertain: some release may have reported that

@@ -129,7 +129,11 @@ pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, 
 /// Returns why a lock is undecided, if its verdict depends on whether 0 and 1 are fencing tokens:
 /// `SETNX` and `GET_LOCK` return 1 for success and 0 for failure. `is_violation` is the verdict if
 /// these numbers are ignored. Other results may be a status, too, such as error numbers.
-pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option<String> {
+pub(crate) fn unclear_tokens(
+    group: &KeyGroup<'_>,
+    is_violation: bool,
+    fall: Option<&Fall<'_>>,
+) -> Option<String> {
     if is_violation && let Some(why) = unclear_results(group, MutexInput::Acquire) {
         return Some(why);
     }
@@ -140,8 +144,8 @@ pub(crate) fn unclear_tokens(group: &KeyGroup<'_>, is_violation: bool) -> Option
     let differ = || numbers().min() != numbers().max();
     // No status needs more than 64 bits.
     let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
-    let fall = || falling_tokens(group).is_some_and(|(ops, _)| !ops.iter().any(is_big));
-    let matters = || if is_violation { differ() } else { fall() };
+    let falls = fall.is_some_and(|(ops, _)| !ops.iter().any(is_big));
+    let matters = || if is_violation { differ() } else { falls };
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";
     (may_be_status && matters()).then(|| why.to_owned())
@@ -218,19 +222,31 @@ fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
         || lock_client(op).ok().flatten().map(Value::from).as_ref() == Some(*result)
 }
 
-/// Returns two acquires whose fencing tokens, the numbers that they returned, do not rise, with an
-/// explanation: the second began after the first had ended, but its token is not greater.
-pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<([OpView<'a>; 2], String)> {
-    let is_acquire = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
-    let is_number = |result: &&Value| matches!(result.kind(), "an integer" | "a number");
-    let token = |op: OpView<'a>| Some((op.output().filter(is_number)?, op));
-    let acquires: Vec<_> = group.ops().filter(is_acquire).filter_map(token).collect();
+/// Two acquires whose fencing tokens do not rise, and an explanation.
+pub(crate) type Fall<'a> = ([OpView<'a>; 2], String);
+
+/// Returns the fencing token of an acquire: the number that it returned.
+pub(super) fn token<'a>(op: &OpView<'a>) -> Option<&'a Value> {
+    let is_acquire = matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
+    op.output().filter(|result| is_acquire && matches!(result.kind(), "an integer" | "a number"))
+}
+
+/// Returns the acquires that have a fencing token, in the order of their ends.
+pub(super) fn tokens<'a>(group: &KeyGroup<'a>) -> Vec<(&'a Value, OpView<'a>)> {
+    let mut acquires: Vec<_> = group.ops().filter_map(|op| Some((token(&op)?, op))).collect();
     // A lock without tokens repeats a value, or returns 0 for success, as functions in C do.
     if acquires.iter().all(repeats) || acquires.iter().all(|(token, _)| **token == Value::Int(0)) {
-        return None;
+        return Vec::new();
     }
-    let mut ended = acquires.clone();
-    ended.sort_by_key(|(_, op)| op.complete.map(|event| event.index));
+    acquires.sort_by_key(|(_, op)| op.complete.map(|event| event.index));
+    acquires
+}
+
+/// Finds an acquire that began after another had ended, but whose token is not greater.
+pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<Fall<'a>> {
+    let ended = tokens(group);
+    let mut acquires = ended.clone();
+    acquires.sort_by_key(|(_, op)| op.invoke.index);
     let mut ended = ended.into_iter().peekable();
     let mut greatest: Option<(&Value, OpView<'_>)> = None;
     for (token, op) in acquires {

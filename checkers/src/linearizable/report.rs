@@ -155,8 +155,8 @@ pub(super) fn check_key(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> Ke
         | ModelKind::UnorderedQueue => container::check(context, kind),
         ModelKind::Counter => counter::check(context),
         ModelKind::Semaphore => semaphore::check(context),
-        ModelKind::Mutex => objects::mutex(context).map(|found| with_tokens(context, found)),
-        ModelKind::OwnedLock => lock::check(context).map(|found| with_tokens(context, found)),
+        ModelKind::Mutex => objects::mutex(context).map(|found| with_tokens(context, kind, found)),
+        ModelKind::OwnedLock => lock::check(context).map(|found| with_tokens(context, kind, found)),
     };
     // An error means that the object lacks some of the operations, or that they are malformed.
     checked.unwrap_or_else(|why| undecided(Algorithm::Search, why))

@@ -325,9 +325,9 @@ pub(super) fn explain(sessions: &Sessions<'_>, guarantee: &str, cycle: &[Demand]
     let what = match guarantee {
         "read-your-writes" => format!("A client did not read its own latest write to {key}"),
         "monotonic-reads" => format!("A client read a value of {key} and then an older one"),
-        "monotonic-writes" => format!("Writes of one client to {key} took effect in reverse order"),
+        "monotonic-writes" => format!("A write to {key} was overtaken by its client's later write"),
         "writes-follow-reads" => {
-            format!("A write to {key} took effect before the value that its client had read")
+            format!("A write took effect before the value of {key} that its client had read")
         }
         _ => format!("Clients saw the writes to {key} in contradictory orders"),
     };

@@ -1,6 +1,6 @@
 //! Predicates, which select rows by their values.
 
-use crate::value::Value;
+use crate::value::{Number, Value};
 
 /// A condition on the value of a row.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,20 +37,11 @@ impl Predicate {
             Predicate::True => true,
             Predicate::Equals(expected) => expected == value,
             Predicate::Modulo(divisor, rest) => {
-                remainder(value, i128::from(*divisor)) == Some(i128::from(*rest))
+                let small = value.as_int().map(|integer| integer.rem_euclid(*divisor));
+                small.or_else(|| Number::of(value)?.remainder(*divisor)) == Some(*rest)
             }
         }
     }
-}
-
-/// Divides an integer of any size, and returns the remainder, which is never negative.
-fn remainder(value: &Value, divisor: i128) -> Option<i128> {
-    let Value::BigInt(text) = value else {
-        return Some(i128::from(value.as_int()?).rem_euclid(divisor));
-    };
-    let digits = text.chars().filter_map(|digit| digit.to_digit(10));
-    let rest = digits.fold(0, |rest, digit| (10 * rest + i128::from(digit)) % divisor);
-    Some(if text.starts_with('-') { (divisor - rest) % divisor } else { rest })
 }
 
 #[cfg(test)]
@@ -76,6 +67,8 @@ mod tests {
         for (big, rest) in [("18446744073709551616", 1), ("-18446744073709551616", 2)] {
             assert!(Predicate::Modulo(3, rest).matches(&Value::BigInt(big.into())), "{big}");
         }
+        assert!(Predicate::Modulo(7, 3).matches(&Value::Float(1e19)));
+        assert!(!Predicate::Modulo(1, 0).matches(&Value::Float(1.5)));
         for nonsense in [r#""false""#, r#"["="]"#, r#"["mod",0,0]"#, r#"["mod",2]"#, "[]", "7"] {
             let value = serde_json::from_str::<serde_json::Value>(nonsense).unwrap();
             assert_eq!(Predicate::of(&Value::from(value)), None, "{nonsense}");

@@ -25,6 +25,7 @@ mod clocks;
 mod explain;
 mod greedy;
 mod order;
+mod premises;
 mod problem;
 mod reduce;
 mod saturate;
@@ -173,7 +174,7 @@ impl Goal {
 
 /// Returns the suffix in the name of a cycle, or `None` if `kind` is not a cycle.
 pub(super) fn suffix(kind: &str) -> Option<&str> {
-    let cycles = ["G0", "G1c", "G-single-item", "G2-item"];
+    let cycles = ["G1c", "G-single-item", "G-nonadjacent-item", "G2-item"];
     cycles.iter().find_map(|cycle| kind.strip_prefix(cycle))
 }
 

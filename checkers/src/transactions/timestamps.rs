@@ -19,6 +19,7 @@
 use super::check::table_of;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
+use crate::value::Number;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
 use std::cell::{LazyCell, OnceCell};
@@ -36,7 +37,7 @@ const REPORTED_MAX: usize = 32;
 
 /// A timestamp, the kind of event, and the transaction. At the same timestamp, commits come
 /// before snapshots, but a transaction with one timestamp for both is a single step.
-type Moment = (i64, u8, TxnId);
+type Moment = (i128, u8, TxnId);
 
 const COMMITS: u8 = 0;
 const STEP: u8 = 1;
@@ -44,7 +45,7 @@ const STARTS: u8 = 2;
 
 /// The timestamps of a history's transactions.
 struct Times {
-    of: Vec<Option<(i64, Option<i64>)>>,
+    of: Vec<Option<(i128, Option<i128>)>>,
     /// The number of committed transactions without timestamps.
     missing: usize,
     /// Writes of transactions without timestamps that may have committed. Reading them is not an
@@ -83,8 +84,9 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
 }
 
 /// Returns a timestamp of an event.
-fn field(event: EventView<'_>, name: &str) -> Option<i64> {
-    event.field(name)?.as_int()
+fn field(event: EventView<'_>, name: &str) -> Option<i128> {
+    let value = event.field(name)?;
+    value.as_int().map(i128::from).or_else(|| Number::of(value)?.to_integer())
 }
 
 fn times(history: &History, table: &Table) -> Times {
@@ -125,7 +127,7 @@ fn moments(table: &Table, times: &Times) -> Vec<Moment> {
 }
 
 /// The last writes of transactions, by key and by the timestamp and kind of their commit.
-type Versions = BTreeMap<(KeyId, i64, u8), BTreeSet<(ValueId, TxnId)>>;
+type Versions = BTreeMap<(KeyId, i128, u8), BTreeSet<(ValueId, TxnId)>>;
 
 fn versions(table: &Table, times: &Times) -> Versions {
     let mut versions = Versions::new();
@@ -146,7 +148,7 @@ fn versions(table: &Table, times: &Times) -> Versions {
 struct Replay<'t> {
     table: &'t Table,
     /// The value of each key, the time of its last write, and the writer.
-    state: Vec<(ValueId, i64, Option<TxnId>)>,
+    state: Vec<(ValueId, i128, Option<TxnId>)>,
     /// For each key the transaction that last accessed it, and the value that this transaction
     /// must see there.
     own: Vec<(Option<TxnId>, ValueId)>,
@@ -163,7 +165,7 @@ impl<'t> Replay<'t> {
     fn new(table: &'t Table) -> Replay<'t> {
         Replay {
             table,
-            state: vec![(ValueId::NIL, i64::MIN, None); table.keys()],
+            state: vec![(ValueId::NIL, i128::MIN, None); table.keys()],
             own: vec![(None, ValueId::NIL); table.keys()],
             versions: OnceCell::new(),
             anomalies: Vec::new(),
@@ -211,7 +213,7 @@ impl<'t> Replay<'t> {
             let mut same = writes.range((value, TxnId(0))..=(value, TxnId(u32::MAX)));
             same.any(|(_, writer)| *writer != id)
         };
-        let latest = versions.range((key, i64::MIN, COMMITS)..(key, time, kind)).next_back();
+        let latest = versions.range((key, i128::MIN, COMMITS)..(key, time, kind)).next_back();
         latest.map_or(value == ValueId::NIL, |(_, writes)| has_value(writes))
             || versions.get(&(key, time, kind)).is_some_and(has_value)
     }
@@ -247,15 +249,15 @@ impl<'t> Replay<'t> {
 
     /// Checks that the snapshots of a session include its own earlier transactions.
     fn sessions(&mut self, times: &Times) {
-        let mut last: Vec<Option<(TxnId, i64)>> = vec![None; self.table.sessions()];
+        let mut last: Vec<Option<(TxnId, i128)>> = vec![None; self.table.sessions()];
         let commits = LazyCell::new(|| {
-            times.of.iter().flatten().filter_map(|(_, commit)| *commit).collect::<BTreeSet<i64>>()
+            times.of.iter().flatten().filter_map(|(_, commit)| *commit).collect::<BTreeSet<i128>>()
         });
         for id in self.table.ids() {
             let Some((start, commit)) = times.of[id.0 as usize] else { continue };
             let session = self.table.txn(id).session.0 as usize;
             // Without a commit between them, two timestamps name the same snapshot.
-            let is_same = |before: i64| {
+            let is_same = |before: i128| {
                 commits.range(start + 1..=before).next().is_none()
                     && commit.is_none_or(|at| at > before)
             };
@@ -273,7 +275,7 @@ impl<'t> Replay<'t> {
             }
             // The replay put a read-only transaction after the writers of its timestamp.
             let is_reader =
-                |(other, _): (TxnId, i64)| times.of[other.0 as usize] == Some((start, None));
+                |(other, _): (TxnId, i128)| times.of[other.0 as usize] == Some((start, None));
             self.unsure +=
                 usize::from(commit == Some(start) && last[session].is_some_and(is_reader));
             last[session] = Some((id, commit.unwrap_or(start)));

@@ -74,7 +74,7 @@ impl Hash for Value {
             Value::Tagged(tagged) => tagged.hash(state),
             Value::Float(_) | Value::BigInt(_) | Value::Decimal(_) | Value::Ratio(_) => {
                 let number = Number::of(self);
-                match number.as_ref().and_then(Number::to_i64) {
+                match number.as_ref().and_then(Number::to_integer::<i64>) {
                     Some(integer) => integer.hash(state),
                     None => number.hash(state),
                 }

@@ -2,6 +2,7 @@
 
 use super::Value;
 use std::cmp::Ordering;
+use std::str::FromStr;
 
 /// A number in decimal: `0.DIGITS · 10^exponent`, with neither a leading nor a trailing zero.
 ///
@@ -23,7 +24,7 @@ const RATIO_DIGITS: usize = 64;
 
 impl Number {
     /// Returns the value of a number; `None` if `value` is none.
-    pub(super) fn of(value: &Value) -> Option<Number> {
+    pub(crate) fn of(value: &Value) -> Option<Number> {
         match value {
             Value::Int(n) => Number::parse(&n.to_string()),
             Value::Float(n) if n.is_nan() => Some(Number::special(2)),
@@ -82,14 +83,30 @@ impl Number {
         Some(number)
     }
 
-    /// Returns the integer, if the number is one that fits into 64 bits.
-    pub(crate) fn to_i64(&self) -> Option<i64> {
+    /// Returns the integer, if the number is one that fits into `T`, which has up to 128 bits.
+    pub(crate) fn to_integer<T: FromStr>(&self) -> Option<T> {
         let zeros = usize::try_from(self.exponent).ok()?.checked_sub(self.digits.len())?;
-        if self.exponent > 19 {
+        if self.exponent > 39 {
             return None;
         }
         let sign = if self.sign < 0 { "-" } else { "" };
         format!("{sign}0{}{}", self.digits, "0".repeat(zeros)).parse().ok()
+    }
+
+    /// Divides an integer by a positive one, and returns the remainder, which is never negative.
+    pub(crate) fn remainder(&self, divisor: i64) -> Option<i64> {
+        let zeros = u64::try_from(self.exponent).ok()?.checked_sub(self.digits.len() as u64)?;
+        let divisor = i128::from(divisor);
+        let rest = self.digits.chars().try_fold(0_i128, |rest, digit| {
+            Some((10 * rest + i128::from(digit.to_digit(10)?)) % divisor)
+        })?;
+        // The power of ten is computed by squaring, because the exponent may be huge.
+        let power = (0..u64::BITS).rev().fold(1_i128, |power, bit| {
+            let factor: i128 = if (zeros >> bit) & 1 == 1 { 10 } else { 1 };
+            power * power % divisor * factor % divisor
+        });
+        let rest = (i128::from(self.sign) * rest * power).rem_euclid(divisor);
+        i64::try_from(rest).ok().filter(|_| self.exponent != INFINITE)
     }
 
     /// Returns whether this is the value of a double.

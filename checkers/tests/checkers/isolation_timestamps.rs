@@ -38,6 +38,8 @@ fn snapshots_contain_all_earlier_commits() {
     check(&[first, early, late], Valid::True, &[]);
     let stale = (1, r#"[["r","x",null]]"#, r#","start-ts":6"#);
     check(&[first, stale], Valid::False, &["stale-snapshot-read"]);
+    let huge = (1, r#"[["r","x",null]]"#, r#","start-ts":9223372036854775808"#);
+    check(&[first, huge], Valid::False, &["stale-snapshot-read"]);
     let ahead = (1, r#"[["r","x",1]]"#, r#","start-ts":4"#);
     check(&[first, ahead], Valid::False, &["stale-snapshot-read"]);
     let forgets = (1, r#"[["w","y",3],["r","y",4]]"#, r#","start-ts":7,"commit-ts":8"#);

@@ -58,6 +58,25 @@ fn a_crashed_write_may_take_effect_late() {
 }
 
 #[test]
+fn tokens_of_overlapping_acquires_rise_in_the_order_of_the_holds() {
+    let cases =
+        [(5, 6, "True"), (5, 5, "falling-token"), (5, 3, "falling-token"), (1, 1, "Unknown")];
+    for (first, second, expected) in cases {
+        let history = history(&format!(
+            "0 invoke acquire
+             1 invoke acquire
+             0 ok acquire {first}
+             0 invoke release
+             0 ok release
+             1 ok acquire {second}"
+        ));
+        for kind in [ModelKind::Mutex, ModelKind::OwnedLock] {
+            assert_eq!(outcome(&check(&history, kind, &Options::default())), expected);
+        }
+    }
+}
+
+#[test]
 fn a_failed_write_did_not_happen() {
     let report = register(
         "0 invoke write 1

@@ -324,6 +324,18 @@ fn what_a_history_does_not_record_is_no_anomaly() {
 }
 
 #[test]
+fn a_cycle_of_derived_overwrites_is_no_dirty_write() {
+    let text = r#"0 ok ["r","b",1],["r","a",null]
+        1 ok ["w","a",1],["w","x",1],["r","c",null]
+        2 ok ["w","c",1]
+        3 ok ["r","c",1],["r","d",null]
+        4 ok ["w","d",1],["w","b",1],["w","x",2]"#;
+    let limits = serial::Options::default();
+    let report = isolation::check(&history(text), &[Model::SnapshotIsolation], &limits);
+    assert_eq!(report.anomalies[0].kind, "G-nonadjacent-item");
+}
+
+#[test]
 fn repeated_values_neither_hide_nor_invent_anomalies() {
     let valid = |model, text| {
         let (models, if_order_unknown) = (vec![model], IfOrderUnknown::Search);

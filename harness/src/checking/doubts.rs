@@ -38,6 +38,8 @@ const EXCERPT: &str = "The history is an excerpt, and may show effects of operat
                        database held (`null` for nothing)";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
+const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
+                      recorded, but another violation remains";
 
 /// The operations that add an item to an object.
 const GIVES: [&str; 6] = ["add", "append", "broadcast", "enqueue", "insert", "push"];
@@ -71,11 +73,11 @@ const OF_LAST_READS: [&str; 4] =
     ["diverged", "lost-element", "missing-element", "unavailable-after-heal"];
 
 /// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the
-/// same way.
+/// same way. If only some are in doubt, they come last, rule out no model, and get a note.
 pub(super) fn doubt(
     history: &History,
     claims: &Claims,
-    verdict: &Verdict,
+    verdict: &mut Verdict,
     recheck: impl Fn(&History) -> Verdict,
 ) -> Option<String> {
     let mut kinds = verdict.anomaly_types.clone();
@@ -85,7 +87,15 @@ pub(super) fn doubt(
             return Some(why);
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
+        for (model, valid) in &mut verdict.models {
+            if *valid == Valid::False && certain.models.get(model) != Some(&Valid::False) {
+                *valid = Valid::Unknown;
+            }
+        }
     }
+    verdict.anomalies.sort_by_key(|anomaly| !kinds.contains(&anomaly.kind));
+    let doubted = verdict.anomaly_types.iter().filter(|kind| !kinds.contains(*kind));
+    verdict.notes.extend(doubted.map(|kind| format!("the anomaly {kind} {PARTLY}")));
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
@@ -359,7 +369,7 @@ fn may_have_tuples(history: &History) -> bool {
     let has_transactions = is_transactional(history);
     let is_key = |key: &Value| key.as_items().is_none() || !has_transactions;
     let is_pair = |value: &Value| matches!(value.as_list(), Some([key, _]) if is_key(key));
-    let is_read = |op: OpView<'_>| op.verb() == "read";
+    let is_read = |op: OpView<'_>| matches!(op.verb(), "read" | "dequeue" | "pop" | "peek");
     let has_tuple = |op: OpView<'_>| {
         let lacks_input = is_read(op) && is_cut(&op);
         let fits = if lacks_input { op.output().is_none_or(is_pair) } else { is_pair(op.input()) };

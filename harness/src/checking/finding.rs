@@ -19,7 +19,7 @@ const TRANSACTIONS: &[(&str, &str)] = &[
     ("dirty-update", "a transaction updated {key} after {value}, whose transaction had aborted"),
     ("future-read", "a transaction read {value} from {key} before it wrote this value"),
     ("garbage-read", "a transaction read {value} from {key}, but no transaction wrote it"),
-    ("incompatible-order", "two reads of {key} show its elements in different orders"),
+    ("incompatible-order", "two reads of {key} contradict each other"),
     ("internal", "a transaction read {key} and did not find what it had read or written before"),
     ("lost-update", "two transactions updated the same version of {key}, so one update was lost"),
 ];

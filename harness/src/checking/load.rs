@@ -46,8 +46,9 @@ impl LoadedHistory {
     pub fn check(&self, request: &Request) -> Verdict {
         let interrupted = remarks::of(&self.history, self.plan.as_ref());
         let restarts = self.run().and_then(|(plan, folder)| remarks::restarts(plan, folder));
-        let notes = self.missing.iter().cloned().chain(interrupted).chain(restarts).collect();
-        Verdict { notes, ..super::check(&self.history, request) }
+        let mut verdict = super::check(&self.history, request);
+        verdict.notes.extend(self.missing.iter().cloned().chain(interrupted).chain(restarts));
+        verdict
     }
 
     /// Returns the plan and the folder, if this is a whole run.

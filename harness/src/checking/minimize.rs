@@ -1,6 +1,6 @@
 //! Shrinks a history that fails its check.
 
-use super::{Request, run_checkers, stop_after};
+use super::{Request, run_checkers, stop_after, with_likely_initial};
 use quorate_checkers::checker::ORDERS;
 use quorate_checkers::history::{History, OpIndex};
 use quorate_checkers::value::Value;
@@ -17,6 +17,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     }
     let claims = &request.claims;
     let stop = stop_after(request.timeout);
+    let assumed = with_likely_initial(history, request, &stop);
+    let history = assumed.as_ref().map_or(history, |(assumed, _)| assumed);
     let options = linearizable::Options {
         threads: request.threads.unwrap_or(0),
         variant: claims.variant,

@@ -201,7 +201,7 @@ fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
 /// Describes the measured staleness.
 fn staleness(verdict: &Verdict) -> &str {
     let words = verdict.figures().find_map(|figures| figures.staleness.as_deref());
-    words.unwrap_or("not measured: it applies to registers checked for linearizability")
+    words.unwrap_or("not measured: it applies to registers whose linearizability was decided")
 }
 
 /// Writes the smallest failing history, if the history fails.

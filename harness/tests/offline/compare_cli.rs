@@ -219,8 +219,31 @@ fn undecided_models_are_reported_and_implications_are_used() {
     for weaker in ["causal-memory ", "causal ", "session-guarantees ", "monotonic-reads "] {
         assert_eq!(row(weaker), ["yes", "yes (by sequential)", "unknown"], "{weaker}");
     }
-    assert_eq!(row("time behind "), ["unknown (1 key)", "unknown (1 key)", "unknown"]);
+    assert_eq!(row("time behind "), ["unknown (1 key)", "unknown (1 key)", "·"]);
     assert!(text.contains("the history has no operations"), "{text}");
+}
+
+#[test]
+fn a_value_that_may_be_initial_is_not_blamed() {
+    let bench = tempfile::tempdir().unwrap();
+    let steps =
+        [(2, "read", "y", 0), (0, "write", "x", 1), (0, "write", "x", 2), (1, "read", "x", 1)];
+    let steps = steps.map(|(process, f, key, value)| (process, f, key, json!(value)));
+    write(&bench.path().join("fine.jsonl"), &steps[..3]);
+    assert!(!expect(&quorate(bench.path(), &["compare", "fine.jsonl"]), 0).contains("behind"));
+    write(&bench.path().join("stale.jsonl"), &steps);
+    let text = expect(&quorate(bench.path(), &["check", "stale.jsonl", "--format", "json"]), 1);
+    let verdict: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!(verdict["anomaly_types"], json!(["stale-read"]));
+    assert!(text.contains("assumed --initial 0"), "{text}");
+    expect(&quorate(bench.path(), &["check", "stale.jsonl", "--minimal", "small.jsonl"]), 1);
+    assert!(expect(&quorate(bench.path(), &["check", "small.jsonl"]), 1).contains("returned 1"));
+    // No single initial value explains the reads of both y and z.
+    write(&bench.path().join("two.jsonl"), &[&steps[..], &[(2, "read", "z", json!(9))]].concat());
+    let text = expect(&quorate(bench.path(), &["check", "two.jsonl", "--format", "json"]), 1);
+    let verdict: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!(verdict["anomalies"][0]["type"], "stale-read");
+    assert!(verdict["notes"][0].as_str().unwrap().contains("thin-air-read"), "{text}");
 }
 
 #[test]

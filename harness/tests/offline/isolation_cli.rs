@@ -445,6 +445,9 @@ fn the_key_in_a_tuple_may_be_a_list() {
     let ops = ["write [[0,1],5] [[0,1],5]", "read [[0,2],nil] [[0,2],nil]"];
     fs::write(&path, ops.map(events).concat().concat()).unwrap();
     expect(&path, &[], 2, "pairs");
+    let ops = ["enqueue [[1],5] [[1],5]", "enqueue [[2],6] [[2],6]", "dequeue [[2],nil] [[2],6]"];
+    fs::write(&path, ops.map(events).concat().concat()).unwrap();
+    expect(&path, &[], 2, "pairs");
 }
 
 #[test]

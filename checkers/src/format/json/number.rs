@@ -72,7 +72,7 @@ fn digits(scanner: &mut Scanner<'_>) -> Result<(), JsonError> {
 /// if its exponent is out of range.
 pub(crate) fn number_value(text: &str) -> Option<Value> {
     let number = Number::parse(text)?;
-    if let Some(integer) = number.to_i64() {
+    if let Some(integer) = number.to_integer() {
         return Some(Value::Int(integer));
     }
     if !text.contains(['.', 'e', 'E']) {

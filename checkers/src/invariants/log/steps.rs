@@ -29,7 +29,7 @@ pub(super) struct Message<'a> {
     pub(super) sends: u32,
     /// Whether the log had it at first.
     pub(super) is_initial: bool,
-    /// An operation that failed to send it.
+    /// The first operation that failed to send it.
     pub(super) refused: Option<u32>,
     /// The first offset that any operation reported for it.
     pub(super) offset: Option<i64>,
@@ -154,7 +154,7 @@ impl<'a> Steps<'a> {
         }
     }
 
-    /// Returns whether operations on different objects sent to logs of the same name.
+    /// Returns whether operations are on different objects, whose logs may have the same names.
     pub(super) fn mixes_keys(&self) -> bool {
         let log = |step: &Step| self.messages[step.message as usize].key;
         // Keys are no objects if each only names one of the logs that its operation sent to.
@@ -163,11 +163,8 @@ impl<'a> Steps<'a> {
             let named = key.and_then(|key| self.known_key(key));
             key.is_none() || sent.is_empty() || sent.iter().any(|step| Some(log(step)) == named)
         };
-        let mut objects = vec![None; self.keys.len()];
-        let is_mixed = self.sent.iter().any(|step| {
-            let (first, object) = (&mut objects[log(step) as usize], self.op(step.txn).key());
-            object.is_some_and(|object| *first.get_or_insert(object) != object)
-        });
+        let mut objects = self.history.ops().filter_map(|op| op.key());
+        let is_mixed = objects.next().is_some_and(|first| objects.any(|other| other != first));
         is_mixed && !(0..self.txns.len() as u32).all(names_log)
     }
 
@@ -251,7 +248,7 @@ impl<'a> Steps<'a> {
         self.sent.push(Step { txn, message, offset });
         let message = &mut self.messages[message as usize];
         if op.outcome == EventType::Fail {
-            message.refused = Some(txn);
+            message.refused.get_or_insert(txn);
         } else {
             message.sender.get_or_insert(txn);
             message.sends += 1;

@@ -108,6 +108,7 @@ fn value_that_was_sent_again_may_be_stored_twice() {
     assert_eq!(checked(&[crashed, again(ok), first]).valid, Valid::Unknown);
     assert_eq!(kinds(&checked(&[failed, again(ok), both])), ["duplicate"]);
     assert_eq!(kinds(&checked(&[failed, again(failed), first])), ["aborted-read"]);
+    assert_eq!(kinds(&checked(&[failed, first, again(failed)])), ["aborted-read"]);
 }
 
 #[test]

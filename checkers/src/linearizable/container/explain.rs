@@ -92,20 +92,21 @@ fn order(
 ) -> (&'static str, Vec<u32>, String) {
     let calls = calls_of(first).chain(calls_of(second)).collect();
     let (one, other) = (item(first.add), item(second.add));
+    // A peek can show that an item was added before its add ended.
+    let added =
+        words(if first.add_before == first.next_before { first.found.0 } else { first.add });
     if first.take == NONE {
         let text = format!(
-            "{} had ended before {} began, and {} found {other}, but {one} was never taken \
-             from the {kind}: it was lost.",
-            words(first.add),
+            "{added} had ended before {} began, and {} found {other}, but {one} had not been taken \
+             from the {kind}: it was lost or skipped.",
             words(second.add),
             words(second.found.0),
         );
         return ("lost", calls, text);
     }
     let text = format!(
-        "{one} was added to the {kind} before {other}, because {} had ended before {} began. But \
-         {other} was the next item first, because {} had ended before {} began.",
-        words(first.add),
+        "{one} was added to the {kind} before {other}, because {added} had ended before {} \
+         began. But {other} was the next item first, because {} had ended before {} began.",
         words(second.add),
         words(second.found.0),
         words(if first.take_after > first.seen_after { first.take } else { first.found.1 }),

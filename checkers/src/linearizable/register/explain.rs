@@ -1,7 +1,7 @@
 //! Explains a conflict in a sentence about the operations involved, which are at most four.
 
 use super::calls::{Action, INITIAL, RegisterCalls, ValueId};
-use super::versions::observes;
+use super::versions::{installs, observes};
 use super::zones::{Conflict, NONE, Zone};
 use crate::final_phase::key_text;
 use crate::history::{EventType, Nanos, OpView};
@@ -34,7 +34,7 @@ impl<'a> Explainer<'a, '_, '_> {
                 "lost-update",
                 vec![first, second],
                 format!(
-                    "{} and {} both replaced {}, which was written only once: the second must have \
+                    "{} and {} both replaced {}, which was not written again: the second must have \
                      ignored the first.",
                     self.words(first),
                     self.words(second),
@@ -121,7 +121,7 @@ impl<'a> Explainer<'a, '_, '_> {
                 "aborted-read",
                 vec![call],
                 format!(
-                    "{observed}, but the only operation that tried to write it, {}, failed.",
+                    "{observed}, but every attempt to write it failed, such as {}.",
                     describe(&failed)
                 ),
             )
@@ -178,7 +178,7 @@ impl<'a> Explainer<'a, '_, '_> {
     fn inside(&self, before: u32, after: u32) -> (&'static str, Vec<u32>, String) {
         let (early, late) = (self.words(after), self.words(before));
         let value = self.subject(before);
-        let (kind, text) = if matches!(self.action(before), Action::Read(_)) {
+        let (kind, text) = if installs(self.action(before)).is_none() {
             let text = format!(
                 "{late} began after {early} had completed, and by then {value} had been replaced."
             );
@@ -186,7 +186,7 @@ impl<'a> Explainer<'a, '_, '_> {
         } else {
             let text = format!(
                 "{early} had completed before {late} began, but it depends on the value {value}, \
-                 which only the latter wrote."
+                 which the latter was the first to write."
             );
             ("future-read", text)
         };
@@ -209,41 +209,31 @@ impl<'a> Explainer<'a, '_, '_> {
         let mut calls = vec![old.ends, new.begins, new.ends, old.begins];
         calls.retain(|call| *call != NONE);
         calls.dedup();
-        let (value, other) = (self.subject(old.begins), self.subject(new.ends));
         let late = self.words(old.begins);
-        let text = if old.ends == NONE && self.id(old.begins) != INITIAL {
+        let (value, other) = (self.subject(old.begins), self.subject(new.ends));
+        let has_cas = calls.iter().any(|call| matches!(self.action(*call), Action::Cas(..)));
+        let has_one_value = |zone: &Zone| self.id(zone.begins) == self.id(zone.ends);
+        let text = if old.ends == NONE {
+            let is_read = stale(old) && self.id(old.begins) == INITIAL;
             format!(
-                "{late} found {value}, to which only compare-and-sets lead from the initial value, \
-                 although {} had completed before it began.",
+                "{late} {} the initial value, although {} had completed before it began.",
+                if is_read { "returned" } else { "depends on" },
                 self.words(new.ends)
             )
-        } else if old.ends == NONE {
-            format!(
-                "{late} returned the initial value, although {} had completed before it began.",
-                self.words(new.ends)
-            )
-        } else if new.begins == new.ends {
+        } else if new.begins == new.ends && has_one_value(old) && !has_cas {
             format!(
                 "{} began after {} had ended, and ended before {late} began: {value} was the value \
-                 both before and after {other}, although it was written only once.",
+                 both before and after {other}, although it was not written again.",
                 self.words(new.ends),
                 self.words(old.ends),
-            )
-        } else if old.begins == old.ends {
-            format!(
-                "{late} began after {} had ended, and ended before {} began: {other} was the value \
-                 both before and after {value}, although it was written only once.",
-                self.words(new.ends),
-                self.words(new.begins),
             )
         } else {
             format!(
-                "{late} began after {} had ended, and {} began after {} had ended: {value} and \
-                 {other} were each the value both before and after the other, although each was \
-                 written only once.",
-                self.words(new.ends),
-                self.words(new.begins),
+                "{} had ended before {} began, and {} had ended before {late} began. So the write \
+                 that led to {value} took effect both before and after the one that led to {other}.",
                 self.words(old.ends),
+                self.words(new.begins),
+                self.words(new.ends),
             )
         };
         let kind = if stale(old) { "stale-read" } else { "nonlinearizable" };

@@ -267,8 +267,8 @@ fn mark(
     if let Some(pivot) = &pivot {
         let words = describe(pivot);
         let text = format!(
-            " Before that, the value was {value}, as {words} shows: all other writes had ended \
-                 before it began."
+            " This counts only the operations since the value was {value}, as {words} shows: all \
+             other writes had ended before it began."
         );
         anomaly.explanation.push_str(&text);
     }

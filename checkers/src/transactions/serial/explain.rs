@@ -1,5 +1,6 @@
 //! Explains in words why no order exists.
 
+use super::premises::with_premises;
 use super::problem::{Cause, Link, Problem};
 use super::saturate::{Saturation, saturate};
 use super::search::Search;
@@ -93,7 +94,7 @@ fn prove(
             let links: Vec<Link> = found.iter().map(|at| problem.links[*at as usize]).collect();
             let cycle = cycle_steps(problem, &links);
             Proof {
-                kind: kind(&links, model),
+                kind: kind(problem, &found, model),
                 text: format!("{}: a cycle.", problem.registers.reasons(&cycle).join("; ")),
                 cycle,
             }
@@ -144,18 +145,18 @@ fn split(
     Some(Proof::no_order(texts.join(" ")))
 }
 
-/// Returns the established name for a cycle of these links, which depends on the number of its
-/// anti-dependencies, with a suffix for the order that the goal adds to weaker ones. If a writer
-/// must precede another one because of a reader between them, this reader depends on the former.
-fn kind(links: &[Link], model: Goal) -> String {
-    let count =
-        |wanted: fn(&Cause) -> bool| links.iter().filter(|link| wanted(&link.cause)).count();
-    let anti = count(|cause| matches!(cause, Cause::Anti { .. } | Cause::Overwritten { .. }));
-    let reads = count(|cause| matches!(cause, Cause::Reads(_)));
-    let name = match (anti, reads) {
-        (0, 0) => "G0",
-        (0, _) => "G1c",
-        (1, _) => "G-single-item",
+/// Returns the established name for a cycle, which depends on the number of anti-dependencies, with
+/// a suffix for the order that the goal adds to weaker ones. Those behind derived links count too,
+/// because another order of the writers has them in its cycle. Any number of them may have decided
+/// which writer an ambiguous read saw.
+fn kind(problem: &Problem<'_, '_>, cycle: &[u32], model: Goal) -> String {
+    let is_anti =
+        |link: &Link| matches!(link.cause, Cause::Anti { .. } | Cause::Overwritten { .. });
+    let anti = with_premises(problem, cycle).into_iter().filter(is_anti).count();
+    let name = match (anti, problem.registers.ambiguous()) {
+        (0, 0) => "G1c",
+        (1, 0) => "G-single-item",
+        _ if model.split() => "G-nonadjacent-item",
         _ => "G2-item",
     };
     format!("{name}{}", model.suffix())

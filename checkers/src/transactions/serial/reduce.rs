@@ -8,11 +8,11 @@
 //! well. Other reads, and writes that nobody reads any more, can be removed, because that only
 //! makes more orders possible.
 
-use super::problem::{Cause, Link, Point, Problem};
+use super::premises::with_premises;
+use super::problem::Problem;
 use super::search::Search;
 use super::{Decision, Goal, Options, decide, explain};
 use crate::ddmin::ddmin;
-use crate::graph::Paths;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
 use crate::transactions::solver::distinct;
 use crate::transactions::{Action, KeyId, Table, ValueId};
@@ -36,37 +36,8 @@ pub(super) struct Item {
 
 /// Returns the transactions that these links depend on.
 pub(super) fn transactions_behind(problem: &Problem<'_, '_>, links: &[u32]) -> Vec<Node> {
-    let mut nodes = BTreeSet::new();
-    let incoming = problem.incoming();
-    let mut paths = Paths::new(problem.points());
-    let mut open: Vec<u32> = links.to_vec();
-    let mut done: BTreeSet<u32> = open.iter().copied().collect();
-    while let Some(at) = open.pop() {
-        let link = problem.links[at as usize];
-        nodes.extend(problem.mentioned(link));
-        let Some((from, to)) = premise(problem, link) else { continue };
-        // A link is derived only from links before it.
-        let earlier = |point: Point| {
-            let links = incoming.of(point).iter().filter(|other| **other < at);
-            links.map(|other| (problem.links[*other as usize].from, *other))
-        };
-        let path = paths.shortest((to, from), usize::MAX, earlier).unwrap_or_default();
-        open.extend(path.into_iter().filter(|other| done.insert(*other)));
-    }
-    nodes.into_iter().filter(|node| *node != INITIAL).collect()
-}
-
-/// Returns the premise from which a link was derived: that one point precedes another.
-fn premise(problem: &Problem<'_, '_>, link: Link) -> Option<(Point, Point)> {
-    match link.cause {
-        Cause::Overwritten { reader, .. } => Some((link.from, problem.begin(reader))),
-        Cause::Anti { writer, .. } if writer != INITIAL => Some((problem.begin(writer), link.to)),
-        Cause::Overlap { .. } => {
-            let from = problem.begin(problem.node(link.from)?);
-            Some((from, problem.end(problem.node(link.to)?)))
-        }
-        _ => None,
-    }
+    let nodes = with_premises(problem, links).into_iter().flat_map(|link| problem.mentioned(link));
+    distinct(nodes.filter(|node| *node != INITIAL).collect())
 }
 
 /// Returns the transactions that may explain why a read has no possible writer: all of them if

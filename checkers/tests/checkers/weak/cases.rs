@@ -496,3 +496,21 @@ fn equal_last_reads_do_not_use_up_the_choices() {
     reads.extend([(5, "[]"), (5, "[1]"), (5, "[]")]);
     expect(convergence::check, Valid::Unknown, &[], &overlapping(&reads));
 }
+
+#[test]
+fn the_last_of_many_choices_of_last_reads_counts() {
+    let mut reads: Vec<_> = (1..30).flat_map(|node| [(node, "[]"), (node, "[1]")]).collect();
+    reads.extend([(30, "[]"), (30, "[1,2]")]);
+    expect(replicated_set::check, Valid::Unknown, &[], &overlapping(&reads));
+    reads.retain(|read| *read != (30, "[]"));
+    expect(convergence::check, Valid::Unknown, &[], &overlapping(&reads));
+    reads.push((31, "[2]"));
+    assert_eq!(replicated_set::check(&history(&overlapping(&reads))).valid, Valid::False);
+    expect(convergence::check, Valid::False, &["diverged"], &overlapping(&reads));
+}
+
+#[test]
+fn an_unexpected_element_does_not_change_the_choice_of_last_reads() {
+    let text = overlapping(&[(1, "[]"), (1, "[1]"), (2, "[]"), (2, "[1,2]"), (2, "[7]")]);
+    expect(replicated_set::check, Valid::False, &["unexpected-element"], &text);
+}

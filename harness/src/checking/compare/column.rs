@@ -84,7 +84,10 @@ impl Column {
         };
         let (mut cells, anomalies) = check(history)?;
         add_doubts(history, &mut cells, &anomalies, &options, check)?;
-        let staleness = (family == Some(Family::Registers)).then(|| {
+        // Staleness is the distance from linearizability, so the same doubts apply to it.
+        let is_decided =
+            cells.get(&Model::Linearizable).is_some_and(|it| it.valid != Valid::Unknown);
+        let staleness = (family == Some(Family::Registers) && is_decided).then(|| {
             let options = linearizable::Options { steps: ATOMICITY_STEPS_MAX, ..options };
             (consistency::atomicity(history, &options), linearizable::staleness(history, &options))
         });
@@ -115,7 +118,6 @@ impl Column {
     pub fn describe_staleness(&self) -> Option<(String, String)> {
         let (versions, time) = self.staleness.as_ref()?;
         let behind = match versions.worst() {
-            _ if self.operations == 0 => "unknown".to_owned(),
             SmallestK::Exactly(1) => "1 (none)".to_owned(),
             other => other.to_string(),
         };
@@ -131,7 +133,7 @@ impl Column {
             late.push(format!("unknown ({})", keys(time.undecided)));
         }
         if late.is_empty() {
-            late.push(if self.operations == 0 { "unknown" } else { "none" }.to_owned());
+            late.push("none".to_owned());
         }
         Some((behind, late.join(", ")))
     }
