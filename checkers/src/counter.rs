@@ -147,7 +147,7 @@ fn first_unsupported(group: &KeyGroup<'_>, findings: &mut Findings) -> Option<Op
                 if let Some(value) = op.output().filter(|value| sum(value).is_none()) {
                     let end = op.complete.unwrap_or(op.invoke).index;
                     findings.undecided(|| {
-                        format!("event {end} returned {value}, which is not an integer")
+                        format!("event {end} returned {value}, which is not a 64-bit integer")
                     });
                 }
                 continue;

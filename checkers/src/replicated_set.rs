@@ -275,7 +275,7 @@ impl<'a> Set<'a> {
             tally.observed += usize::from(!fate.present.is_empty() || !fate.absent.is_empty());
             if !self.is_final(element, &fate) {
                 fate.fate = Fate::Undecided;
-                findings.undecided(|| fate::explain_undecided(self, element, &fate));
+                findings.undecided(|| fate::explain_undecided(self, element));
             } else if let Some(change) = self.late_change(element, fate.fate, &last) {
                 fate.fate = Fate::Undecided;
                 findings.undecided(|| final_phase::late_change(self.key, change));

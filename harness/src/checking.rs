@@ -127,14 +127,18 @@ fn with_likely_initial(
 ) -> Option<(History, Verdict)> {
     let (earlier, value) = (!request.starts_empty).then(|| history.with_earlier_writes())??;
     // An unexpected item would otherwise be reported as an initial one that was lost.
-    if value.as_items().is_some() {
+    // The count or text of one key would be missed in every read of the others.
+    let accumulates = |op: OpView<'_>| op.key().is_some() && matches!(op.verb(), "add" | "append");
+    if value.as_items().is_some() || history.ops().any(accumulates) {
         return None;
     }
     let mut assumed = history.clone();
     assumed.set_initial(value);
     let certain = Verdict::merge(run_checkers(&earlier, request, stop));
     let verdict = check_until(&assumed, request, stop);
+    let remaining = doubts::Remaining::of(&earlier, &certain);
     let is_same = verdict.valid == Valid::False
+        && verdict.anomalies.iter().all(|anomaly| remaining.has(history, anomaly))
         && verdict.models == certain.models
         && verdict.anomaly_types == certain.anomaly_types
         && verdict.anomalies.len() == certain.anomalies.len();

@@ -89,7 +89,7 @@ impl Operations {
             }
             "write" => {
                 no_other_value(op)?;
-                rows.push(Row { write: Some(self.written(op, op.input())?), ..row });
+                rows.push(Row { write: self.written(op, op.input())?, ..row });
             }
             "cas" => {
                 let (old, new) = old_and_new(op).map_err(|why| why.to_string())?;
@@ -99,7 +99,7 @@ impl Operations {
                     self.refused(op, old, &row, rows);
                 }
                 // One that replaces a value by itself only reads; but see `rewrite`.
-                let write = (old != new).then_some(new);
+                let write = new.filter(|new| *new != old);
                 rows.push(Row { read: Some(old), write, ..row });
             }
             f => {
@@ -110,14 +110,15 @@ impl Operations {
         Ok(())
     }
 
-    fn written(&mut self, op: &OpView<'_>, value: &Value) -> Result<ValueId, String> {
+    fn written(&mut self, op: &OpView<'_>, value: &Value) -> Result<Option<ValueId>, String> {
         match self.table.value_id(value) {
+            ValueId::NIL if op.outcome == EventType::Fail => Ok(None),
             ValueId::NIL => Err(format!(
                 "event {} writes {value}, which reads cannot distinguish from a register that was \
                  never written",
                 op.invoke.index
             )),
-            id => Ok(id),
+            id => Ok(Some(id)),
         }
     }
 

@@ -273,7 +273,11 @@ fn merge_by_index(drafts: &mut [Draft], notes: &mut Notes) {
 /// were sequential. Returns whether equal times left the order open.
 fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
     if drafts.is_sorted_by_key(|draft| draft.time) {
-        return false;
+        // Only the indices can show that a part begins at the time at which another ends.
+        return drafts.iter().zip(drafts.iter().skip(1)).any(|(a, b)| {
+            let begins = b.index.is_some() && b.index < a.index && a.process != b.process;
+            begins && a.time.is_some() && a.time == b.time
+        });
     }
     // Within a part, time may go back a little, because threads read the clock before they write.
     let nanos = |at: usize| drafts[at].time.unwrap_or_default().0;

@@ -54,6 +54,7 @@ impl History {
             return self
                 .after(&contents::old_texts(self))
                 .or_else(|| contents::without_old_counters(self))
+                .or_else(|| contents::with_open_members(self))
                 .or_else(|| contents::with_old_items(self));
         };
         self.after(&earlier)

@@ -101,7 +101,7 @@ impl History {
     }
 
     /// Returns the value of a field that concerns the whole history.
-    pub(super) fn declared(&self, field: &str) -> Option<&Value> {
+    pub(crate) fn declared(&self, field: &str) -> Option<&Value> {
         self.events().first()?.field(field)
     }
 

@@ -8,7 +8,7 @@
 //!
 //! A process holds a lock once at a time. A client that crashed may go on under another process
 //! number, so an operation of a process that does not hold the lock belongs to the only process
-//! that acquired it with the same value, unless another one has since tried that value too.
+//! that has tried to acquire it with the same value, apart from earlier ones that crashed trying.
 //!
 //! If a lock returns numbers, these are fencing tokens, which must rise. Only 0 and 1 may also be
 //! a status; if that matters, the verdict is unknown.
@@ -102,7 +102,7 @@ pub fn check(history: &History) -> CheckerReport {
 /// Returns the critical sections of each lock.
 fn sections(history: &History) -> BTreeMap<Option<&Value>, Vec<Section<'_>>> {
     let mut open: BTreeMap<(Option<&Value>, Process), Section<'_>> = BTreeMap::new();
-    // The process that acquired a lock with this value; `None` if there are several.
+    // The process that tried to acquire a lock with this value; `None` if there are several.
     let mut owners: BTreeMap<(Option<&Value>, &Value), Option<Process>> = BTreeMap::new();
     let mut done: BTreeMap<Option<&Value>, Vec<Section<'_>>> = BTreeMap::new();
     for op in history.ops() {
@@ -110,17 +110,17 @@ fn sections(history: &History) -> BTreeMap<Option<&Value>, Vec<Section<'_>>> {
         let of_value = || owners.get(&(lock, op.input())).copied().flatten();
         let hold = if open.contains_key(&own) { Some(own) } else { of_value().map(|p| (lock, p)) };
         match op.f().as_str() {
-            "acquire" if is_granted(&op) => {
-                let before = open.insert(own, Section { acquire: op, last: None });
-                done.entry(lock).or_default().extend(before);
-                if !op.input().is_null() {
-                    let owner = owners.entry((lock, op.input())).or_insert(Some(own.1));
-                    *owner = owner.filter(|owner| *owner == own.1);
-                }
-            }
             "acquire" => {
-                let owner = owners.entry((lock, op.input()));
-                owner.and_modify(|owner| *owner = owner.filter(|owner| *owner == own.1));
+                if is_granted(&op) {
+                    let before = open.insert(own, Section { acquire: op, last: None });
+                    done.entry(lock).or_default().extend(before);
+                }
+                let owner = owners.entry((lock, op.input())).or_insert(Some(own.1));
+                *owner = owner.filter(|owner| *owner == own.1 && !op.input().is_null());
+                // The client may try again under another process number.
+                if owner.is_some() && op.outcome == EventType::Info && !open.contains_key(&own) {
+                    owners.remove(&(lock, op.input()));
+                }
             }
             "write" => {
                 if let Some(section) = hold.and_then(|hold| open.get_mut(&hold)) {
@@ -203,6 +203,30 @@ mod tests {
             kinds(&check(&history(&[&held[..], &next[..]].concat()))).join(" ")
         };
         assert_eq!([next(6), next(5), next(4)], ["", "falling-token", "falling-token"]);
+    }
+
+    #[test]
+    fn overlapping_acquires_need_different_tokens() {
+        let begun = ["0 invoke acquire 1 null", "1 invoke acquire 1 null", "0 ok acquire 1 5"];
+        let with = |end: &str| check(&history(&[&begun[..], &[end][..]].concat())).valid;
+        assert_eq!(with("1 ok acquire 1 5"), Valid::False);
+        // The lease of client 1 may have expired before the answer came.
+        assert_eq!(with("1 ok acquire 1 4"), Valid::True);
+    }
+
+    #[test]
+    fn release_of_a_refused_client_does_not_end_the_section_of_another() {
+        let lines = [
+            "1 invoke acquire 1 7",
+            "0 invoke acquire 1 7",
+            "0 ok acquire 1 7",
+            "1 fail acquire 1 7",
+            "1 invoke release 1 7",
+            "2 invoke acquire 1 7",
+            "2 ok acquire 1 7",
+            "0 invoke release 1 7",
+        ];
+        assert_eq!(kinds(&check(&history(&lines))), ["two-holders"]);
     }
 
     #[test]

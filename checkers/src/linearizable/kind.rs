@@ -15,7 +15,8 @@ crate::named_enum! {
         /// one; initially empty.
         AppendString = "append-text",
         /// `txn` of `["r", key, value]` and `["w", key, value]` (or `read`, `write`) on several
-        /// registers at once. All are initially `null`, or 0 if reads return 0 and never `null`.
+        /// registers at once. By default all start as `null`, or as 0 if reads return 0 and never
+        /// `null`.
         MultiRegister = "multi-register",
         /// `add`, `remove` and `contains` of single elements. Completions may report the result as
         /// `true`, `[element, true]` or 1: whether the set changed, or contains the element.

@@ -40,7 +40,10 @@ pub(crate) fn with_tokens(
     if let Some(why) = unclear_tokens(&context.group, is_violation, fall.as_ref()) {
         return undecided(report.algorithm, Unknown::Input(why));
     }
-    if let Some(why) = report.anomaly.as_ref().and_then(|found| unclear_release(context, found)) {
+    let is_release = |at| context.history.op_at(at).is_some_and(|op| op.verb() == "release");
+    if report.anomaly.as_ref().is_some_and(|found| found.ops.iter().copied().all(is_release))
+        && let Some(why) = unclear_release(context)
+    {
         return undecided(report.algorithm, Unknown::Input(why));
     }
     let Some((ops, explanation)) = fall else { return report };
@@ -48,62 +51,74 @@ pub(crate) fn with_tokens(
     decided(report.algorithm, Some(anomaly))
 }
 
-/// A lock that remembers its last fencing token. Inputs include the token, if there is one.
+/// A lock that counts its fencing tokens, and grants them in ascending order. An input with a token
+/// includes the number of smaller ones, so the search never follows an order that skips a token.
 struct Fenced;
 
 impl Model for Fenced {
-    type State = (Option<u64>, Option<Value>);
-    type Input = ((u64, MutexInput), Option<Value>);
+    type State = (Option<u64>, usize);
+    type Input = ((u64, MutexInput), Option<usize>);
     type Output = ();
     type Next = Option<Self::State>;
 
     fn initial(&self) -> Self::State {
-        (None, None)
+        (None, 0)
     }
 
     fn step(
         &self,
-        (holder, last): &Self::State,
-        (input, new): &Self::Input,
+        (holder, granted): &Self::State,
+        (input, rank): &Self::Input,
         _: Option<&()>,
     ) -> Self::Next {
-        let holder = OwnedLock.step(holder, input, None)?;
-        (new.is_none() || new > last).then(|| (holder, new.as_ref().or(last.as_ref()).cloned()))
+        let after = (OwnedLock.step(holder, input, None)?, granted + usize::from(rank.is_some()));
+        rank.is_none_or(|rank| rank == *granted).then_some(after)
     }
 }
 
-/// Finds a falling token among acquires that overlap. They usually hold the lock in the order of
-/// their ends. If tokens do not rise in this order, the search looks for another one.
+/// Finds a falling token among acquires that overlap. If each holder releases after its acquire has
+/// ended, they hold the lock in the order of their ends. Otherwise only the search finds the order.
 fn overlapping_fall<'a>(
     context: &mut KeyContext<'a, '_>,
     kind: ModelKind,
 ) -> Result<Option<Fall<'a>>, Unknown> {
-    let ended = tokens(&context.group);
-    let Some(pair) = ended.windows(2).find(|pair| pair[0].0 >= pair[1].0) else { return Ok(None) };
+    let (ended, is_owned) = (tokens(&context.group), kind == ModelKind::OwnedLock);
+    let fall_from = |at: usize| ended[at..].windows(2).find(|pair| pair[0].0 >= pair[1].0);
+    if ended.len() < 2 || is_owned && fall_from(0).is_none() && holds(context)?.is_some() {
+        return Ok(None);
+    }
+    let mut sorted = ended.clone();
+    sorted.sort_by_key(|(token, _)| *token);
+    let rank = |token: &Value| sorted.partition_point(|(other, _)| *other < token);
     let calls = ModelCalls::<Fenced>::of(&context.group, |op| {
-        let client = if kind == ModelKind::OwnedLock { lock_client(op)? } else { Some(0) };
-        Ok(client.zip(lock_input(op)?).map(|input| ((input, token(op).cloned()), Some(()))))
+        let client = if is_owned { lock_client(op)? } else { Some(0) };
+        Ok(client.zip(lock_input(op)?).map(|input| ((input, token(op).map(rank)), Some(()))))
     })?;
+    let found = calls.explain(context, &Fenced);
+    let last = match found.outcome {
+        Outcome::Linearizable => return Ok(None),
+        Outcome::Violation => found.failure.and_then(|mut failure| failure.order.pop()),
+        Outcome::Unknown(why) => return Err(why),
+    };
+    let next = last.map_or(0, |call| call.state.1).min(sorted.len() - 2);
+    let (ops, relation) = match (fall_from(next.saturating_sub(1)), unclear_release(context)) {
+        (Some(pair), _) => ([pair[0].1, pair[1].1], "ended after"),
+        (None, Some(why)) => return Err(Unknown::Input(why)),
+        (None, None) => ([sorted[next].1, sorted[next + 1].1], "would have to hold the lock after"),
+    };
     let text = format!(
-        "No order of the operations makes the fencing tokens rise: {} ended after {}{}.",
-        describe(&pair[1].1),
-        describe(&pair[0].1),
+        "No order of the operations makes the fencing tokens rise: {} {relation} {}{}.",
+        describe(&ops[1]),
+        describe(&ops[0]),
         on_key(context.group.key)
     );
-    match calls.explain(context, &Fenced).outcome {
-        Outcome::Linearizable => Ok(None),
-        Outcome::Violation => Ok(Some(([pair[0].1, pair[1].1], text))),
-        Outcome::Unknown(why) => Err(why),
-    }
+    Ok(Some((ops, text)))
 }
 
 /// Returns why an anomaly that blames a release is uncertain: some release may have reported that
 /// it did nothing. `RELEASE_LOCK` does so with 0, if other calls report success with 1.
-fn unclear_release(context: &KeyContext<'_, '_>, anomaly: &Anomaly) -> Option<String> {
+fn unclear_release(context: &KeyContext<'_, '_>) -> Option<String> {
     let is_release = |op: &OpView<'_>| op.verb() == "release";
-    if !anomaly.ops.iter().all(|at| context.history.op_at(*at).is_some_and(|op| is_release(&op))) {
-        return None;
-    }
     let status = |op: OpView<'_>| op.output().filter(|result| *result != op.input())?.as_int();
     let may_be_refused = context.group.ops().filter(is_release).any(|op| status(op) == Some(0))
         && context.group.ops().any(|op| status(op) == Some(1));

@@ -20,6 +20,7 @@ use super::kind::ModelKind;
 use super::options::Options;
 use super::register::refusal;
 use super::report::check;
+use super::transactional::initial_value;
 use super::values::ValueGroups;
 use super::variant::Variant;
 use crate::ddmin::ddmin;
@@ -62,6 +63,10 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
         smaller.shrink(singles);
     }
     smaller.merge_processes();
+    if kind == ModelKind::MultiRegister {
+        let initial = initial_value(history, smaller.best.ops());
+        smaller.best.set_initial(initial);
+    }
     Some(smaller.best)
 }
 

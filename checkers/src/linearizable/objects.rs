@@ -242,14 +242,15 @@ pub(super) fn tokens<'a>(group: &KeyGroup<'a>) -> Vec<(&'a Value, OpView<'a>)> {
     acquires
 }
 
-/// Finds an acquire that began after another had ended, but whose token is not greater.
+/// Finds an acquire that began after another had ended, but whose token is not greater, or else
+/// two with the same token.
 pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<Fall<'a>> {
     let ended = tokens(group);
     let mut acquires = ended.clone();
     acquires.sort_by_key(|(_, op)| op.invoke.index);
     let mut ended = ended.into_iter().peekable();
     let mut greatest: Option<(&Value, OpView<'_>)> = None;
-    for (token, op) in acquires {
+    for &(token, op) in &acquires {
         while let Some(other) = ended.next_if(|(_, other)| other.precedes(&op)) {
             greatest = greatest.filter(|(known, _)| *known >= other.0).or(Some(other));
         }
@@ -263,7 +264,10 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<Fall<'a>> {
             return Some(([before, op], text));
         }
     }
-    None
+    let mut first: BTreeMap<&Value, OpView<'a>> = BTreeMap::new();
+    let ops = acquires.into_iter().find_map(|(token, op)| Some([first.insert(token, op)?, op]))?;
+    let [one, other] = ops.map(|op| describe(&op));
+    Some((ops, format!("{one} and {other} got the same fencing token{}.", on_key(group.key))))
 }
 
 /// Returns the client that calls a lock.

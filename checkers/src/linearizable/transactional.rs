@@ -10,7 +10,7 @@ use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use super::options::Unknown;
 use super::values::ValueGroups;
 use crate::final_phase::key_text;
-use crate::history::{EventType, OpView};
+use crate::history::{EventType, History, INITIAL, OpView};
 use crate::model::{Access, Registers};
 use crate::value::Value;
 use serde_json::Value as Json;
@@ -20,8 +20,8 @@ type Model = Registers<Value, Value>;
 
 /// Checks the registers of one key, which usually are all registers of the history.
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
-    let (groups, initial) = groups(context)?;
-    let model = Model::of(initial);
+    let groups = groups(context)?;
+    let model = Model::of(initial_value(context.history, context.group.ops()));
     let state = |registers: &BTreeMap<Value, Value>| {
         Json::Object(registers.iter().map(|(key, value)| (key_text(key), value.into())).collect())
     };
@@ -29,10 +29,18 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Search, None)))
 }
 
-/// Returns the calls of each group of registers, and the initial value of the registers.
-fn groups(context: &KeyContext<'_, '_>) -> Result<(Vec<ModelCalls<Model>>, Value), Unknown> {
+/// Returns the initial value of the registers that `ops` access. Unless the history declares it, it
+/// is 0 if reads return 0 and never `null`, as in the examples of Knossos.
+pub(super) fn initial_value<'a>(history: &History, ops: impl Iterator<Item = OpView<'a>>) -> Value {
+    let results = ops.filter_map(|op| micro_operations(&op, op.output()?).ok());
+    let seen: Vec<Value> = results.flat_map(|(_, seen)| seen).collect();
+    let is_zero = seen.contains(&Value::Int(0)) && !seen.contains(&Value::Null);
+    history.declared(INITIAL).cloned().unwrap_or(if is_zero { Value::Int(0) } else { Value::Null })
+}
+
+/// Returns the calls of each group of registers.
+fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknown> {
     let mut ties = ValueGroups::default();
-    let (mut nulls, mut zeros) = (false, false);
     let mut calls = Vec::new();
     for (at, op) in context.group.ops().enumerate() {
         if op.outcome == EventType::Fail {
@@ -46,8 +54,6 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<(Vec<ModelCalls<Model>>, Value
                 if done != accesses {
                     return Err(unsupported(&op, "several registers"));
                 }
-                nulls |= seen.iter().any(Value::is_null);
-                zeros |= seen.iter().any(|value| value.as_int() == Some(0));
                 Some(seen)
             }
         };
@@ -61,8 +67,7 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<(Vec<ModelCalls<Model>>, Value
         groups.resize_with(numbers.len(), ModelCalls::new);
         groups[number].push(&context.group, op, call);
     }
-    let initial = context.history.initial();
-    Ok((groups, if zeros && !nulls && initial.is_null() { Value::Int(0) } else { initial.clone() }))
+    Ok(groups)
 }
 
 /// The reads and writes of a transaction, in order.

@@ -108,13 +108,9 @@ pub(super) fn is_possible(elements: &[Element<'_>], reads: &[Read<'_>], read: us
 }
 
 /// Explains why an element remains undecided.
-pub(super) fn explain_undecided(
-    set: &Set<'_>,
-    element: &Element<'_>,
-    fate: &ElementFate<'_>,
-) -> String {
+pub(super) fn explain_undecided(set: &Set<'_>, element: &Element<'_>) -> String {
     let name = set.key.map_or_else(|| "the set".to_owned(), key_text);
-    let read = if fate.absent.is_empty() { "still contains" } else { "does not contain" };
+    let read = if element.may_stay() { "does not contain" } else { "still contains" };
     let what = if element.may_stay() { "added to" } else { "removed from" };
     format!(
         "{} was {what} {name}, but the last read {read} it. An eventually consistent store may \

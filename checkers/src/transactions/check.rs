@@ -11,6 +11,7 @@ use super::{closed_predicate, isolation, list_append, parse, rw_register, serial
 use crate::history::{EventType, History, OpIndex, OpView};
 use crate::linearizable::same_initial;
 use crate::models::Model;
+use crate::value::{Number, Value};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
 
@@ -234,11 +235,12 @@ fn shows(report: &CheckerReport, kind: AnomalyKind) -> bool {
 }
 
 /// Returns the position of each transaction in an order that the history records in `field`.
-fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<i64>>, String> {
-    let of = |at: OpIndex| history.event(at).field(field)?.as_int();
+fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Value>>, String> {
+    let is_number = |value: &Value| value.as_int().is_some() || Number::of(value).is_some();
+    let of = |at: OpIndex| history.event(at).field(field).cloned().filter(is_number);
     let ranks: Vec<_> = table.txns().iter().map(|txn| txn.complete.and_then(of)).collect();
     ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
-        format!("No transaction has a field `{field}` with an integer, so their order is unknown.")
+        format!("No transaction has a number in an extra field `{field}` to order them by.")
     })
 }
 
@@ -248,7 +250,7 @@ pub(super) fn infer<T>(
     table: &Table,
     workload: Workload,
     options: &Options,
-    ranks: Vec<Option<i64>>,
+    ranks: Vec<Option<Value>>,
     stop: &Stop<'_>,
     then: impl FnOnce(&Inference<'_>, Edges) -> T,
 ) -> T {

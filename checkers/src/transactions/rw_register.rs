@@ -31,6 +31,7 @@ use super::scratch::{NONE, Scratch};
 use super::stop::Stop;
 use super::table::{KeyId, Table, ValueId};
 use super::version_order::AssumedOrder;
+use crate::value::Value;
 use key::{Key, Version};
 
 pub(super) use explain::explain;
@@ -46,22 +47,28 @@ pub(super) struct Registers {
     pub(super) rules: KeyRules,
     /// The order by the rules. Its pairs and spans are kept only if a search follows.
     pub(super) assumed: AssumedOrder,
+    /// The positions in a given order, as the history records them.
+    positions: Vec<Option<Value>>,
     /// Whether every read shows a dependency. Elle only uses a transaction's first read of a key.
     every_read: bool,
 }
 
-/// Infers versions and dependencies of all keys, until `stop`. `ranks` is either empty or has the
-/// position of each transaction in a given order.
+/// Infers versions and dependencies of all keys, until `stop`. `positions` is either empty or has
+/// the position of each transaction in a given order.
 pub(super) fn infer(
     table: &Table,
     options: &Options,
-    ranks: Vec<Option<i64>>,
+    positions: Vec<Option<Value>>,
     stop: &Stop<'_>,
 ) -> Registers {
     let accesses = Accesses::of(table);
     let mut scratch = Scratch::new(table.values());
     let committed = Committed::of(table, &accesses, &mut scratch);
     let intervals = Intervals::of(table, |txn| committed.contains(txn as u32));
+    let mut sorted: Vec<&Value> = positions.iter().flatten().collect();
+    sorted.sort();
+    let rank = |position: &Value| i64::try_from(sorted.partition_point(|it| *it < position)).ok();
+    let ranks = positions.iter().map(|position| position.as_ref().and_then(rank)).collect();
     let mut registers = Registers {
         accesses: Accesses::default(),
         committed,
@@ -70,6 +77,7 @@ pub(super) fn infer(
         intervals,
         rules: options.keys,
         assumed: AssumedOrder { ranks, ..AssumedOrder::default() },
+        positions,
         every_read: options.if_order_unknown == IfOrderUnknown::Search,
     };
     registers.edges.reserve(2 * table.all_ops().len());

@@ -77,6 +77,23 @@ fn tokens_of_overlapping_acquires_rise_in_the_order_of_the_holds() {
 }
 
 #[test]
+fn a_release_by_another_process_orders_the_tokens() {
+    for (first, expected) in [(4, "True"), (6, "falling-token")] {
+        let history = history(&format!(
+            "1 invoke acquire
+             2 invoke release 1
+             2 ok release 1
+             0 invoke acquire
+             0 ok acquire 5
+             1 ok acquire {first}"
+        ));
+        for kind in [ModelKind::Mutex, ModelKind::OwnedLock] {
+            assert_eq!(outcome(&check(&history, kind, &Options::default())), expected);
+        }
+    }
+}
+
+#[test]
 fn a_failed_write_did_not_happen() {
     let report = register(
         "0 invoke write 1
@@ -324,6 +341,7 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     queue {"k":[1]} Unknown 0 dequeue null 1
     queue [1,2] lost 0 dequeue null 2
     - 2 True 0 acquire null null; 1 acquire null null
+    multi-register null nonlinearizable 0 txn [["r",1,null]] [["r",1,0]]
     multi-register 5 True 0 txn [["r",1,5],["w",1,0],["r",1,0]] [["r",1,5],["w",1,0],["r",1,0]]
     lock null falling-token 0 acquire null 5; 0 release null ?; 2 acquire null 4
     lock null falling-token 0 acquire null 5; 0 release null null; 1 acquire null 1

@@ -336,6 +336,20 @@ fn a_cycle_of_derived_overwrites_is_no_dirty_write() {
 }
 
 #[test]
+fn cycles_of_different_orders_do_not_add_up_to_a_long_fork() {
+    let unique = r#"0 ok ["r","y",null],["w","z",1],["w","x",1]
+        1 ok ["r","z",null],["w","y",1],["w","x",2]"#;
+    let repeated = r#"0 ok ["w","x",1]
+        1 ok ["r","x",1],["w","x",2],["w","z",1]
+        2 ok ["r","x",1],["r","z",1],["w","x",1]"#;
+    for (text, kind) in [(unique, "G-single-item"), (repeated, "no-order")] {
+        let limits = serial::Options::default();
+        let report = isolation::check(&history(text), &[Model::SnapshotIsolation], &limits);
+        assert_eq!(report.anomalies[0].kind, kind);
+    }
+}
+
+#[test]
 fn repeated_values_neither_hide_nor_invent_anomalies() {
     let valid = |model, text| {
         let (models, if_order_unknown) = (vec![model], IfOrderUnknown::Search);

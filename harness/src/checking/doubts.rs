@@ -9,9 +9,10 @@ use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
+use quorate_checkers::models::{Boundary, Model};
 use quorate_checkers::transactions::{Workload, is_transactional};
 use quorate_checkers::value::Value;
-use quorate_checkers::verdict::{Valid, Verdict};
+use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
 
 const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
@@ -72,6 +73,31 @@ const UNCAUSED: [&str; 16] = [
 const OF_LAST_READS: [&str; 4] =
     ["diverged", "lost-element", "missing-element", "unavailable-after-heal"];
 
+/// The violations that remain in a reading. Operations are known by their keys and values, because
+/// readings change indices, times and clients.
+pub(super) struct Remaining<'a> {
+    kinds: &'a [String],
+    ops: BTreeSet<(Option<&'a Value>, &'a Value, Option<&'a Value>)>,
+}
+
+impl<'a> Remaining<'a> {
+    pub(super) fn of(reading: &'a History, verdict: &'a Verdict) -> Remaining<'a> {
+        let ops = verdict.anomalies.iter().flat_map(|anomaly| reading.ops_at(&anomaly.ops));
+        let ops = ops.map(|op| (op.key(), op.input(), op.output())).collect();
+        Remaining { kinds: &verdict.anomaly_types, ops }
+    }
+
+    /// Checks whether an anomaly of `history` is among them. For an effect without a cause, the
+    /// type is not enough: a read of an initial value looks the same.
+    pub(super) fn has(&self, history: &History, anomaly: &Anomaly) -> bool {
+        let ops = history.ops_at(&anomaly.ops);
+        let is_blamed =
+            ops.iter().any(|op| self.ops.contains(&(op.key(), op.input(), op.output())));
+        self.kinds.contains(&anomaly.kind)
+            && (is_blamed || !UNCAUSED.contains(&anomaly.kind.as_str()))
+    }
+}
+
 /// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the
 /// same way. If only some are in doubt, they come last, rule out no model, and get a note.
 pub(super) fn doubt(
@@ -80,22 +106,40 @@ pub(super) fn doubt(
     verdict: &mut Verdict,
     recheck: impl Fn(&History) -> Verdict,
 ) -> Option<String> {
-    let mut kinds = verdict.anomaly_types.clone();
+    let (mut kinds, mut doubted) = (verdict.anomaly_types.clone(), BTreeSet::new());
     for (reading, why) in readings(history, claims) {
         let certain = recheck(&reading);
         if certain.valid != Valid::False {
             return Some(why);
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
+        let remaining = Remaining::of(&reading, &certain);
+        verdict.anomalies.sort_by_cached_key(|anomaly| !remaining.has(history, anomaly));
+        let gone = verdict.anomalies.iter().filter(|anomaly| !remaining.has(history, anomaly));
+        doubted.extend(gone.map(|anomaly| anomaly.kind.clone()));
         for (model, valid) in &mut verdict.models {
             if *valid == Valid::False && certain.models.get(model) != Some(&Valid::False) {
                 *valid = Valid::Unknown;
             }
         }
     }
-    verdict.anomalies.sort_by_key(|anomaly| !kinds.contains(&anomaly.kind));
-    let doubted = verdict.anomaly_types.iter().filter(|kind| !kinds.contains(*kind));
-    verdict.notes.extend(doubted.map(|kind| format!("the anomaly {kind} {PARTLY}")));
+    if is_excerpt(history) {
+        verdict.anomalies.sort_by_key(|anomaly| UNCAUSED.contains(&anomaly.kind.as_str()));
+        doubted.extend(kinds.iter().filter(|kind| UNCAUSED.contains(&kind.as_str())).cloned());
+    }
+    if let Some(first) = verdict.anomalies.first().filter(|_| !doubted.is_empty()) {
+        verdict.why = Some(first.explanation.clone());
+    }
+    for report in verdict.checkers.values_mut() {
+        let mut violated = report.figures.boundary.weakest_violated.iter();
+        if violated.any(|model| verdict.models.get(model.name()) == Some(&Valid::Unknown)) {
+            report.figures.boundary = Boundary::default();
+            report
+                .details
+                .retain(|name, _| !["not", "also_not", "strongest"].contains(&name.as_str()));
+        }
+    }
+    verdict.notes.extend(doubted.iter().map(|kind| format!("an anomaly {kind} {PARTLY}")));
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
@@ -127,9 +171,8 @@ pub(super) fn of_excerpt(
     if may_lack_item(history) {
         return Some(STATUSES.to_owned());
     }
-    let is_excerpt = history.lacks_beginning() || history.has_gaps() || may_hide_crash(history);
     // No earlier operation explains a transaction that contradicts itself.
-    if !is_excerpt || certain.iter().any(|kind| kind == "internal") {
+    if !is_excerpt(history) || certain.iter().any(|kind| kind == "internal") {
         return None;
     }
     if objects.iter().any(|kind| matches!(kind, ModelKind::Counter | ModelKind::Semaphore)) {
@@ -153,10 +196,12 @@ pub(super) fn of_excerpt(
         .then(|| EXCERPT.to_owned())
 }
 
-/// Checks whether a change of unknown outcome lacks its invocation. Its completion may have a
-/// message such as `timed-out` in place of what was attempted.
-fn may_hide_crash(history: &History) -> bool {
-    history.ops().any(|op| op.outcome == EventType::Info && op.verb() != "read" && is_cut(&op))
+/// Checks whether operations may be missing. That is also so if a change of unknown outcome lacks
+/// its invocation: its completion may have a message such as `timed-out` in place of the argument.
+fn is_excerpt(history: &History) -> bool {
+    let hides =
+        |op: OpView<'_>| op.outcome == EventType::Info && op.verb() != "read" && is_cut(&op);
+    history.lacks_beginning() || history.has_gaps() || history.ops().any(hides)
 }
 
 /// Checks whether the reader added the invocation of an operation.
@@ -263,6 +308,8 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let after_reordered_attempts = reordered_attempts.as_ref().and_then(earlier);
     let unrefused = history.without_assumed_refusals();
     let after_unrefused = unrefused.as_ref().and_then(earlier);
+    // The weaker models of registers need only the order of each client, which ties do not change.
+    let needs_time = claims.registers.is_empty() || claims.registers.contains(&Model::Linearizable);
     let readings = [
         earlier(history),
         attempts.map(|history| (history, ATTEMPTS.to_owned())),
@@ -271,7 +318,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         after_unrefused,
         // Without arguments or keys, nothing is known to have happened.
         unclear.map(|why| (History::default(), why)),
-        reordered,
+        reordered.filter(|(_, why)| needs_time || why != TIES),
         both,
         reordered_attempts.map(|history| (history, ATTEMPTS.to_owned())),
         after_reordered_attempts,

@@ -274,7 +274,9 @@ fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
         }
         let found = verdict.figures().filter_map(|figures| figures.found.get(&**kind).copied());
         let found = found.max().map(|found| found as usize);
-        let shown = verdict.anomalies.iter().filter(|anomaly| anomaly.kind == *kind).count();
+        // Two checkers may report the same anomaly.
+        let own = verdict.anomalies.iter().filter(|anomaly| anomaly.checker == *checker);
+        let shown = own.filter(|anomaly| anomaly.kind == *kind).count();
         let is_cycle = kind.starts_with('G') && !["G1a", "G1b"].contains(&kind.as_str());
         let is_complete = shown < EXPLAINED_MIN || checker == linearizable::CHECKER;
         let is_exact = !is_cycle && (found.is_some() || is_complete);

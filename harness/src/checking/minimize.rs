@@ -1,5 +1,6 @@
 //! Shrinks a history that fails its check.
 
+use super::doubts::Remaining;
 use super::{Request, run_checkers, stop_after, with_likely_initial};
 use quorate_checkers::checker::ORDERS;
 use quorate_checkers::history::{History, OpIndex};
@@ -19,6 +20,9 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let stop = stop_after(request.timeout);
     let assumed = with_likely_initial(history, request, &stop);
     let history = assumed.as_ref().map_or(history, |(assumed, _)| assumed);
+    if let Some(smallest) = despite_first_reads(history, request, verdict, &stop) {
+        return Some(smallest);
+    }
     let options = linearizable::Options {
         threads: request.threads.unwrap_or(0),
         variant: claims.variant,
@@ -54,7 +58,30 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
         reduce::reduce(history, &evidence, &stop, fails)
     });
     // In a part, any read can be the first. It still proves what it proves in the whole history.
-    smallest.set_initial(history.initial().clone());
+    smallest.set_initial(smallest.initial().clone());
+    Some(smallest)
+}
+
+/// Returns a part that fails whatever its first reads found, if `verdict` blames such reads.
+fn despite_first_reads(
+    history: &History,
+    request: &Request,
+    verdict: &Verdict,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Option<History> {
+    let applies = !request.starts_empty && request.claims.guarantees.is_empty();
+    let (earlier, _) = applies.then(|| history.with_earlier_writes())??;
+    let certain = Verdict::merge(run_checkers(&earlier, request, stop));
+    let remaining = Remaining::of(&earlier, &certain);
+    verdict.anomalies.iter().find(|anomaly| !remaining.has(history, anomaly))?;
+    let fails = |part: &History| {
+        let earlier = part.with_earlier_writes();
+        let part = earlier.as_ref().map_or(part, |(earlier, _)| earlier);
+        let smaller = Verdict::merge(run_checkers(part, request, stop));
+        smaller.valid == Valid::False && smaller.anomalies.iter().all(|it| remaining.has(part, it))
+    };
+    let mut smallest = reduce::reduce(history, &verdict.anomalies.first()?.ops, stop, fails);
+    smallest.set_from_start();
     Some(smallest)
 }
 

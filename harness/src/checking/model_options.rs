@@ -28,7 +28,7 @@ pub struct ModelOptions {
     /// one
     #[arg(long)]
     pub wfr_keys: bool,
-    /// Registers: order writes by this integer field of the events that complete transactions
+    /// Registers: order writes by this numeric field of the events that complete transactions
     #[arg(long, value_name = "FIELD")]
     pub transaction_order: Option<String>,
 }

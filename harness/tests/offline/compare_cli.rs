@@ -244,6 +244,15 @@ fn a_value_that_may_be_initial_is_not_blamed() {
     let verdict: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(verdict["anomalies"][0]["type"], "stale-read");
     assert!(verdict["notes"][0].as_str().unwrap().contains("thin-air-read"), "{text}");
+    assert!(!expect(&quorate(bench.path(), &["compare", "stale.jsonl"]), 0).contains("behind"));
+    // The real violation has the same type as the first reads.
+    let reads = [(2, "read", "a", json!(9)), (1, "read", "x", json!(33))];
+    write(&bench.path().join("same.jsonl"), &[&reads[..1], &steps[..2], &reads[1..]].concat());
+    for args in
+        [&["check", "same.jsonl", "--minimal", "small.jsonl"][..], &["check", "small.jsonl"]]
+    {
+        assert!(expect(&quorate(bench.path(), args), 1).contains("returned 33"));
+    }
 }
 
 #[test]
@@ -325,6 +334,9 @@ fn compare_has_the_same_doubts_as_check() {
             }
         }
         fs::write(bench.path().join("ties.jsonl"), text).unwrap();
+        if earlier.is_none() {
+            expect(&quorate(bench.path(), &["check", "ties.jsonl", "--model", "sequential"]), 1);
+        }
         for (command, code) in [("check", 2), ("compare", 0)] {
             let text = expect(&quorate(bench.path(), &[command, "ties.jsonl"]), code);
             assert!(

@@ -102,8 +102,12 @@ fn a_given_order_of_transactions_is_used() {
     expect(&path, &model, 0, "valid");
     let ordered = [&model[..], &["--transaction-order", "place"]].concat();
     expect(&path, &ordered, 1, "in the given order");
+    for place in [r#","place":9223372036854775808"#, r#","place":1.5"#] {
+        committed(&path, &[(first.0, place), second]);
+        expect(&path, &ordered, 1, "INVALID");
+    }
     let missing = [&model[..], &["--transaction-order", "position"]].concat();
-    expect(&path, &missing, 2, "No transaction has a field `position` with an integer");
+    expect(&path, &missing, 2, "No transaction has a number in an extra field `position`");
 }
 
 #[test]
@@ -398,6 +402,12 @@ fn concatenated_files_may_have_late_lines_ties_and_no_invocations() {
         fs::write(&path, events.split("; ").map(line).collect::<String>()).unwrap();
         expect(&path, &[], code, "sorted by time");
     }
+    let part = |op| {
+        events(op).concat().replace(":invoke", ":invoke :index 0").replace(":ok", ":ok :index 1")
+    };
+    let text = part("write 1 1") + &part("read nil nil").replace("s 0", "s 1");
+    fs::write(&path, text.replace('}', " :time 5}")).unwrap();
+    expect(&path, &[], 2, "");
 }
 
 #[test]
@@ -765,6 +775,11 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-w set", 2, "add 1 1; read nil [1,7]"),
         ("-w set", 1, "add 1 1; read nil [7]"),
         ("-m set", 2, "add 1 1; contains 7 true"),
+        ("-m set", 2, "contains 7 true; remove 7 true; add 7 true"),
+        ("-m set", 1, "contains 7 true; remove 7 true; add 7 false"),
+        ("-m set", 2, "delete 7 true; insert 8 true"),
+        ("-m set", 2, "contains 7 1; contains 8 0; add 8 1"),
+        ("-w set", 2, "read nil [7]; remove 7 7; add 7 7"),
         ("-w queue", 2, "enqueue 1 1; dequeue nil 7; dequeue nil 1"),
         ("-m queue", 1, "enqueue 1 1; dequeue nil 7; dequeue nil 1; dequeue nil 8"),
         ("-m stack", 2, "push 1 1; pop nil 1; pop nil 7; pop nil 8"),

@@ -5,6 +5,7 @@ use crate::counter::is_subset_sum;
 use crate::final_phase::{key_text, node};
 use crate::history::{Event, EventType, EventView, History, KeyGroup, Nanos, OpIndex, OpView};
 use crate::invariants::feed::feeds;
+use crate::linearizable::success;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,12 +89,49 @@ pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
     old.collect()
 }
 
+/// Returns the history of sets without reads after a concurrent add and remove of each element that
+/// its first operations found, and one such element. Each may then have been present or not.
+pub(super) fn with_open_members(history: &History) -> Option<(History, Value)> {
+    let adds = |f: &str| matches!(f, "add" | "insert");
+    let mut others = history.verbs();
+    others.retain(|f| !adds(f));
+    if others.is_empty() || others.iter().any(|f| !matches!(*f, "contains" | "remove" | "delete")) {
+        return None;
+    }
+    let finds = |op: &OpView<'_>| {
+        let yes = !adds(op.verb());
+        success(op) == Some(yes) || op.output() == Some(&Value::Int(i64::from(yes)))
+    };
+    let mut ops: Vec<_> = history.ops().filter(|op| op.outcome != EventType::Fail).collect();
+    ops.sort_by_key(|op| (op.key(), op.input()));
+    let elements = ops.chunk_by(|a, b| a.key() == b.key() && a.input() == b.input());
+    let found = elements.filter_map(|ops| {
+        let end = ops.iter().filter_map(|op| Some(op.output().and(op.complete)?.index)).min()?;
+        let first = &ops[..ops.partition_point(|op| op.invoke.index < end)];
+        let may_be_new = first.iter().any(|op| adds(op.verb()) && !finds(op));
+        first.iter().any(finds).then_some((may_be_new, ops[0].key(), ops[0].input()))
+    });
+    let found: Vec<_> = found.collect();
+    let example = Value::list([found.iter().min()?.2.clone()]);
+    let changes = found.iter().flat_map(|element| [("add", *element), ("remove", *element)]);
+    let mut events = Vec::new();
+    for ((f, (_, key, item)), process) in changes.zip(history.unused_processes()) {
+        // A result would hide that other results are statuses.
+        for (kind, value) in [(EventType::Invoke, item.clone()), (EventType::Ok, Value::Null)] {
+            events.push(Event { key: key.cloned(), ..Event::new(process, kind, f.into(), value) });
+        }
+    }
+    events.sort_by_key(|event| event.kind);
+    events.extend(history.events().iter().map(EventView::to_event));
+    Some((history.with_events(events.into_iter()), example))
+}
+
 /// The operations of a set, a queue, a list or a log.
 #[derive(Default)]
 struct Collection<'a> {
     object: Object<'a>,
-    /// The items that anybody tried to add.
-    added: BTreeSet<&'a Value>,
+    /// The items that anybody tried to add, each with the beginning of its first add.
+    added: BTreeMap<&'a Value, OpIndex>,
     reads: Vec<(OpView<'a>, Vec<&'a Value>)>,
     /// The message of a log with the lowest known offset.
     oldest: Option<(i64, &'a Value)>,
@@ -112,7 +150,15 @@ impl<'a> Collection<'a> {
     }
 
     /// Returns the items that nobody added, unless the first reads should have shown some of them.
-    fn old_items(&self) -> Vec<&'a Value> {
+    /// A set that `has_removes` reuses its items, so one that was seen before its add counts too.
+    fn old_items(&mut self, has_removes: bool) -> Vec<&'a Value> {
+        for (op, items) in self.reads.iter().filter(|_| has_removes) {
+            for item in items {
+                if self.added.get(*item).copied() > op.complete.map(|end| end.index) {
+                    self.added.remove(*item);
+                }
+            }
+        }
         // At each node, the first end of a read.
         let mut ends: BTreeMap<&str, OpIndex> = BTreeMap::new();
         for (op, _) in &self.reads {
@@ -121,7 +167,7 @@ impl<'a> Collection<'a> {
                 *first = end.index.min(*first);
             }
         }
-        let is_old = |item: &&Value| !self.added.contains(*item);
+        let is_old = |item: &&Value| !self.added.contains_key(*item);
         let shows_old = |(op, items): &(OpView<'_>, Vec<&Value>)| {
             let is_first = ends.get(node(op)).is_none_or(|end| op.invoke.index < *end);
             match op.verb() {
@@ -159,8 +205,9 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let first = history.ops().next()?.invoke;
     let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.to_event() };
     let (mut events, mut example) = (Vec::new(), None);
-    for collection in all.values() {
-        let ((key, log), items) = (collection.object, collection.old_items());
+    let has_removes = names().any(|f| f == "remove");
+    for collection in all.values_mut() {
+        let ((key, log), items) = (collection.object, collection.old_items(has_removes));
         for (&item, process) in items.iter().zip(&mut unused) {
             example.get_or_insert_with(|| Value::list([item.clone()]));
             let value = match log {
@@ -189,7 +236,7 @@ fn collect<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
         "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),
         "dequeue" | "pop" | "poll" | "peek" => vec![result],
         f => {
-            collection.added.insert(op.input());
+            collection.added.entry(op.input()).or_insert(op.invoke.index);
             return ADDS.contains(&f).then_some(());
         }
     };
@@ -206,7 +253,7 @@ fn collect_steps<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
     };
     for step in steps(op.invoke) {
         if let [_, log, message] = step {
-            Collection::of(all, (None, Some(log))).added.insert(message);
+            Collection::of(all, (None, Some(log))).added.entry(message).or_insert(op.invoke.index);
         }
     }
     for step in op.complete.into_iter().flat_map(steps) {

@@ -68,7 +68,7 @@ fn rule(
     let visits = visits(registers, key);
     let rank = |value: ValueId| {
         let left = visits.iter().find(|(_, visit)| visit.1 == Some(value))?;
-        *registers.assumed.ranks.get(left.0 as usize)?
+        registers.positions.get(left.0 as usize)?.as_ref()
     };
     if let (Some(first), Some(second)) = (rank(u), rank(v))
         && first < second

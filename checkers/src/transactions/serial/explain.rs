@@ -146,16 +146,20 @@ fn split(
 }
 
 /// Returns the established name for a cycle, which depends on the number of anti-dependencies, with
-/// a suffix for the order that the goal adds to weaker ones. Those behind derived links count too,
-/// because another order of the writers has them in its cycle. Any number of them may have decided
-/// which writer an ambiguous read saw.
+/// a suffix for the order that the goal adds to weaker ones. If the writers of a derived link have
+/// the other order, its premise closes a cycle instead, so only the mildest of all is certain. The
+/// cycles for the other writers of an ambiguous read are not known.
 fn kind(problem: &Problem<'_, '_>, cycle: &[u32], model: Goal) -> String {
-    let is_anti =
-        |link: &Link| matches!(link.cause, Cause::Anti { .. } | Cause::Overwritten { .. });
-    let anti = with_premises(problem, cycle).into_iter().filter(is_anti).count();
-    let name = match (anti, problem.registers.ambiguous()) {
-        (0, 0) => "G1c",
-        (1, 0) => "G-single-item",
+    let cause = |at: u32| problem.links[at as usize].cause;
+    let anti =
+        |path: &[u32]| path.iter().filter(|at| matches!(cause(**at), Cause::Anti { .. })).count();
+    let others = with_premises(problem, cycle).into_iter().map(|(at, path)| {
+        anti(&path) + usize::from(matches!(cause(at), Cause::Overwritten { .. }))
+    });
+    let name = match others.fold(anti(cycle), usize::max) {
+        _ if problem.registers.ambiguous() > 0 => return "no-order".into(),
+        0 => "G1c",
+        1 => "G-single-item",
         _ if model.split() => "G-nonadjacent-item",
         _ => "G2-item",
     };

@@ -3,26 +3,28 @@
 use super::problem::{Cause, Link, Point, Problem};
 use crate::graph::Paths;
 use crate::transactions::registers::INITIAL;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-/// Returns these links, and all from which they were derived.
-pub(super) fn with_premises(problem: &Problem<'_, '_>, links: &[u32]) -> Vec<Link> {
+/// Returns these links, and all from which they were derived, each with the path of its premise.
+pub(super) fn with_premises(problem: &Problem<'_, '_>, links: &[u32]) -> BTreeMap<u32, Vec<u32>> {
     let incoming = problem.incoming();
     let mut paths = Paths::new(problem.points());
     let mut open: Vec<u32> = links.to_vec();
-    let mut done: BTreeSet<u32> = open.iter().copied().collect();
+    let mut done: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     while let Some(at) = open.pop() {
-        let link = problem.links[at as usize];
-        let Some((from, to)) = premise(problem, link) else { continue };
         // A link is derived only from links before it.
         let earlier = |point: Point| {
             let links = incoming.of(point).iter().filter(|other| **other < at);
             links.map(|other| (problem.links[*other as usize].from, *other))
         };
-        let path = paths.shortest((to, from), usize::MAX, earlier).unwrap_or_default();
-        open.extend(path.into_iter().filter(|other| done.insert(*other)));
+        done.entry(at).or_insert_with(|| {
+            let ends = premise(problem, problem.links[at as usize]);
+            let path = ends.and_then(|(from, to)| paths.shortest((to, from), usize::MAX, earlier));
+            open.extend(path.iter().flatten().copied());
+            path.unwrap_or_default()
+        });
     }
-    done.into_iter().map(|at| problem.links[at as usize]).collect()
+    done
 }
 
 /// Returns the premise from which a link was derived: that one point precedes another.

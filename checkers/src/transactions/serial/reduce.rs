@@ -36,7 +36,8 @@ pub(super) struct Item {
 
 /// Returns the transactions that these links depend on.
 pub(super) fn transactions_behind(problem: &Problem<'_, '_>, links: &[u32]) -> Vec<Node> {
-    let nodes = with_premises(problem, links).into_iter().flat_map(|link| problem.mentioned(link));
+    let behind = with_premises(problem, links).into_keys();
+    let nodes = behind.flat_map(|at| problem.mentioned(problem.links[at as usize]));
     distinct(nodes.filter(|node| *node != INITIAL).collect())
 }
 

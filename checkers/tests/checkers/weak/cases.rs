@@ -54,6 +54,21 @@ const ADDED: &str = "
 ";
 
 #[test]
+fn a_removed_element_is_undecided_because_a_node_still_has_it() {
+    let text = format!(
+        "{ADDED}
+        0 invoke remove s 1 @n1
+        0 ok remove s 1 @n1
+        2 invoke read s null @n1
+        2 ok read s [] @n1
+        3 invoke read s null @n2
+        3 ok read s [1] @n2"
+    );
+    let report = expect(replicated_set::check, Valid::Unknown, &[], &text);
+    assert!(report.why.unwrap().contains("still contains"));
+}
+
+#[test]
 fn an_element_that_all_nodes_have_is_stable() {
     let report = expect(
         replicated_set::check,

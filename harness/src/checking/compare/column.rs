@@ -85,8 +85,10 @@ impl Column {
         let (mut cells, anomalies) = check(history)?;
         add_doubts(history, &mut cells, &anomalies, &options, check)?;
         // Staleness is the distance from linearizability, so the same doubts apply to it.
-        let is_decided =
-            cells.get(&Model::Linearizable).is_some_and(|it| it.valid != Valid::Unknown);
+        let is_decided = cells.get(&Model::Linearizable).is_some_and(|it| match it.valid {
+            Valid::False => is_intact_run(history) || history.with_earlier_writes().is_none(),
+            valid => valid == Valid::True,
+        });
         let staleness = (family == Some(Family::Registers) && is_decided).then(|| {
             let options = linearizable::Options { steps: ATOMICITY_STEPS_MAX, ..options };
             (consistency::atomicity(history, &options), linearizable::staleness(history, &options))
