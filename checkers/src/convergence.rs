@@ -54,6 +54,7 @@ pub fn check(history: &History) -> CheckerReport {
     let named: BTreeSet<&str> = history.ops().map(|op| final_phase::node(&op)).collect();
     let why = unfinished.as_deref().unwrap_or("the history has no final phase");
     let (mut findings, mut latencies) = (Findings::new("convergence"), Vec::new());
+    findings.need_real_time(history);
     let (mut keys, mut diverged, mut nodes) = (0, 0_u64, BTreeSet::new());
     let partition = history.by_key();
     for group in partition.groups() {
@@ -104,9 +105,11 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
         Some(Read { op, node: final_phase::node(&op), value: plain(op.output()?) })
     };
     let mut reads: Vec<Read<'_>> = finals.filter_map(read).collect();
+    let is_untouched_counter = reads.iter().any(|read| read.value == Value::Int(0))
+        && group.ops().all(|op| op.verb() == "read");
     let empty = if reads.iter().any(|read| read.value.as_list().is_some()) {
         Value::list(Vec::new())
-    } else if group.ops().any(|op| op.verb() == "add") {
+    } else if is_untouched_counter || group.ops().any(|op| op.verb() == "add") {
         Value::Int(0)
     } else {
         Value::Null
@@ -128,6 +131,13 @@ fn ending<'a, 'b>(
     let result = compare(group, reads, &chosen);
     if !matches!(result, Ending::Diverged(..)) {
         return result;
+    }
+    // A text or a map may list the same elements in another order.
+    let is_opaque = |value: &Value| value.as_str().is_some() || value.as_map().is_some();
+    if chosen.iter().all(|(_, read)| is_opaque(&reads[*read].value))
+        && group.ops().any(|op| matches!(op.verb(), "add" | "broadcast"))
+    {
+        return Ending::Undecided("the last reads are neither lists nor numbers".to_owned());
     }
     let fit = |some: &[(&str, usize)]| !matches!(compare(group, reads, some), Ending::Diverged(..));
     match final_phase::find_choice(&last, |read| &reads[read].value, fit) {
@@ -176,7 +186,7 @@ fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIn
         match op.f().as_str() {
             "read" => {}
             "add" | "broadcast" => added.push(op),
-            "remove" => removed.push(op),
+            "remove" if !op.input().is_null() => removed.push(op),
             "write" if op.input().is_null() && matches!(new.as_list(), Some([])) => {
                 return Some(op.invoke.index);
             }

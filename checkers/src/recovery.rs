@@ -52,6 +52,14 @@ pub fn check(history: &History) -> CheckerReport {
         let how = final_phase::key_text(event.value());
         return CheckerReport::unknown(format!("the database may need a person to recover: {how}"));
     }
+    let is_open =
+        |it: &UnansweredRequest| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
+    if !unanswered.is_empty()
+        && unanswered.iter().all(is_open)
+        && nemesis_events(history, final_phase::RUN_ENDED).next().is_none()
+    {
+        return CheckerReport::unknown("the history ends before its final requests do".to_owned());
+    }
     let mut sent: BTreeMap<&str, usize> = BTreeMap::new();
     for request in &unanswered {
         *sent.entry(&request.node).or_default() += request.sent;
@@ -190,5 +198,8 @@ mod tests {
             let report = check(&history);
             assert_eq!(report.valid, expected, "{errors:?}: {:?}", report.why);
         }
+        let open = |process| read(process, refused).lines().next().unwrap().to_owned();
+        let cut = [phase(FINAL_PHASE), open(0), open(1)].join("\n");
+        assert_eq!(check(&jsonl::read(cut.as_bytes(), "test").unwrap()).valid, Valid::Unknown);
     }
 }

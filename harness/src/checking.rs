@@ -125,15 +125,7 @@ fn with_likely_initial(
     request: &Request,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<(History, Verdict)> {
-    let (earlier, value) = (!request.starts_empty).then(|| history.with_earlier_writes())??;
-    // An unexpected item would otherwise be reported as an initial one that was lost.
-    // The count or text of one key would be missed in every read of the others.
-    let accumulates = |op: OpView<'_>| op.key().is_some() && matches!(op.verb(), "add" | "append");
-    if value.as_items().is_some() || history.ops().any(accumulates) {
-        return None;
-    }
-    let mut assumed = history.clone();
-    assumed.set_initial(value);
+    let (earlier, assumed) = (!request.starts_empty).then(|| likely_beginnings(history))??;
     let certain = Verdict::merge(run_checkers(&earlier, request, stop));
     let verdict = check_until(&assumed, request, stop);
     let remaining = doubts::Remaining::of(&earlier, &certain);
@@ -143,6 +135,20 @@ fn with_likely_initial(
         && verdict.anomaly_types == certain.anomaly_types
         && verdict.anomalies.len() == certain.anomalies.len();
     is_same.then_some((assumed, verdict))
+}
+
+/// Returns the history after writes of what its first reads found, and with that as initial value.
+fn likely_beginnings(history: &History) -> Option<(History, History)> {
+    let (earlier, value) = history.with_earlier_writes()?;
+    // An unexpected item would otherwise be reported as an initial one that was lost.
+    // The count or text of one key would be missed in every read of the others.
+    let accumulates = |op: OpView<'_>| op.key().is_some() && matches!(op.verb(), "add" | "append");
+    if value.as_items().is_some() || history.ops().any(accumulates) {
+        return None;
+    }
+    let mut assumed = history.clone();
+    assumed.set_initial(value);
+    Some((earlier, assumed))
 }
 
 /// Returns the reports of all checkers that apply, by name.

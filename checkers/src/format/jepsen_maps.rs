@@ -29,8 +29,8 @@ pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 use super::Options;
 use crate::history::fields::{self, F, NODE, PROCESS, TYPE};
 use crate::history::{
-    Builder, Event, EventType, INITIAL, Names, Nanos, ORIGINAL_TIME, ParsedHistory, Process,
-    REAL_TIME, ReadErrorKind, TIES,
+    Builder, EXCERPT, Event, EventType, INITIAL, Names, Nanos, ORIGINAL_TIME, ParsedHistory,
+    Process, REAL_TIME, ReadErrorKind, TIES,
 };
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -172,12 +172,18 @@ pub(super) fn assemble(
     tuples::split(&mut drafts, options.tuples, &mut notes)?;
     // What the first event says about the whole history also holds if another becomes the first.
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
-    declared.retain(|(name, _)| [REAL_TIME, INITIAL, TIES].contains(&name.as_str()));
+    declared.retain(|(name, _)| [REAL_TIME, INITIAL, TIES, EXCERPT].contains(&name.as_str()));
     if !drafts.is_sorted_by(|a, b| a.index < b.index) {
+        let is_excerpt = skips_indices(&drafts);
         merge_by_index(&mut drafts, &mut notes);
         let has_ties = merge_by_time(&mut drafts, &mut notes);
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
+        }
+        // If the indices rise now, the first and the last show what is missing.
+        if is_excerpt && !drafts.iter().filter_map(|draft| draft.index).is_sorted_by(|a, b| a < b) {
+            declared.retain(|(name, _)| name.as_str() != EXCERPT);
+            declared.push((EXCERPT.into(), Value::Bool(true)));
         }
         if has_unordered_parts(&drafts) {
             notes.add("the file consists of parts without times, so their order is unknown");
@@ -240,6 +246,27 @@ fn drop_message(draft: &mut Draft) {
         draft.error = Some(short);
         draft.keep("original-error", original);
     }
+}
+
+/// Returns whether an event with an index above 1 lacks its predecessor. The parts of the file may
+/// share one numbering and copies of the nemesis's events, or each may have its own.
+fn skips_indices(drafts: &[Draft]) -> bool {
+    let mut all: BTreeMap<u32, Vec<Option<Process>>> = BTreeMap::new();
+    let events = || drafts.iter().filter_map(|draft| Some((draft.index?, draft.process)));
+    for (index, process) in events() {
+        all.entry(index).or_default().push(process);
+    }
+    let at = |index: u32| all.get(&index).map(Vec::as_slice).unwrap_or_default();
+    let parts = |index: u32| BTreeSet::from_iter(at(index)).len();
+    // In concatenated parts with their own indices, the end of another part is no predecessor.
+    let is_concatenated =
+        all.keys().any(|index| parts(*index) > 1) && !drafts.is_sorted_by_key(|draft| draft.time);
+    let jumps = events().zip(events().skip(1)).any(|((before, _), (index, process))| {
+        index > 1 && before != index - 1 && !at(index - 1).contains(&process)
+    });
+    let begins_late = events().next().is_some_and(|(index, _)| index > 1);
+    is_concatenated && (begins_late || jumps)
+        || all.keys().any(|index| *index > 1 && parts(*index) > at(*index - 1).len())
 }
 
 /// Returns whether the file has no times, and its indices begin again with other processes.

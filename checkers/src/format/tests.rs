@@ -328,3 +328,29 @@ fn logs_of_all_versions_of_jepsen_are_read() {
         assert_eq!(read.history.events().first().unwrap().value(), &Value::Int(1), "{line}");
     }
 }
+
+#[test]
+fn one_incomplete_part_makes_an_excerpt() {
+    // Each client has the indices of its invocations.
+    for (clients, is_excerpt) in [
+        ("0 2; 0", false),
+        ("1 3; 0 2", false),
+        ("0 4; 2 6", false),
+        ("0 2; 2", true),
+        ("0 2; 8", true),
+        ("0 2; 0 4", true),
+        ("0; 0 2; 2", true),
+    ] {
+        let mut lines = Vec::new();
+        for (process, indices) in clients.split("; ").enumerate() {
+            for (at, index) in indices.split(' ').enumerate() {
+                let (index, time) = (index.parse::<u32>().unwrap(), 10 * at + process);
+                let rest = format!(":time {time} :process {process} :f :read");
+                lines.push(format!("{{:index {index} :type :invoke {rest}}}"));
+                lines.push(format!("{{:index {} :type :ok {rest}}}", index + 1));
+            }
+        }
+        let history = load(&lines.concat(), Format::Edn).history;
+        assert_eq!(history.lacks_beginning() || history.has_gaps(), is_excerpt, "{clients}");
+    }
+}

@@ -23,7 +23,8 @@ impl History {
         let first = self.events().iter().find(|event| !is_made_up(*event));
         let index = first.and_then(|event| event.field("original-index")?.as_int());
         let made_up = self.ops().filter(|op| is_made_up(op.invoke)).count();
-        let begins_late = index > Some(1) && !self.is_marked_complete();
+        let is_marked = self.declared(super::EXCERPT) == Some(&Value::Bool(true));
+        let begins_late = (is_marked || index > Some(1)) && !self.is_marked_complete();
         (begins_late || (1..self.operations.len()).contains(&made_up))
             && self.declared(super::INITIAL).is_none()
             && !self.is_run()
@@ -107,10 +108,9 @@ impl History {
         accesses.sort_by_key(|access| access.object);
         let registers = || accesses.chunk_by(|a, b| a.object == b.object);
         let first = registers().flat_map(|accesses| old_values(accesses, &BTreeSet::new()));
-        // Registers often begin with the same value, or with zero or the empty text.
-        let usual: BTreeSet<_> = first.cloned().chain([Value::Int(0), Value::str("")]).collect();
+        let known: BTreeSet<_> = first.cloned().collect();
         let values = registers().flat_map(|accesses| {
-            let old = old_values(accesses, &usual);
+            let old = old_values(accesses, &known);
             old.into_iter().map(|value| (accesses[0].object, value.clone()))
         });
         Some(values.collect())
@@ -155,8 +155,9 @@ impl History {
 }
 
 /// Returns the values that the first reads of a register may have got from before the history, and
-/// the `usual` initial values that stale reads and crashed compare-and-sets may have got.
-fn old_values<'a>(accesses: &[Access<'a>], usual: &BTreeSet<Value>) -> Vec<&'a Value> {
+/// the usual initial values that stale reads and crashed compare-and-sets may have got: zero, the
+/// empty text, and those that are `known` from other registers.
+fn old_values<'a>(accesses: &[Access<'a>], known: &BTreeSet<Value>) -> Vec<&'a Value> {
     let (writes, tries): (Vec<_>, Vec<_>) = accesses.iter().partition(|access| access.writes);
     let reads: Vec<&Access<'a>> = tries.iter().copied().filter(|read| read.end.is_some()).collect();
     let first_end = writes.iter().filter_map(|write| write.end).min();
@@ -176,11 +177,15 @@ fn old_values<'a>(accesses: &[Access<'a>], usual: &BTreeSet<Value>) -> Vec<&'a V
     let mut written = BTreeSet::new();
     let repeats = writes.iter().any(|write| write.end.is_some() && !written.insert(write.value));
     if reads.iter().all(|read| !read.value.is_null()) {
-        if values.is_empty() && repeats {
-            values.extend(first().map(|read| read.value));
+        if values.is_empty() {
+            let found = first().map(|read| read.value);
+            values.extend(found.filter(|value| repeats || known.contains(*value)));
         }
+        let is_usual = |value: &Value| {
+            known.contains(value) || *value == Value::Int(0) || value.as_str() == Some("")
+        };
         let all = tries.iter().map(|read| read.value);
-        values.extend(all.filter(|value| usual.contains(*value) && !begun.contains_key(*value)));
+        values.extend(all.filter(|value| is_usual(value) && !begun.contains_key(*value)));
     }
     let mut seen = BTreeSet::new();
     values.retain(|value| seen.insert(*value));
@@ -295,10 +300,10 @@ mod tests {
 
     #[test]
     fn stale_reads_may_return_a_usual_initial_value() {
-        let events = |op: &str| {
+        let events = |(at, op): (usize, &str)| {
             let words: Vec<&str> = op.split(' ').collect();
             let (f, key, value) = (words[0], words[1], words[2]);
-            let begin = format!(r#"{{"time":0,"process":0,"f":"{f}","key":"{key}""#);
+            let begin = format!(r#"{{"time":0,"process":{at},"f":"{f}","key":"{key}""#);
             let input = if f == "read" { "null" } else { value };
             [("invoke", input), (words.get(3).copied().unwrap_or("ok"), value)]
                 .map(|(kind, value)| format!("{begin},\"type\":\"{kind}\",\"value\":{value}}}\n"))
@@ -308,11 +313,12 @@ mod tests {
             ("write x 1; read x 9", 0),
             ("read x null; write x 1; read x 0", 0),
             ("read y 9; write x 1; read x 9", 2),
+            ("read y 9; write x 9 info; read x 9", 2),
             ("cas x [9,9]", 1),
             ("cas x [0,1] info", 1),
             ("cas x [9,1] info", 0),
         ] {
-            let text: String = ops.split("; ").flat_map(events).collect();
+            let text: String = ops.split("; ").enumerate().flat_map(events).collect();
             let history = jsonl::read(text.as_bytes(), "test").unwrap();
             let (assumed, own) = (history.with_earlier_writes(), history.operations().len());
             let added = assumed.map_or(0, |(whole, _)| whole.operations().len() - own);

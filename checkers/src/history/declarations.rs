@@ -10,6 +10,8 @@ pub(crate) const REAL_TIME: &str = "real-time";
 pub(crate) const INITIAL: &str = "initial";
 /// The field that shows that some events with equal times are in an arbitrary order.
 pub(crate) const TIES: &str = "arbitrary-ties";
+/// The field that shows that one of the files that were merged begins late or has gaps.
+pub(crate) const EXCERPT: &str = "excerpt";
 /// The field that shows that a history is complete, although its indices begin late or have gaps.
 /// It holds the number of events, so that it does not apply to a part that `grep` leaves.
 const FROM_START: &str = "from-start";
@@ -40,7 +42,7 @@ impl History {
     pub(super) fn with_events(&self, events: impl Iterator<Item = Event>) -> History {
         let events = events.zip(0..).map(|(event, at)| Event { index: OpIndex(at), ..event });
         let mut history = History::collect(events).unwrap_or_default();
-        for field in [REAL_TIME, INITIAL, TIES] {
+        for field in [REAL_TIME, INITIAL, TIES, EXCERPT] {
             history.declare(field, self.declared(field).cloned());
         }
         history
@@ -55,6 +57,7 @@ impl History {
         let declarations = [
             (REAL_TIME, self.declared(REAL_TIME)),
             (TIES, self.declared(TIES)),
+            (EXCERPT, self.declared(EXCERPT)),
             (INITIAL, self.declared(INITIAL).filter(|_| from_start)),
             (FROM_START, from_start.then_some(&count)),
         ];
@@ -73,6 +76,9 @@ impl History {
     /// Returns whether the indices show that events are missing, such as those of other clients,
     /// and nothing says that the objects of the history are complete.
     pub fn has_gaps(&self) -> bool {
+        if self.declared(EXCERPT) == Some(&Value::Bool(true)) {
+            return !self.is_marked_complete();
+        }
         let events = self.events();
         let index = |event: Option<EventView<'_>>| event?.field("original-index")?.as_int();
         let Some(last) = index(events.last()) else { return false };

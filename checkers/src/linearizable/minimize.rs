@@ -17,6 +17,7 @@
 //! Hildebrandt, "Simplifying and isolating failure-inducing input", 2002.)
 
 use super::kind::ModelKind;
+use super::objects::success;
 use super::options::Options;
 use super::register::refusal;
 use super::report::check;
@@ -319,9 +320,36 @@ fn observers(history: &History, _: ModelKind) -> Vec<Option<u32>> {
     history.ops().map(|op| if observes(&op) { singles.next() } else { None }).collect()
 }
 
-/// Puts each operation into a group of its own.
-fn singles(history: &History, _: ModelKind) -> Vec<Option<u32>> {
-    (0..history.operations().len() as u32).map(Some).collect()
+/// Puts each operation into a group of its own, except the latest source of each thing that the
+/// last one found. For sets and transactions, the type of anomaly does not show that it is missing.
+fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
+    let mut groups: Vec<_> = (0..history.operations().len() as u32).map(Some).collect();
+    let last = history.events().last().and_then(|event| history.op_at(event.index));
+    for found in last.iter().flat_map(|last| contents(last, kind, false)) {
+        let is_source = |op: &OpView<'_>| {
+            op.outcome != EventType::Fail && contents(op, kind, true).contains(&found)
+        };
+        if let Some(source) = history.ops().filter(is_source).map(|op| op.position).max() {
+            groups[source] = None;
+        }
+    }
+    groups
+}
+
+/// Returns the element, or the registers with their values, that an operation `writes` or found.
+fn contents<'a>(op: &OpView<'a>, kind: ModelKind, writes: bool) -> Vec<&'a [Value]> {
+    let adds = matches!(op.f().as_str(), "add" | "insert");
+    let is_present = success(op) == Some(!adds);
+    let has_element = if writes { adds && !is_present } else { is_present };
+    let access = |step: &'a Value| {
+        let (name, rest) = step.as_list()?.split_first()?;
+        (name.as_str()?.starts_with('w') == writes).then_some(rest)
+    };
+    match (kind, op.output().unwrap_or(op.input()).as_list()) {
+        (ModelKind::Set, _) if has_element => vec![std::slice::from_ref(op.input())],
+        (ModelKind::MultiRegister, Some(steps)) => steps.iter().filter_map(access).collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// Returns a member of the group to which an operation on a register belongs. A compare-and-set

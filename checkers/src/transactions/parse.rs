@@ -317,8 +317,16 @@ fn rows_of(
     if table.is_full(rows.len()) {
         return Err(SPACE);
     }
-    let rows = rows.iter().map(|(key, value)| (keys.get(&text(key)).map_or(key, |key| key), value));
+    let rows = rows.iter().map(|(key, value)| (row_key(keys, key).unwrap_or(key), value));
     Ok(rows.map(|(key, value)| (table.key_id(key), table.value_id(value))).collect())
+}
+
+/// Finds the row that the key of a map names. Keys other than strings have several spellings.
+fn row_key<'h>(keys: &RowKeys<'h>, name: &Value) -> Option<&'h Value> {
+    keys.get(&text(name)).copied().or_else(|| {
+        let parsed = Value::from_json(name.as_str()?)?;
+        keys.get(&text(&parsed)).copied().filter(|key| key.as_str().is_none())
+    })
 }
 
 fn row_keys(history: &History) -> RowKeys<'_> {
@@ -427,6 +435,15 @@ mod tests {
         assert_eq!(table.ops(TxnId(1))[0].action, Action::Read(super::super::ValueId::NIL));
         assert_eq!(table.ops(TxnId(2))[0].action, Action::ReadUnknown);
         assert_eq!(table.txn(TxnId(2)).outcome, Outcome::Info);
+    }
+
+    #[test]
+    fn maps_name_rows_in_any_spelling() {
+        let rows = [Value::Int(1), Value::list([Value::Int(1), Value::Int(2)]), Value::str("2")];
+        let keys: RowKeys<'_> = rows.iter().map(|key| (text(key), key)).collect();
+        for (name, row) in [("1.0", Some(&rows[0])), ("[1, 2]", Some(&rows[1])), ("2.0", None)] {
+            assert_eq!(row_key(&keys, &Value::str(name)), row, "{name}");
+        }
     }
 
     fn check_error(value: &str, field: &str) {

@@ -91,3 +91,20 @@ fn a_long_history_is_reduced_to_its_stale_read() {
     assert_eq!(valid(&small), Valid::False);
     assert!(small.events().len() <= 6, "{} events are left", small.events().len());
 }
+
+#[test]
+fn a_part_keeps_the_operations_that_give_the_last_one_its_meaning() {
+    for (kind, ops) in [
+        (ModelKind::Set, "add 1 true; remove 1 true; contains 1 true"),
+        (ModelKind::MultiRegister, r#"txn [["w",1,1]]; txn [["w",1,2]]; txn [["r",1,1]]"#),
+    ] {
+        let mut text = String::new();
+        for op in ops.split("; ") {
+            let words: Vec<&str> = op.split(' ').collect();
+            event(&mut text, 0, "invoke", words[0], words[1]);
+            event(&mut text, 0, "ok", words[0], words[words.len() - 1]);
+        }
+        let small = minimize(&read(&text), kind, &Options::default()).unwrap();
+        assert_eq!(small.operations().len(), 3, "{ops}");
+    }
+}

@@ -9,7 +9,7 @@ use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
-use quorate_checkers::models::{Boundary, Model};
+use quorate_checkers::models::{Boundary, Family, Model};
 use quorate_checkers::transactions::{Workload, is_transactional};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -50,7 +50,7 @@ const TAKES: [&str; 6] = ["delete", "dequeue", "drain", "poll", "pop", "remove"]
 
 /// The types of anomaly that mean an effect without a cause. The refusal of a `cas` is one, too: it
 /// found another value. So is the value of a failed write, which others may have written as well.
-const UNCAUSED: [&str; 16] = [
+pub(super) const UNCAUSED: [&str; 16] = [
     "aborted-read",
     "contradictory-cas",
     "counter-out-of-bounds",
@@ -90,12 +90,20 @@ impl<'a> Remaining<'a> {
     /// Checks whether an anomaly of `history` is among them. For an effect without a cause, the
     /// type is not enough: a read of an initial value looks the same.
     pub(super) fn has(&self, history: &History, anomaly: &Anomaly) -> bool {
-        let ops = history.ops_at(&anomaly.ops);
-        let is_blamed =
-            ops.iter().any(|op| self.ops.contains(&(op.key(), op.input(), op.output())));
         self.kinds.contains(&anomaly.kind)
-            && (is_blamed || !UNCAUSED.contains(&anomaly.kind.as_str()))
+            && (self.blames(history, anomaly) || !UNCAUSED.contains(&anomaly.kind.as_str()))
     }
+
+    fn blames(&self, history: &History, anomaly: &Anomaly) -> bool {
+        let ops = history.ops_at(&anomaly.ops);
+        ops.iter().any(|op| self.ops.contains(&(op.key(), op.input(), op.output())))
+    }
+}
+
+/// Checks whether the reading with this reason says nothing about a model. The weaker models of
+/// registers need only the order of each client, which ties do not change.
+pub(super) fn is_unaffected(model: Model, why: &str) -> bool {
+    why == TIES && model.family() == Family::Registers && model != Model::Linearizable
 }
 
 /// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the
@@ -108,13 +116,20 @@ pub(super) fn doubt(
 ) -> Option<String> {
     let (mut kinds, mut doubted) = (verdict.anomaly_types.clone(), BTreeSet::new());
     for (reading, why) in readings(history, claims) {
+        let is_violated = |model: Model| verdict.models.get(model.name()) == Some(&Valid::False);
+        if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
+            continue;
+        }
         let certain = recheck(&reading);
         if certain.valid != Valid::False {
             return Some(why);
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
         let remaining = Remaining::of(&reading, &certain);
-        verdict.anomalies.sort_by_cached_key(|anomaly| !remaining.has(history, anomaly));
+        verdict.anomalies.sort_by_cached_key(|anomaly| {
+            let is_gone = !remaining.has(history, anomaly);
+            (is_gone, is_gone && !remaining.blames(history, anomaly))
+        });
         let gone = verdict.anomalies.iter().filter(|anomaly| !remaining.has(history, anomaly));
         doubted.extend(gone.map(|anomaly| anomaly.kind.clone()));
         for (model, valid) in &mut verdict.models {
@@ -198,7 +213,7 @@ pub(super) fn of_excerpt(
 
 /// Checks whether operations may be missing. That is also so if a change of unknown outcome lacks
 /// its invocation: its completion may have a message such as `timed-out` in place of the argument.
-fn is_excerpt(history: &History) -> bool {
+pub(super) fn is_excerpt(history: &History) -> bool {
     let hides =
         |op: OpView<'_>| op.outcome == EventType::Info && op.verb() != "read" && is_cut(&op);
     history.lacks_beginning() || history.has_gaps() || history.ops().any(hides)
@@ -300,7 +315,17 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let unclear = unclear.or_else(|| may_name_keys(history).then(|| KEYS.to_owned()));
     let reordered = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
     let reordered = reordered.or_else(|| Some((history.in_order_of_times()?, TIMES.to_owned())));
-    let both = reordered.as_ref().and_then(|(history, _)| earlier(history));
+    let after_writes = earlier(history);
+    let both = reordered.as_ref().and_then(|(reordered, of_order)| {
+        let (both, why) = earlier(reordered)?;
+        let added = |reading: &History| -> Vec<_> {
+            let count = reading.operations().len().saturating_sub(history.operations().len());
+            reading.ops().take(count).map(|op| (op.key().cloned(), op.input().clone())).collect()
+        };
+        // With the same earlier writes, only the order is new.
+        let is_same = after_writes.as_ref().is_some_and(|(it, _)| added(it) == added(&both));
+        Some((both, if is_same && of_order == TIES { TIES.to_owned() } else { why }))
+    });
     let attempts = history.with_earlier_attempts();
     let after_attempts = attempts.as_ref().and_then(earlier);
     let excerpt = reordered.as_ref().filter(|_| history.lacks_beginning());
@@ -308,17 +333,15 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let after_reordered_attempts = reordered_attempts.as_ref().and_then(earlier);
     let unrefused = history.without_assumed_refusals();
     let after_unrefused = unrefused.as_ref().and_then(earlier);
-    // The weaker models of registers need only the order of each client, which ties do not change.
-    let needs_time = claims.registers.is_empty() || claims.registers.contains(&Model::Linearizable);
     let readings = [
-        earlier(history),
+        after_writes,
         attempts.map(|history| (history, ATTEMPTS.to_owned())),
         after_attempts,
         unrefused.map(|history| (history, REFUSALS.to_owned())),
         after_unrefused,
         // Without arguments or keys, nothing is known to have happened.
         unclear.map(|why| (History::default(), why)),
-        reordered.filter(|(_, why)| needs_time || why != TIES),
+        reordered,
         both,
         reordered_attempts.map(|history| (history, ATTEMPTS.to_owned())),
         after_reordered_attempts,

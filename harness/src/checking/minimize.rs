@@ -1,6 +1,6 @@
 //! Shrinks a history that fails its check.
 
-use super::doubts::Remaining;
+use super::doubts::{Remaining, UNCAUSED, is_excerpt};
 use super::{Request, run_checkers, stop_after, with_likely_initial};
 use quorate_checkers::checker::ORDERS;
 use quorate_checkers::history::{History, OpIndex};
@@ -62,7 +62,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     Some(smallest)
 }
 
-/// Returns a part that fails whatever its first reads found, if `verdict` blames such reads.
+/// Returns a part that fails whatever its first reads found, if `verdict` blames such reads. In an
+/// excerpt, any read may have found an earlier value.
 fn despite_first_reads(
     history: &History,
     request: &Request,
@@ -70,15 +71,20 @@ fn despite_first_reads(
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<History> {
     let applies = !request.starts_empty && request.claims.guarantees.is_empty();
-    let (earlier, _) = applies.then(|| history.with_earlier_writes())??;
-    let certain = Verdict::merge(run_checkers(&earlier, request, stop));
-    let remaining = Remaining::of(&earlier, &certain);
+    let (earlier, is_cut) = (applies.then(|| history.with_earlier_writes())?, is_excerpt(history));
+    let earlier = earlier.as_ref().map(|(it, _)| it).or(is_cut.then_some(history))?;
+    let mut certain = Verdict::merge(run_checkers(earlier, request, stop));
+    certain.anomaly_types.retain(|kind| !is_cut || !UNCAUSED.contains(&kind.as_str()));
+    let remaining = Remaining::of(earlier, &certain);
     verdict.anomalies.iter().find(|anomaly| !remaining.has(history, anomaly))?;
     let fails = |part: &History| {
         let earlier = part.with_earlier_writes();
         let part = earlier.as_ref().map_or(part, |(earlier, _)| earlier);
         let smaller = Verdict::merge(run_checkers(part, request, stop));
-        smaller.valid == Valid::False && smaller.anomalies.iter().all(|it| remaining.has(part, it))
+        let count = smaller.anomalies.iter().filter(|it| remaining.has(part, it)).count();
+        // Objects fail one by one, so the others vanish as the part shrinks.
+        let needed = if request.claims.objects.is_empty() { smaller.anomalies.len() } else { 1 };
+        smaller.valid == Valid::False && count >= needed
     };
     let mut smallest = reduce::reduce(history, &verdict.anomalies.first()?.ops, stop, fails);
     smallest.set_from_start();

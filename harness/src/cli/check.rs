@@ -17,6 +17,7 @@ use anyhow::Result;
 use quorate_checkers::checker;
 use quorate_checkers::format;
 use quorate_checkers::history::History;
+use quorate_checkers::linearizable;
 use quorate_checkers::linearizable::Variant;
 use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
@@ -216,7 +217,11 @@ fn write_minimal(
         return Ok(());
     };
     super::convert::write_as(path, &small, format::Format::Jsonl)?;
-    let (small, all) = (small.events().len(), history.events().len());
-    errln!("shrunk to {small} of {}; the history still fails", text::count_plain(all, "event"));
+    // A few operations may look like those of another type of object.
+    let objects = &request.claims.objects;
+    let named = objects.first().filter(|_| linearizable::guess(&small) != *objects);
+    let how = named.map(|object| format!(" with --model {}", object.name())).unwrap_or_default();
+    let (small, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
+    errln!("shrunk to {small} of {all}; the history still fails{how}");
     Ok(())
 }

@@ -321,7 +321,7 @@ fn transactions_of_logs_have_no_isolation_level() {
 fn compare_has_the_same_doubts_as_check() {
     let bench = tempfile::tempdir().unwrap();
     // Each client reads the other's write, and begins to read exactly when both writes end.
-    for (earlier, doubt) in [(None, "finer clock"), (Some((2, "read", 7, 0)), "nobody had")] {
+    for earlier in [None, Some((2, "read", 7, 0))] {
         let mut text = String::new();
         let ops =
             [(0, "write", 1, 10), (0, "read", 2, 20), (1, "write", 2, 10), (1, "read", 1, 20)];
@@ -334,13 +334,11 @@ fn compare_has_the_same_doubts_as_check() {
             }
         }
         fs::write(bench.path().join("ties.jsonl"), text).unwrap();
-        if earlier.is_none() {
-            expect(&quorate(bench.path(), &["check", "ties.jsonl", "--model", "sequential"]), 1);
-        }
+        expect(&quorate(bench.path(), &["check", "ties.jsonl", "--model", "sequential"]), 1);
         for (command, code) in [("check", 2), ("compare", 0)] {
             let text = expect(&quorate(bench.path(), &[command, "ties.jsonl"]), code);
             assert!(
-                text.split_whitespace().collect::<Vec<_>>().join(" ").contains(doubt),
+                text.split_whitespace().collect::<Vec<_>>().join(" ").contains("finer clock"),
                 "{text}"
             );
         }
@@ -368,6 +366,44 @@ fn a_guess_that_may_not_fit_is_explained() {
         let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
         assert!(text.contains("is undecided") && text.contains(reason), "{text}");
     }
+}
+
+#[test]
+fn a_violation_remains_beside_first_reads_ties_and_missing_writes() {
+    let bench = tempfile::tempdir().unwrap();
+    let path = bench.path().join("h.jsonl");
+    let run = |args: &[&str], code| expect(&quorate(bench.path(), args), code);
+    let save = |first: &[(&str, &str, i32)], field: &str| {
+        let stale = [("write", "b", 1), ("write", "b", 2), ("read", "b", 1)];
+        let steps: Vec<_> =
+            first.iter().chain(&stale).map(|it| (0, it.0, it.1, json!(it.2))).collect();
+        write(&path, &steps);
+        let line = |(line, at): (&str, u32)| {
+            let mut event: Value = serde_json::from_str(line).unwrap();
+            (event["time"], event[field]) = (json!(0), json!(at));
+            event.to_string() + "\n"
+        };
+        let text: String =
+            fs::read_to_string(&path).unwrap().lines().zip(100..).map(line).collect();
+        fs::write(&path, text).unwrap();
+    };
+    save(&[("read", "a", 0)], "arbitrary-ties");
+    run(&["check", "h.jsonl", "-m", "sequential", "-m", "linearizable"], 1);
+    let text = run(&["compare", "h.jsonl"], 0);
+    assert!(text.contains("is not causal") && !text.contains("never written"), "{text}");
+    save(&[("write", "a", 5), ("read", "a", 9)], "index");
+    run(&["check", "h.jsonl", "--minimal", "small.jsonl"], 1);
+    assert!(run(&["check", "small.jsonl"], 1).contains("stale-read"));
+}
+
+#[test]
+fn a_minimal_history_that_looks_like_another_object_names_its_model() {
+    let bench = tempfile::tempdir().unwrap();
+    let steps = [("read", 0), ("read", 4), ("write", 5)];
+    write(&bench.path().join("h.jsonl"), &steps.map(|(f, value)| (0, f, "x", json!(value))));
+    let output = quorate(bench.path(), &["check", "h.jsonl", "--minimal", "small.jsonl"]);
+    assert!(String::from_utf8_lossy(&output.stderr).contains("fails with --model register"));
+    expect(&quorate(bench.path(), &["check", "small.jsonl", "--model", "register"]), 1);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::counter::is_subset_sum;
 use crate::final_phase::{key_text, node};
 use crate::history::{Event, EventType, EventView, History, KeyGroup, Nanos, OpIndex, OpView};
 use crate::invariants::feed::feeds;
-use crate::linearizable::success;
+use crate::linearizable::{ModelKind, guess, success};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,13 +89,17 @@ pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
     old.collect()
 }
 
+/// The operations of a set that concern one element.
+const OF_MEMBERS: [&str; 5] = ["add", "contains", "delete", "insert", "remove"];
+
 /// Returns the history of sets without reads after a concurrent add and remove of each element that
 /// its first operations found, and one such element. Each may then have been present or not.
 pub(super) fn with_open_members(history: &History) -> Option<(History, Value)> {
     let adds = |f: &str| matches!(f, "add" | "insert");
-    let mut others = history.verbs();
-    others.retain(|f| !adds(f));
-    if others.is_empty() || others.iter().any(|f| !matches!(*f, "contains" | "remove" | "delete")) {
+    let increments = |op: OpView<'_>| op.verb() == "add" && *op.input() == Value::Int(1);
+    let may_count =
+        || history.ops().all(increments) || guess(history).contains(&ModelKind::Counter);
+    if !history.ops().all(|op| OF_MEMBERS.contains(&op.verb())) || may_count() {
         return None;
     }
     let finds = |op: &OpView<'_>| {
@@ -151,8 +155,9 @@ impl<'a> Collection<'a> {
 
     /// Returns the items that nobody added, unless the first reads should have shown some of them.
     /// A set that `has_removes` reuses its items, so one that was seen before its add counts too.
+    /// So does one that an earlier add found.
     fn old_items(&mut self, has_removes: bool) -> Vec<&'a Value> {
-        for (op, items) in self.reads.iter().filter(|_| has_removes) {
+        for (op, items) in self.reads.iter().filter(|(op, _)| has_removes || op.verb() == "add") {
             for item in items {
                 if self.added.get(*item).copied() > op.complete.map(|end| end.index) {
                     self.added.remove(*item);
@@ -161,7 +166,7 @@ impl<'a> Collection<'a> {
         }
         // At each node, the first end of a read.
         let mut ends: BTreeMap<&str, OpIndex> = BTreeMap::new();
-        for (op, _) in &self.reads {
+        for (op, _) in self.reads.iter().filter(|(op, _)| !OF_MEMBERS.contains(&op.verb())) {
             if let Some(end) = op.complete {
                 let first = ends.entry(node(op)).or_insert(end.index);
                 *first = end.index.min(*first);

@@ -84,6 +84,8 @@ struct Client {
     /// The position in the history of its last `assign`.
     assigned: Option<u32>,
     positions: ByKey<Position>,
+    /// For each log, the last operation that polled a repeated value without saying which copy.
+    unplaced: ByKey<u32>,
     /// The current reading of each log that the process reads from its beginning.
     readings: ByKey<u32>,
     /// The number of polls in a row that returned nothing, and the event that began the last.
@@ -208,6 +210,9 @@ impl<'a> Consumers<'_, 'a> {
                 let reading = &mut self.readings.all[*reading as usize];
                 (reading.reached, reading.last) = (reading.reached.max(offset), by);
             }
+            if offset.is_none() && message.offset.is_some() {
+                client.unplaced.insert(key, by);
+            }
             let Some(offset) = offset else { continue };
             let before = within.iter_mut().find(|(other, _)| *other == key);
             let (last, Position { from, since, .. }, kinds) = if let Some((_, last)) = before {
@@ -284,6 +289,10 @@ impl<'a> Consumers<'_, 'a> {
                     "client {process} skipped messages or polled them again, but it may have \
                      been in a group of subscribers before this excerpt began"
                 )
+            });
+        } else if missed.is_some() && client.unplaced.get(&key) >= Some(&last.by) {
+            findings.undecided(|| {
+                format!("client {process} polled a repeated value without its offset")
             });
         } else if let Some(missed) = missed {
             findings.add(skip, ops(), || {

@@ -82,8 +82,8 @@ impl Column {
             Some(_) => transactions::check(history, &stop),
             None => Ok(object(history, &options)),
         };
-        let (mut cells, anomalies) = check(history)?;
-        add_doubts(history, &mut cells, &anomalies, &options, check)?;
+        let (mut cells, mut anomalies) = check(history)?;
+        add_doubts(history, &mut cells, &mut anomalies, &options, check)?;
         // Staleness is the distance from linearizability, so the same doubts apply to it.
         let is_decided = cells.get(&Model::Linearizable).is_some_and(|it| match it.valid {
             Valid::False => is_intact_run(history) || history.with_earlier_writes().is_none(),
@@ -165,7 +165,7 @@ impl Column {
 fn add_doubts(
     history: &History,
     cells: &mut BTreeMap<Model, Cell>,
-    anomalies: &BTreeMap<Model, Anomaly>,
+    anomalies: &mut BTreeMap<Model, Anomaly>,
     options: &linearizable::Options<'_>,
     check: impl Fn(&History) -> Result<Results>,
 ) -> Result<()> {
@@ -182,6 +182,7 @@ fn add_doubts(
         (results, remaining) = check(&reading)?;
         let mut violated = models(cells, Valid::False);
         violated.retain(|model| results.get(model).is_none_or(|cell| cell.valid != Valid::False));
+        violated.retain(|model| !doubts::is_unaffected(*model, &why));
         undecide(cells, violated, why);
     }
     // Each model has its own name for an effect without a cause, so none of the types is certain.
@@ -192,7 +193,32 @@ fn add_doubts(
     if let Some(why) = why.or_else(|| doubts::undeclared(history, &objects, options)) {
         undecide(cells, models(cells, Valid::False), why);
     }
+    if !models(cells, Valid::False).is_empty()
+        && let Some((mut likely, shown)) = with_likely_initial(history, check)
+    {
+        likely.retain(|model, cell| {
+            cell.valid == Valid::False
+                && cells.get(model).is_some_and(|it| it.valid == Valid::False)
+        });
+        cells.extend(likely);
+        *anomalies = shown;
+    }
     Ok(())
+}
+
+/// Returns the results with the value of the first reads as the initial value, if this explains as
+/// much as earlier writes would. They do not blame these reads.
+fn with_likely_initial(
+    history: &History,
+    check: impl Fn(&History) -> Result<Results>,
+) -> Option<Results> {
+    let (earlier, assumed) = checking::likely_beginnings(history)?;
+    let outline = |(cells, anomalies): &Results| -> Vec<_> {
+        let kind = |model: &Model| anomalies.get(model).map(|it| it.kind.clone());
+        cells.iter().map(|(model, cell)| (cell.valid, cell.violations, kind(model))).collect()
+    };
+    let (certain, likely) = (check(&earlier).ok()?, check(&assumed).ok()?);
+    (outline(&certain) == outline(&likely)).then_some(likely)
 }
 
 /// Checks whether the history is a run with all of its events, in the order of their recording.
