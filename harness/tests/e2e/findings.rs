@@ -12,7 +12,8 @@ fn shows(bench: &Bench, run: &[&str], broken: &[&str], anomaly: &str, cure: &[&s
     let run = [&["run"], run, &["--format", "json"]].concat();
     let verdict =
         bench.quorate(&[&run[..], &["--repeat", "5"], broken].concat()).expect(1).verdict();
-    assert_eq!(verdict["anomaly_types"][0], anomaly);
+    // A real database may show other anomalies too, and the types are sorted by name.
+    assert!(verdict["anomaly_types"].as_array().unwrap().contains(&anomaly.into()), "{verdict}");
     bench.quorate(&[&run[..], cure].concat()).expect(0);
 }
 
