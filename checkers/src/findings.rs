@@ -4,7 +4,7 @@ use crate::evidence::Evidence;
 use crate::figures::Figures;
 use crate::final_phase::key_text;
 use crate::history::{EventView, History, OpIndex, OpView};
-use crate::linearizable::describe::{events, is_timed};
+use crate::linearizable::describe::events;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, Value as Json};
@@ -172,11 +172,11 @@ impl Findings {
 /// Formats the time of an event, or its index if the times of its history are only an order.
 pub(crate) fn moment(event: EventView<'_>) -> String {
     let seconds = event.time().0 as f64 / 1e9;
-    if is_timed(event) { format!("{seconds:.3} s") } else { format!("event {}", event.index) }
+    if event.is_timed() { format!("{seconds:.3} s") } else { format!("event {}", event.index) }
 }
 
 /// Returns ` at 1.204 s`, or nothing if the times of the history are only an order.
 pub(crate) fn when(event: Option<EventView<'_>>) -> String {
-    let timed = event.filter(|event| is_timed(*event));
+    let timed = event.filter(|event| event.is_timed());
     timed.map_or_else(String::new, |event| format!(" at {}", moment(event)))
 }

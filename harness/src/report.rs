@@ -96,6 +96,13 @@ pub struct Sources<'a> {
     pub simulated: bool,
 }
 
+impl Sources<'_> {
+    /// Checks whether these are all faults. Other tools do not record when theirs took effect.
+    fn knows_faults(&self, windows: &[windows::Window]) -> bool {
+        self.plan.is_some() || !windows.is_empty()
+    }
+}
+
 /// Renders the page. Takes time linear in the history's length.
 pub fn render(sources: &Sources<'_>) -> String {
     // Nearly every picture shows when faults were active.
@@ -122,7 +129,7 @@ pub fn render(sources: &Sources<'_>) -> String {
             (lamport::section(sources, windows))
             (causes::section(sources, windows))
             (timeline::section(sources.history, omitted, windows, sagas.is_some()))
-            (plots)
+            @if sources.history.has_times() { (plots) }
             (facts)
         }
         (document::footer(version))
@@ -140,8 +147,10 @@ pub fn render(sources: &Sources<'_>) -> String {
     document::render(&Document { title: &title, version, style: STYLE, script, body: &body })
 }
 
-/// Returns the report for a history without a plan.
+/// Returns the report for a history without a plan. If it has no times, all axes count its events.
 pub fn of_history(history: &History, verdict: &Verdict) -> String {
+    let ordered = (!history.has_times()).then(|| history.with_indices_as_times());
+    let history = ordered.as_ref().unwrap_or(history);
     render(&Sources {
         plan: None,
         history,

@@ -127,6 +127,18 @@ impl History {
         self.declared(REAL_TIME) != Some(&Value::Bool(false))
     }
 
+    /// Returns whether the times were measured. Otherwise they are missing, or only an order.
+    pub fn has_times(&self) -> bool {
+        self.events().last().is_none_or(EventView::is_timed)
+    }
+
+    /// Returns this history with the index of each event as its time.
+    #[must_use]
+    pub fn with_indices_as_times(&self) -> History {
+        let timed = |event: Event| Event { time: Nanos(event.index.0.into()), ..event };
+        self.with_events(self.events().iter().map(Event::from).map(timed))
+    }
+
     /// Returns a history in which operations that touch in time overlap, each with its own process,
     /// or `None` unless some events with equal times are in an arbitrary order.
     pub fn with_ties_overlapping(&self) -> Option<History> {

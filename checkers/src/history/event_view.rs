@@ -26,6 +26,11 @@ impl<'a> EventView<'a> {
         self.history.time(self.index)
     }
 
+    /// Returns whether its time was measured. Less than 10 ns per event only show the order.
+    pub(crate) fn is_timed(self) -> bool {
+        self.time().0 > 10 * (u64::from(self.index.0) + 1)
+    }
+
     /// Returns the process.
     #[inline]
     pub fn process(self) -> Process {

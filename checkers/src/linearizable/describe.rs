@@ -1,6 +1,6 @@
 //! Formats operations, times and keys for explanations.
 
-use crate::history::{EventType, EventView, Nanos, OpIndex, OpView};
+use crate::history::{EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use std::fmt;
 
@@ -40,18 +40,12 @@ pub(crate) fn main_value<'a>(op: &OpView<'a>) -> &'a Value {
     }
 }
 
-/// Returns whether the time of an event is one. Less than 10 ns per event cannot have been
-/// measured; such numbers only show the order.
-pub(crate) fn is_timed(event: EventView<'_>) -> bool {
-    event.time().0 > 10 * (u64::from(event.index.0) + 1)
-}
-
 /// Describes an operation: `read 7 (process 3, 1.204 ms to 2.710 ms)`, or `read 7 (process 3)` if
 /// the history has no times.
 pub(crate) fn describe(op: &OpView<'_>) -> String {
     let begin = Millis(op.invoke.time());
     let is_unknown = op.outcome == EventType::Info;
-    let is_timed = is_timed(op.complete.unwrap_or(op.invoke));
+    let is_timed = op.complete.unwrap_or(op.invoke).is_timed();
     let when = match op.complete.map(|event| Millis(event.time())) {
         Some(end) if is_timed && is_unknown => format!(", {begin}, outcome unknown at {end}"),
         Some(end) if is_timed => format!(", {begin} to {end}"),

@@ -1,6 +1,6 @@
 //! Measures how stale the reads of a history are, key by key.
 
-use super::describe::{Millis, counted, is_timed};
+use super::describe::{Millis, counted};
 use super::options::Options;
 use super::register::{KeyStaleness, staleness as of_key};
 use crate::history::{History, Nanos};
@@ -22,14 +22,14 @@ pub struct Staleness {
     /// The number of keys that could not be measured, usually because their values repeat.
     pub undecided: usize,
     /// Whether the history has times, and not only an order.
-    is_timed: bool,
+    pub is_timed: bool,
 }
 
 /// Measures how stale reads are. Takes about forty times as long as a check by zones for keys with
 /// stale reads, and twice as long for others.
 pub fn staleness(history: &History, options: &Options<'_>) -> Staleness {
     let stop = || options.is_stopped();
-    let is_timed = history.events().last().is_some_and(is_timed);
+    let is_timed = history.has_times();
     let mut found = Staleness { stale: Vec::new(), fresh: 0, invalid: 0, undecided: 0, is_timed };
     for group in history.by_key().groups() {
         match of_key(history, &group, &stop) {

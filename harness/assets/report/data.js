@@ -149,7 +149,7 @@ const lines = (ops, op) => {
     error = parts[0] === null ? '' : JSON.stringify(parts[0]);
   }
   const head = (index, time, type) =>
-    `{"index":${index},"time":${time},"process":${processOf(ops, op)},"type":"${type}","f":${JSON.stringify(data.names.f[ops.f[op]])}`;
+    `{"index":${index},${data.timed ? `"time":${time},` : ''}"process":${processOf(ops, op)},"type":"${type}","f":${JSON.stringify(data.names.f[ops.f[op]])}`;
   const input = valueText(ops, ops.input[op], 0);
   const invoke = `${head(ops.index[op], ops.time[op], 'invoke')}${key},"value":${input}${node}${extra}}`;
   if (open) return [invoke];

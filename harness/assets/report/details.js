@@ -8,7 +8,7 @@ const summary = (ops, op) => {
     visible(cut(fullLabel(ops, op), 96)),
     `client ${processOf(ops, op)}`,
     moment(ops.time[op]),
-    open ? 'never completed' : `${outcomeOf(ops, op)} after ${span(ops.span[op])}`,
+    open ? 'never completed' : `${outcomeOf(ops, op)} ${data.timed ? `after ${span(ops.span[op])}` : `at ${moment(endOf(ops, op))}`}`,
   ].join(' · ');
 };
 
@@ -66,7 +66,7 @@ const showDetails = (ops, op) => {
       : []),
     el('p', { class: 'quiet' }, faults.length
       ? `Faults at that time: ${faults.map((fault) => `${fault.kind} ${fault.label}`).join(', ')}`
-      : 'No fault was active at that time.'),
+      : 'No fault is known at that time.'),
     ...findings.map((at) => el('p', {}, el('a', { href: `#anomaly-${at + 1}` }, `Part of violation ${at + 1}`))),
     el('div', { class: 'row' },
       el('a', { href: `#op=${ops.index[op]}` }, `#op=${ops.index[op]}`), el('span', { class: 'quiet' }, 'a link to this operation')),

@@ -36,7 +36,7 @@ const roundStep = (least) => {
 };
 
 const drawAxis = (ctx, view, colours) => {
-  const step = roundStep((view.to - view.from) / (view.width / 110));
+  const step = Math.max(1, roundStep((view.to - view.from) / (view.width / 110)));
   const decimals = Math.max(0, 9 - Math.floor(Math.log10(step)));
   ctx.font = `11px ${colours.sans}`;
   ctx.textBaseline = 'middle';

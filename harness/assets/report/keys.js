@@ -32,7 +32,7 @@ const listenKeys = (timeline, choose) => {
   };
 
   const around = (from, to) => {
-    const margin = Math.max((to - from) * 0.3, 1e6);
+    const margin = Math.max((to - from) * 0.3, data.timed ? 1e6 : 2);
     timeline.show(from - margin, to + margin);
     byId('timeline').scrollIntoView({ block: 'start' });
     timeline.chart.focus({ preventScroll: true });

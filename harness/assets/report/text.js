@@ -15,7 +15,7 @@ const span = (ns) => {
   return `${value.toFixed(value >= 100 || Number.isInteger(value) ? 0 : value >= 10 ? 1 : 2)} ${unit}`;
 };
 
-const moment = (ns, decimals = 3) => `${(ns / 1e9).toFixed(decimals)} s`;
+const moment = (ns, decimals = 3) => (data.timed ? `${(ns / 1e9).toFixed(decimals)} s` : `event ${ns}`);
 
 const byId = (id) => document.getElementById(id);
 

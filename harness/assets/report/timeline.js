@@ -1,6 +1,6 @@
 // The timeline: the visible part of the run, and its control by wheel, drag and keys.
 
-const LEFT = 58, MOST_HEIGHT = 560, SPAN_MIN = 1e3;
+const LEFT = 58, MOST_HEIGHT = 560, SPAN_MIN = 10;
 
 class Timeline {
   constructor(ops, onSelect) {
@@ -185,7 +185,7 @@ class Timeline {
   select(op, zoomed) {
     this.selected = op;
     if (op >= 0 && zoomed) {
-      const start = this.ops.time[op], length = Math.max(this.ops.span[op], 1e4);
+      const start = this.ops.time[op], length = Math.max(this.ops.span[op], data.timed ? 1e4 : 1);
       this.show(start - 4 * length, start + 5 * length);
     } else if (op >= 0 && (this.ops.time[op] < this.from || this.ops.time[op] > this.to)) {
       const wide = this.to - this.from;

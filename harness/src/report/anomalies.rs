@@ -90,7 +90,7 @@ fn card(
     let is_brief = extent.1 - extent.0 <= BRIEF_MAX;
     let blamed = anomaly.evidence.operation.as_ref().map(|operation| operation.index);
     let drawn = evidence::neighbours(sources.history, anomaly, &shown);
-    let points = evidence::points(anomaly);
+    let points = evidence::points(sources.history, anomaly);
     let sql = statements::of(sources.plan, sources.history, anomaly);
     html! {
         article.card id={ "anomaly-" (at + 1) } aria-labelledby={ "anomaly-" (at + 1) "-title" } {
@@ -107,11 +107,11 @@ fn card(
             // The picture of a cycle is easier to understand than its description.
             (cycle::view(sources.history, anomaly))
             p.happened { (text::visible(&anomaly.explanation)) }
-            (circumstances(&shown, &marks, windows))
+            (circumstances(sources, &shown, &marks, windows))
             (orders::place(sagas, order))
             @if !drawn.is_empty() {
                 figure {
-                    (picture::picture(&drawn, blamed, &marks, windows, &points))
+                    (picture::picture(sources.history, &drawn, blamed, &marks, windows, &points))
                     @if drawn.len() > picture::OPS_MAX {
                         figcaption.quiet {
                             "The first " (picture::OPS_MAX) " of " (drawn.len()) " operations."
@@ -131,7 +131,7 @@ fn card(
                 (log_lines::around(sources.log_lines, extent))
             }
             (evidence::whole(anomaly))
-            (listing(&shown))
+            (listing(sources.history, &shown))
         }
     }
 }
@@ -147,23 +147,30 @@ pub(super) fn spans(history: &History, verdict: &Verdict) -> Vec<(u64, u64)> {
 }
 
 /// Shows when an anomaly happened, on which keys and nodes, and under which faults.
-fn circumstances(shown: &[OpView<'_>], marks: &[EventView<'_>], windows: &[Window]) -> Markup {
+fn circumstances(
+    sources: &Sources<'_>,
+    shown: &[OpView<'_>],
+    marks: &[EventView<'_>],
+    windows: &[Window],
+) -> Markup {
     let times = shown.iter().flat_map(|op| [Some(op.invoke), op.complete]).flatten();
     let times = times.chain(marks.iter().copied()).map(|event| event.time().0);
     let (Some(begin), Some(end)) = (times.clone().min(), times.max()) else { return html! {} };
     let keys = distinct(shown.iter().filter_map(|op| op.key().map(text::plain)));
     let nodes = distinct(shown.iter().filter_map(|op| op.invoke.node().map(ToString::to_string)));
-    let faults = parts::active(windows, begin, end);
+    let faults = parts::active(sources.history, windows, begin, end);
     html! {
         dl.circumstances {
-            div { dt { "when" } dd { (text::moment(begin)) ", spanning " (text::span(end - begin)) } }
+            div { dt { "when" } dd { (ops::period(sources.history, begin, end)) } }
             @if !keys.is_empty() { div { dt { "key" } dd { (keys) } } }
             @if !nodes.is_empty() { div { dt { "nodes" } dd { (nodes) } } }
-            div {
-                dt { "faults" }
-                dd {
-                    @if faults.is_empty() { "none" }
-                    @for fault in &faults { span.fault { (fault) } }
+            @if sources.knows_faults(windows) {
+                div {
+                    dt { "faults" }
+                    dd {
+                        @if faults.is_empty() { "none" }
+                        @for fault in &faults { span.fault { (fault) } }
+                    }
                 }
             }
         }
@@ -178,13 +185,14 @@ fn distinct(names: impl Iterator<Item = String>) -> String {
     if more > 0 { format!("{list} and {more} more") } else { list }
 }
 
-fn listing(shown: &[OpView<'_>]) -> Markup {
+fn listing(history: &History, shown: &[OpView<'_>]) -> Markup {
     let columns = ["index", "client", "operation", "key", "node", "outcome", "from", "took"];
+    let rows = shown.iter().take(LISTED_MAX).map(|op| row(history, op));
     html! {
         @if !shown.is_empty() {
             details.operations {
                 summary { "Table of operations" }
-                div.scroll { (parts::table(&columns, shown.iter().take(LISTED_MAX).map(row))) }
+                div.scroll { (parts::table(&columns, rows)) }
                 @if shown.len() > LISTED_MAX {
                     p.quiet { "The first " (LISTED_MAX) " of " (shown.len()) "." }
                 }
@@ -193,9 +201,10 @@ fn listing(shown: &[OpView<'_>]) -> Markup {
     }
 }
 
-fn row(op: &OpView<'_>) -> Markup {
+fn row(history: &History, op: &OpView<'_>) -> Markup {
     let index = op.invoke.index;
-    let took = ops::latency(op).map_or_else(|| "—".into(), text::span);
+    let took =
+        ops::latency(op).filter(|_| history.has_times()).map_or_else(|| "—".into(), text::span);
     html! {
         tr {
             td { a href={ "#op=" (index) } { (index) } }
@@ -204,7 +213,7 @@ fn row(op: &OpView<'_>) -> Markup {
             td.code { (op.key().map_or_else(String::new, |key| text::label(&text::plain(key)))) }
             td { (op.invoke.node().map_or_else(String::new, text::label)) }
             td { i class={ "swatch " (op.outcome.as_str()) } {} (op.outcome.as_str()) }
-            td { (text::moment(ops::start(op))) }
+            td { (ops::moment(history, ops::start(op))) }
             td { (took) }
         }
     }

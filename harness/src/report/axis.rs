@@ -78,6 +78,11 @@ impl Frame {
 
     /// Draws labelled lines at round times.
     pub(super) fn times(&self) -> Markup {
+        self.ticks(tick_label)
+    }
+
+    /// Draws lines at round places. `label` gets each place, and the step between them.
+    pub(super) fn ticks(&self, label: impl Fn(u64, u64) -> String) -> Markup {
         let step = round_step(self.end.saturating_sub(self.begin), 8);
         let ticks = (self.begin.div_ceil(step)..=self.end / step).map(|k| k * step);
         html! {
@@ -86,7 +91,7 @@ impl Frame {
                     line x1=(percent(self.x(tick))) x2=(percent(self.x(tick))) y1=(n(self.top))
                         y2=(n(self.bottom())) {}
                     text x=(percent(self.x(tick))) y=(n(self.bottom() + 15.0)) text-anchor="middle" {
-                        (tick_label(tick, step))
+                        (label(tick, step))
                     }
                 }
             }

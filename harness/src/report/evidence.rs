@@ -27,23 +27,29 @@ const WHY_MAX: usize = 600;
 
 /// Returns the index of each operation in the longest order, with a time at which it may have taken
 /// effect: the middle of the interval that the order allows.
-pub(super) fn points(anomaly: &Anomaly) -> Vec<(u32, u64)> {
+pub(super) fn points(history: &History, anomaly: &Anomaly) -> Vec<(u32, u64)> {
     // An operation takes effect after the start of every earlier one in the order, and before the
     // end of every later one.
     let steps = linearized(anomaly);
     let mut latest: Vec<u64> =
-        steps.iter().map(|it| it.operation.end.unwrap_or(u64::MAX)).collect();
+        steps.iter().map(|it| times(history, &it.operation).1.unwrap_or(u64::MAX)).collect();
     for at in (1..latest.len()).rev() {
         latest[at - 1] = latest[at - 1].min(latest[at]);
     }
     let mut earliest = 0;
     let mut points = Vec::new();
     for (LinearizedOperation { operation, .. }, latest) in steps.iter().zip(latest) {
-        earliest = earliest.max(operation.start);
+        earliest = earliest.max(times(history, operation).0);
         let middle = if latest == u64::MAX { earliest } else { earliest.midpoint(latest) };
         points.push((operation.index, middle));
     }
     points
+}
+
+/// Returns when an operation began and ended, on the axis of the report.
+fn times(history: &History, operation: &Operation) -> (u64, Option<u64>) {
+    let indices = (operation.index.into(), operation.completion.map(u64::from));
+    if history.has_times() { (operation.start, operation.end) } else { indices }
 }
 
 fn linearized(anomaly: &Anomaly) -> &[LinearizedOperation] {
@@ -64,7 +70,8 @@ pub(super) fn neighbours<'a>(
     }
     // Operations far away in time would leave too little room for the others.
     let (begin, end) = ops::extent(own, &[]);
-    let room = (end - begin).max(ROOM_MIN);
+    let room =
+        (end - begin).max(if history.has_times() { ROOM_MIN } else { NEIGHBOURS_MAX as u64 });
     let is_near = |op: &OpView<'_>| {
         let (from, to) = (ops::start(op), ops::end(op).unwrap_or(u64::MAX));
         own.is_empty() || (from <= end.saturating_add(room) && to.saturating_add(room) >= begin)
@@ -148,14 +155,15 @@ pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
 /// Renders a step with its number and the state after it, or else the operation that cannot follow.
 fn step_row(history: &History, operation: &Operation, step: Option<(usize, &Json)>) -> Markup {
     let index = operation.index;
+    let (start, end) = times(history, operation);
     let class = if step.is_some() { "" } else { "wrong" };
     html! {
         tr class=(class) data-op=(index) {
             td { (step.map_or_else(|| "✗".into(), |(number, _)| number.to_string())) }
             td.code { a href={ "#op=" (index) } { (describe(history, operation)) } }
             td { (text::label(&operation.process)) }
-            td { (text::moment(operation.start)) }
-            td { (operation.end.map_or_else(|| "never".into(), text::moment)) }
+            td { (ops::moment(history, start)) }
+            td { (end.map_or_else(|| "never".into(), |end| ops::moment(history, end))) }
             td.code { (step.map_or_else(|| "not possible".into(), |(_, state)| shown_state(state))) }
         }
     }

@@ -88,7 +88,8 @@ fn operations(sources: &Sources<'_>) -> Markup {
     for op in sources.history.ops() {
         let (counts, spans) = by_f.entry(op.f().as_str()).or_default();
         counts[ops::outcome(&op)] += 1;
-        if let Some(span) = ops::latency(&op).filter(|_| op.outcome == EventType::Ok) {
+        let is_measured = op.outcome == EventType::Ok && sources.history.has_times();
+        if let Some(span) = ops::latency(&op).filter(|_| is_measured) {
             spans.add(span);
         }
     }

@@ -70,7 +70,8 @@ pub(super) fn path(
     steps.extend(missed.take(MISSED_MAX).filter_map(|Poll { op, after, last }| {
         at_end(op, format!("reads from position {after} to {last}, without the event"))
     }));
-    let faults = parts::active(windows, steps[0].0, steps.iter().map(|step| step.0).max()?);
+    let faults =
+        parts::active(history, windows, steps[0].0, steps.iter().map(|step| step.0).max()?);
     let found = seen.iter().find(|seen| seen.is_polled);
     steps.extend(found.and_then(|it| at_end(&it.op, format!("finds it at position {position}"))));
     steps.sort_by_key(|(time, ..)| *time);
@@ -78,7 +79,7 @@ pub(super) fn path(
         h4 { "What happened to this event" }
         ol {
             @for (time, client, what) in &steps {
-                li { (text::moment(*time)) ": client " (client) " " (what) }
+                li { (ops::moment(history, *time)) ": client " (client) " " (what) }
             }
         }
         @for fault in faults { p.quiet { (fault) } }

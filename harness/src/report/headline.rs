@@ -68,8 +68,12 @@ fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                     dd { (text::thousands(n as u64)) small { (share(n)) } }
                 }
             }
-            div { dt { "duration" } dd { (text::span(windows::end_of(sources.history))) } }
-            @if faults.is_empty() { div { dt { "faults" } dd { "none" } } }
+            @if sources.history.has_times() {
+                div { dt { "duration" } dd { (text::span(windows::end_of(sources.history))) } }
+            }
+            @if faults.is_empty() && sources.knows_faults(windows) {
+                div { dt { "faults" } dd { "none" } }
+            }
             @for (kind, n) in &faults {
                 @let hue = windows.iter().find(|w| w.kind == **kind).map_or(0, |w| w.hue);
                 div { dt { i class={ "swatch fault" (hue) } {} (text::label(kind)) } dd { (n) } }

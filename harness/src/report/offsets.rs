@@ -207,23 +207,23 @@ pub(super) fn path(
         h4 { "What happened to this message" }
         ol {
             li {
-                (text::moment(ops::start(&send))) ": client " (send.process()) " sends "
+                (ops::moment(history, ops::start(&send))) ": client " (send.process()) " sends "
                 (text::label(&text::plain(message.value))) " to log " (log) " at " (node(&send))
             }
             li {
-                (text::moment(when(&send))) ": it is acknowledged"
+                (ops::moment(history, when(&send))) ": it is acknowledged"
                 @if let Some(offset) = message.offset { ", at offset " (offset) }
             }
             @if let Some(Poll { op, .. }) = got.first() {
                 li {
-                    (text::moment(when(op))) ": client " (op.process()) " polls it at " (node(op))
+                    (ops::moment(history, when(op))) ": client " (op.process()) " polls it at " (node(op))
                     @if got.len() > 1 { ", the first of " (text::count(got.len(), "poll")) }
                 }
             }
-            @for fault in parts::active(windows, when(&send), until) { li { (fault) } }
+            @for fault in parts::active(history, windows, when(&send), until) { li { (fault) } }
             @for Poll { op, first, last, .. } in missed.iter().take(MISSED_MAX) {
                 li {
-                    (text::moment(when(op))) ": client " (op.process()) " polls log " (log) " at "
+                    (ops::moment(history, when(op))) ": client " (op.process()) " polls log " (log) " at "
                     (node(op)) " and gets the offsets " (first) " to " (last) ", without it"
                 }
             }
@@ -232,7 +232,7 @@ pub(super) fn path(
             }
             @if let Some(op) = &last {
                 li {
-                    (text::moment(when(op))) ": client " (op.process()) " has read log " (log)
+                    (ops::moment(history, when(op))) ": client " (op.process()) " has read log " (log)
                     " from the beginning to the end, without it"
                 }
             }

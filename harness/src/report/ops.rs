@@ -31,6 +31,17 @@ pub(super) fn end(op: &OpView<'_>) -> Option<u64> {
     op.complete.map(|event| event.time().0)
 }
 
+/// Formats a time of a history: `1.204 s`, or `event 7` if its times are indices.
+pub(super) fn moment(history: &History, time: u64) -> String {
+    if history.has_times() { text::moment(time) } else { format!("event {time}") }
+}
+
+/// Formats the time between two moments of a history, with its length if that was measured.
+pub(super) fn period(history: &History, begin: u64, end: u64) -> String {
+    let span = history.has_times().then(|| format!(" ({})", text::span(end - begin)));
+    format!("{} to {}{}", moment(history, begin), moment(history, end), span.unwrap_or_default())
+}
+
 /// Describes an operation in a few characters: `read 5`, `write 5`, `cas 3→5`, `append x 3, r y 4`.
 /// A cross marks a failed one, and a question mark one with an unknown outcome.
 pub(super) fn label(op: &OpView<'_>) -> String {

@@ -1,8 +1,9 @@
 //! Parts that several views share: legends, tables, and descriptions of active faults.
 
-use super::text;
+use super::{ops, text};
 use crate::plan::nemesis::windows::{self, Window};
 use maud::{Markup, Render, html};
+use quorate_checkers::history::History;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of faults that are listed for a period.
@@ -58,10 +59,11 @@ pub(super) fn table(columns: &[&str], rows: impl IntoIterator<Item = Markup>) ->
 }
 
 /// Describes the faults that were active between two times.
-pub(super) fn active(windows: &[Window], begin: u64, end: u64) -> Vec<String> {
+pub(super) fn active(history: &History, windows: &[Window], begin: u64, end: u64) -> Vec<String> {
     let describe = |w: &Window| {
         let suffix = if w.certain { "" } else { ", uncertain" };
-        format!("{} {} ({}{suffix})", w.kind, w.label, text::period(w.begin, w.end))
+        let [begin, end] = [w.begin, w.end].map(|time| ops::moment(history, time));
+        format!("{} {} ({begin} to {end}{suffix})", w.kind, w.label)
     };
     let active = windows::during(windows, begin, end);
     let more = active.len().saturating_sub(ACTIVE_MAX);

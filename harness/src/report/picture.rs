@@ -5,7 +5,7 @@ use super::axis::{self, CHARACTER, Frame, n, percent};
 use super::{ops, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
-use quorate_checkers::history::{EventType, EventView, OpView, Process};
+use quorate_checkers::history::{EventType, EventView, History, OpView, Process};
 use std::collections::BTreeMap;
 
 /// The maximum number of operations in a picture.
@@ -44,13 +44,14 @@ type Lanes<'a> = BTreeMap<Process, Vec<Placed<'a>>>;
 /// Draws operations. `blamed` is the invocation to highlight, `marks` nemesis events, and
 /// `points` the times at which operations took effect, in order.
 pub(super) fn picture(
+    history: &History,
     shown: &[OpView<'_>],
     blamed: Option<u32>,
     marks: &[EventView<'_>],
     windows: &[Window],
     points: &[(u32, u64)],
 ) -> Markup {
-    let (begin, end) = extent(shown, marks);
+    let (begin, end) = extent(history, shown, marks);
     let mut frame = Frame { top: 6.0, height: 0.0, begin, end };
     let is_long = |op: &OpView<'_>| length(&ops::label_with_node(op)) > WIDTH_MIN;
     let is_large = shown.len() > SMALL_MAX || shown.iter().any(is_long);
@@ -66,7 +67,7 @@ pub(super) fn picture(
             @let bar = top + levels(lane) * LABEL + GAP / 2.0;
             (axis::lane(bar + BAR - 2.0, &format!("client {process}")))
             @for placed in lane {
-                (operation(&frame, placed, bar, blamed))
+                (operation(history, &frame, placed, bar, blamed))
                 @let _ = bars.insert(placed.op.invoke.index.0, bar);
             }
             @let () = top += height(lane);
@@ -80,7 +81,12 @@ pub(super) fn picture(
             text.label x=(x) dx="4" y=(n(frame.top + 11.0)) { (text::label(event.f())) }
         }
     };
-    let drawing = frame.plot("The operations involved, to scale in time", windows, &[], &body);
+    let drawing = if history.has_times() {
+        frame.plot("The operations involved, to scale in time", windows, &[], &body)
+    } else {
+        let events = frame.ticks(|index, _| ops::moment(history, index));
+        axis::plot(&frame, "The operations involved, in order", &html! { (events) (body) })
+    };
     html! { div class={ "drawing" @if is_large { " large" } } { (drawing) } }
 }
 
@@ -107,9 +113,9 @@ fn length(label: &str) -> f64 {
 }
 
 /// Returns the time range of the picture, with a small margin.
-fn extent(shown: &[OpView<'_>], marks: &[EventView<'_>]) -> (u64, u64) {
+fn extent(history: &History, shown: &[OpView<'_>], marks: &[EventView<'_>]) -> (u64, u64) {
     let (begin, end) = ops::extent(shown, marks);
-    let margin = ((end - begin) / 20).max(50_000);
+    let margin = ((end - begin) / 20).max(if history.has_times() { 50_000 } else { 1 });
     (begin.saturating_sub(margin), end.saturating_add(2 * margin))
 }
 
@@ -143,7 +149,13 @@ fn lay_out<'a>(frame: &Frame, shown: &[OpView<'a>], width: f64) -> Lanes<'a> {
     lanes
 }
 
-fn operation(frame: &Frame, placed: &Placed<'_>, bar: f64, blamed: Option<u32>) -> Markup {
+fn operation(
+    history: &History,
+    frame: &Frame,
+    placed: &Placed<'_>,
+    bar: f64,
+    blamed: Option<u32>,
+) -> Markup {
     let index = placed.op.invoke.index.0;
     let wrong = if blamed == Some(index) { " wrong" } else { "" };
     let class = format!("bar {}{wrong}", placed.op.outcome.as_str());
@@ -152,7 +164,7 @@ fn operation(frame: &Frame, placed: &Placed<'_>, bar: f64, blamed: Option<u32>) 
     let label_y = bar - 4.0 - placed.level as f64 * LABEL;
     html! {
         a href={ "#op=" (index) } aria-label={ "operation " (index) ": " (placed.label) } {
-            title { (title(&placed.op)) }
+            title { (title(history, &placed.op)) }
             @if placed.level > 0 {
                 line.leader x1=(percent(label_x)) x2=(percent(label_x))
                     y1=(n(label_y + 2.0)) y2=(n(bar)) {}
@@ -169,17 +181,12 @@ fn operation(frame: &Frame, placed: &Placed<'_>, bar: f64, blamed: Option<u32>) 
 }
 
 /// Describes an operation on one line, with all details.
-pub(super) fn title(op: &OpView<'_>) -> String {
+fn title(history: &History, op: &OpView<'_>) -> String {
     let key = op.key().map_or_else(String::new, |key| format!(" on {key}"));
-    let end = match ops::end(op) {
-        Some(end) => format!("to {} ({})", text::moment(end), text::span(end - ops::start(op))),
-        None => "and never completed".into(),
+    let when = match ops::end(op) {
+        Some(end) => ops::period(history, ops::start(op), end),
+        None => format!("{} and never completed", ops::moment(history, ops::start(op))),
     };
-    text::visible(&format!(
-        "{}{key}, client {}, {} {end}, {}",
-        ops::label_with_node(op),
-        op.process(),
-        text::moment(ops::start(op)),
-        op.outcome
-    ))
+    let label = ops::label_with_node(op);
+    text::visible(&format!("{label}{key}, client {}, {when}, {}", op.process(), op.outcome))
 }

@@ -42,6 +42,8 @@ struct Data<'a> {
     names: columns::Names,
     /// The time of the last event, in nanoseconds.
     end: u64,
+    /// Whether times were measured. Otherwise, they are the indices of events.
+    timed: bool,
     faults: &'a [Window],
     /// The index and the time of the nemesis events that belong to anomalies.
     nemesis: Vec<(u32, u64)>,
@@ -89,7 +91,8 @@ pub(super) fn data(sources: &Sources<'_>, windows: &[Window]) -> (Markup, usize)
             let (anomalies, nemesis) = events(sources, &ranges);
             let (faults, omitted) =
                 (&windows[..windows.len().min(FAULTS_MAX)], omitted(history, &ranges));
-            let data = Data { names, end, faults, nemesis, anomalies, omitted, rate: &rate };
+            let timed = history.has_times();
+            let data = Data { names, end, timed, faults, nemesis, anomalies, omitted, rate: &rate };
             let blocks = html! { (embed::json("data", &data)) (embed::bytes("columns", &bytes)) };
             if blocks.0.len() <= DATA_MAX || budget <= OPS_MIN {
                 return (blocks, missing);

@@ -24,7 +24,7 @@ use std::path::Path;
 pub const ANOMALIES_SHOWN_MAX: usize = 1;
 /// The maximum number of events that are shown of an order.
 const EVENTS_MAX: usize = 40;
-/// The times of shorter histories, in seconds, are only an order, so there is no rate.
+/// Shorter histories, in seconds, have no meaningful rate.
 const MEASURED_MIN_S: f64 = 0.05;
 /// The maximum length of an operation, in characters: a read may return thousands of values.
 const LINE_MAX: usize = 160;
@@ -115,7 +115,9 @@ fn print_counts(history: &History, style: Style) {
     let first = clients.next().map_or(0, |event| event.time().0);
     let seconds = clients.next_back().map_or(0, |event| event.time().0 - first) as f64 / 1e9;
     let rate = match seconds {
-        MEASURED_MIN_S.. => format!(" in {seconds:.1} s, {:.0} per second", total as f64 / seconds),
+        MEASURED_MIN_S.. if history.has_times() => {
+            format!(" in {seconds:.1} s, {:.0} per second", total as f64 / seconds)
+        }
         _ => String::new(),
     };
     let counts = Counts::of(history);
@@ -319,10 +321,11 @@ pub fn operation_line(history: &History, index: OpIndex) -> String {
         Process::Client(number) => format!("client {number}"),
         Process::Nemesis => "nemesis".to_owned(),
     };
+    let time = history.has_times().then(|| format!("{:>9}  ", text::moment(event.time().0)));
     format!(
-        "{:>7}  {:>9}  {client:<11} {:<6} {}{key} {}{node}{error}",
+        "{:>7}  {}{client:<11} {:<6} {}{key} {}{node}{error}",
         event.index.0,
-        text::moment(event.time().0),
+        time.unwrap_or_default(),
         event.kind(),
         event.f(),
         event.value(),

@@ -1,5 +1,5 @@
 //! Draws a few operations as a text timeline to scale: one lane per client, with the active
-//! faults above.
+//! faults above. If the history has no times, the axis counts its events.
 //!
 //! A bar runs from invocation to completion, `|---|`. It ends in `?` if the outcome is unknown,
 //! `|---?`, and in `x` if the operation failed. The operation is written inside the bar, or next
@@ -7,7 +7,7 @@
 
 use crate::plan::nemesis::windows;
 use crate::text;
-use quorate_checkers::history::{EventType, History, OpIndex, OpView, Process};
+use quorate_checkers::history::{EventType, EventView, History, OpIndex, OpView, Process};
 use std::collections::BTreeMap;
 
 /// Columns for the names of lanes.
@@ -55,7 +55,13 @@ fn line(name: &str, cells: &[char]) -> String {
     format!("{name:<NAME$} {cells}").trim_end().to_owned()
 }
 
+/// Returns the place of an event on the axis.
+fn place(event: EventView<'_>, has_times: bool) -> u64 {
+    if has_times { event.time().0 } else { event.index.0.into() }
+}
+
 struct Scene {
+    has_times: bool,
     from: u64,
     to: u64,
     /// Whether all operations have the same key, which then is not shown.
@@ -80,11 +86,12 @@ impl Scene {
         if ops.len() > SHOWN_MAX {
             return None;
         }
-        let from = ops.iter().map(|op| op.invoke.time().0).min()?;
-        let ends = ops.iter().map(|op| op.complete.map_or(op.invoke.time().0, |end| end.time().0));
+        let has_times = history.has_times();
+        let from = ops.iter().map(|op| place(op.invoke, has_times)).min()?;
+        let ends = ops.iter().map(|op| place(op.complete.unwrap_or(op.invoke), has_times));
         let to = ends.max()?.max(from.saturating_add(1));
         let one_key = ops.iter().all(|op| op.key() == ops[0].key());
-        let mut scene = Scene { from, to, one_key, lanes: BTreeMap::new() };
+        let mut scene = Scene { has_times, from, to, one_key, lanes: BTreeMap::new() };
         for op in &ops {
             let Process::Client(process) = op.process() else { continue };
             let bar = scene.bar(op);
@@ -95,8 +102,8 @@ impl Scene {
 
     fn bar(&self, op: &OpView<'_>) -> Bar {
         let known = op.complete.filter(|_| op.outcome != EventType::Info);
-        let from = self.column(op.invoke.time().0);
-        let to = known.map_or(TIME - 1, |end| self.column(end.time().0));
+        let from = self.column(place(op.invoke, self.has_times));
+        let to = known.map_or(TIME - 1, |end| self.column(place(end, self.has_times)));
         let end = match op.outcome {
             EventType::Ok => '|',
             EventType::Fail => 'x',
@@ -124,8 +131,11 @@ impl Scene {
 
     /// Returns the line with the time at the left end, and how much later the right end is.
     fn ruler(&self) -> String {
-        let from = text::moment(self.from);
-        let to = format!("{} later", text::span(self.to - self.from));
+        let [from, to] = if self.has_times {
+            [text::moment(self.from), format!("{} later", text::span(self.to - self.from))]
+        } else {
+            [self.from, self.to].map(|index| format!("event {index}"))
+        };
         let gap = TIME.saturating_sub(from.chars().count());
         format!("{:<NAME$} {from}{to:>gap$}", "")
     }
@@ -133,7 +143,7 @@ impl Scene {
     /// Returns a row for each kind of fault that was active.
     fn faults(&self, history: &History) -> BTreeMap<String, Vec<char>> {
         let mut rows: BTreeMap<String, Vec<char>> = BTreeMap::new();
-        let all = windows::windows(history);
+        let all = if self.has_times { windows::windows(history) } else { Vec::new() };
         for window in windows::during(&all, self.from, self.to) {
             let row = rows.entry(window.kind.clone()).or_insert_with(|| vec![' '; TIME]);
             let cells = &mut row[self.column(window.begin)..=self.column(window.end)];

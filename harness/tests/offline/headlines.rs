@@ -107,7 +107,7 @@ fn odd_histories_are_shown_without_a_panic_or_a_wrong_verdict() {
     for (history, command, expected) in [
         (first.clone(), "compare", "is undecided"),
         (op("read", "info", 5, [0, 1]), "compare", "is undecided"),
-        (then(op("", "fail", 0, [9, 9])), "show --around 2", "9 ns later"),
+        (then(op("", "fail", 0, [9, 9])), "show --around 2", "event 3"),
         (then(op("read", "ok", 6, [2, u64::MAX])), "check -m register --html h", "INVALID"),
     ] {
         std::fs::write(folder.path().join("h.jsonl"), history).unwrap();
@@ -131,6 +131,22 @@ fn the_report_follows_the_lost_message() {
     quorate(folder.path(), &["check", "h.jsonl", "--html", "page"]);
     let page = std::fs::read_to_string(folder.path().join("page")).unwrap();
     assert!(page.contains("client 0 sends 1 to log 5"));
+}
+
+#[test]
+fn a_history_without_times_is_shown_as_an_order() {
+    let folder = tempfile::tempdir().unwrap();
+    let stale = "0 :invoke :write 1\n0 :ok :write 1\n1 :invoke :read nil\n1 :ok :read nil\n";
+    for (file, history) in [("h.txt", stale), ("h.jsonl", LOST)] {
+        std::fs::write(folder.path().join(file), history).unwrap();
+        let printed = quorate(folder.path(), &["check", file, "--html", "page"]).stdout;
+        let page = std::fs::read_to_string(folder.path().join("page")).unwrap();
+        let (page, _scripts) = page.split_once("</main>").unwrap();
+        for text in [page, &String::from_utf8_lossy(&printed)] {
+            assert!(text.contains("event 0") && text.contains("event 3"), "{text}");
+            assert!(["00 s", " ns", "0/s"].iter().all(|unit| !text.contains(unit)), "{text}");
+        }
+    }
 }
 
 /// Returns the finding, which may be broken into several lines.

@@ -5,7 +5,7 @@ use super::versions::{installs, observes};
 use super::zones::{Conflict, NONE, Zone};
 use crate::final_phase::key_text;
 use crate::history::{EventType, Nanos, OpView};
-use crate::linearizable::describe::{ShortDuration, describe, is_timed};
+use crate::linearizable::describe::{ShortDuration, describe};
 use crate::linearizable::key::KeyContext;
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -71,7 +71,7 @@ impl<'a> Explainer<'a, '_, '_> {
         let (reader, writer) = (self.op(read), self.op(write));
         let written = writer.complete.unwrap_or(writer.invoke).time();
         let earlier = Nanos(reader.invoke.time().0.saturating_sub(written.0));
-        let is_timed = is_timed(reader.invoke) && earlier >= Nanos(1000);
+        let is_timed = reader.invoke.is_timed() && earlier >= Nanos(1000);
         let earlier =
             if is_timed { format!("{} earlier", ShortDuration(earlier)) } else { "before".into() };
         let mut text = format!(

@@ -126,7 +126,8 @@ impl Column {
         let keys = |count: usize| text::count(count, "key");
         let mut late: Vec<String> = Vec::new();
         if let Some((_, delta)) = time.stale.first() {
-            late.push(format!("{} on {}", text::span(delta.0), keys(time.stale.len())));
+            let span = if time.is_timed { text::span(delta.0) } else { "stale".to_owned() };
+            late.push(format!("{span} on {}", keys(time.stale.len())));
         }
         if time.invalid > 0 {
             late.push(format!("other violations on {}", keys(time.invalid)));
