@@ -66,7 +66,8 @@ pub fn check(history: &History) -> CheckerReport {
             findings.undecided(|| undecided(group.key, why));
         } else if !reads.is_empty() {
             keys += 1;
-            let (from, last) = (final_phase::begin_of_key(&group), reads.last().map(|it| it.op));
+            let (from, last) =
+                (final_phase::begin_of_key(&group, over), reads.last().map(|it| it.op));
             match ending(&group, &reads, from) {
                 Ending::Agreed(agreed) => {
                     let since = over.map_or(0, |over| history.event(over).time().0);
@@ -132,12 +133,13 @@ fn ending<'a, 'b>(
     if !matches!(result, Ending::Diverged(..)) {
         return result;
     }
-    // A text or a map may list the same elements in another order.
+    // A text or a map may list the same elements in another order, or mean the same as `null`.
     let is_opaque = |value: &Value| value.as_str().is_some() || value.as_map().is_some();
-    if chosen.iter().all(|(_, read)| is_opaque(&reads[*read].value))
-        && group.ops().any(|op| matches!(op.verb(), "add" | "broadcast"))
+    if last.values().flatten().any(|read| is_opaque(&reads[*read].value))
+        && (group.ops().any(|op| matches!(op.verb(), "add" | "broadcast"))
+            || group.ops().all(|op| matches!(op.verb(), "read" | "remove")))
     {
-        return Ending::Undecided("the last reads are neither lists nor numbers".to_owned());
+        return Ending::Undecided("a last read is neither a list nor a number".to_owned());
     }
     let fit = |some: &[(&str, usize)]| !matches!(compare(group, reads, some), Ending::Diverged(..));
     match final_phase::find_choice(&last, |read| &reads[read].value, fit) {

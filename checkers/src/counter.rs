@@ -72,7 +72,7 @@ pub fn check(history: &History) -> CheckerReport {
         let over = final_phase::last_change(group.ops()).max(begin.map(|event| event.index));
         let finals = reads.iter().map(|(op, _)| *op).enumerate();
         let finals = finals.filter(|(_, op)| Some(op.invoke.index) > over);
-        let from = final_phase::begin_of_key(&group);
+        let from = final_phase::begin_of_key(&group, over);
         let last = final_phase::last_reads(finals, from);
         let is_left_out = final_phase::is_left_out(begin, from, reads.last().map(|(op, _)| *op));
         let fits = |read: usize| possible.sums.has(reads[read].1);
@@ -80,7 +80,7 @@ pub fn check(history: &History) -> CheckerReport {
         for (node, read) in final_phase::final_reads(&last, |read| reads[read].1, fits) {
             totals.finals += 1;
             let (op, count) = &reads[read];
-            let explain = || possible.explain(group.key, node, *count);
+            let explain = || possible.explain(op, node, *count);
             match unfinished.as_deref().or(is_left_out.then_some(final_phase::LEFT_OUT)) {
                 _ if fits(read) => {}
                 None if may_differ => findings.undecided(|| {
@@ -204,7 +204,8 @@ fn within_bounds(
             let is_gap = begun > 1 && (low..=high).contains(&count);
             let gap = if is_gap { ", and no combination of them gives this sum" } else { "" };
             let node = at(final_phase::node(op));
-            format!("A read of {what}{node} returned {count}, but {sums}{gap}.")
+            let seen = op.output().unwrap_or(&Value::Null);
+            format!("A read of {what}{node} returned {seen}, but {sums}{gap}.")
         });
     }
     totals.inexact |= !sums.are_exact();
@@ -227,12 +228,13 @@ impl Possible {
         Possible { certain, crashed: ended(false).count(), sums }
     }
 
-    fn explain(&self, key: Option<&Value>, node: &str, count: i128) -> String {
-        let what = key.map_or_else(|| "the counter".to_owned(), key_text);
+    fn explain(&self, read: &OpView<'_>, node: &str, count: i128) -> String {
+        let seen = read.output().unwrap_or(&Value::Null);
+        let what = read.key().map_or_else(|| "the counter".to_owned(), key_text);
         let Possible { certain, crashed, .. } = self;
         let [low, high] = self.sums.bounds();
         let mut text = format!(
-            "the last read of {what}{} returned {count}, but the acknowledged adds bring it to \
+            "the last read of {what}{} returned {seen}, but the acknowledged adds bring it to \
              {certain}",
             at(node)
         );

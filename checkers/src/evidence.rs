@@ -36,6 +36,9 @@ pub struct Evidence {
     /// The proof alone, if the explanation begins by defining the names that it uses.
     #[serde(skip)]
     pub proof: Option<String>,
+    /// Whether initial values or the way of recording may explain the anomaly.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub doubted: bool,
     /// Any other evidence, by name.
     #[serde(flatten)]
     pub more: Map<String, Json>,

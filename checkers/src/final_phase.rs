@@ -88,19 +88,20 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
     })
 }
 
-/// Returns the first operation of a key with the field `final?`, unless an event begins the final
-/// phase for all keys at once.
-pub(crate) fn begin_of_key(group: &KeyGroup<'_>) -> Option<OpIndex> {
-    let first = group.history().may_have_fields().then(|| group.ops().find(is_final))??;
+/// Returns the first operation of a key with the field `final?` that began after the event `over`,
+/// unless an event begins the final phase for all keys at once.
+pub(crate) fn begin_of_key(group: &KeyGroup<'_>, over: Option<OpIndex>) -> Option<OpIndex> {
+    let mut later = group.ops().filter(|op| Some(op.invoke.index) > over);
+    let first = group.history().may_have_fields().then(|| later.find(is_final))??;
     let has_mark = group.history().nemesis().any(|event| event.f().as_str() == FINAL_PHASE);
     (!has_mark).then_some(first.invoke.index)
 }
 
 /// The reason why nothing is final for a key that [`is_left_out`].
-pub(crate) const LEFT_OUT: &str = "only other keys had their final reads";
+pub(crate) const LEFT_OUT: &str = "no final read was answered after the last change";
 
 /// Returns whether the `last` answered read of a key is final only because the field `final?` of
-/// another key began the final phase. `from` is the result of [`begin_of_key`].
+/// another key or of an earlier round began the final phase. `from` comes from [`begin_of_key`].
 pub(crate) fn is_left_out(
     begin: Option<EventView<'_>>,
     from: Option<OpIndex>,

@@ -172,7 +172,12 @@ impl Findings {
 /// Formats the time of an event, or its index if the times of its history are only an order.
 pub(crate) fn moment(event: EventView<'_>) -> String {
     let seconds = event.time().0 as f64 / 1e9;
-    if event.is_timed() { format!("{seconds:.3} s") } else { format!("event {}", event.index) }
+    // Earlier times would all be rounded to zero.
+    if event.is_timed() && seconds >= 0.001 {
+        format!("{seconds:.3} s")
+    } else {
+        format!("event {}", event.index)
+    }
 }
 
 /// Returns ` at 1.204 s`, or nothing if the times of the history are only an order.

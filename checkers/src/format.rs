@@ -159,6 +159,8 @@ impl Format {
             None => return named.or(Some(Format::Jsonl)),
             Some('{') => match rest[1..].trim_start().chars().next() {
                 Some('"') if listed || named == Some(Format::ElleJson) => Some(Format::ElleJson),
+                // Without `-c`, `jq` prints each field on a line of its own.
+                Some('"') if rest[1..].starts_with(['\r', '\n']) => Some(Format::ElleJson),
                 Some('"') => Some(Format::Jsonl),
                 Some(':') if named == Some(Format::KvLog) && !listed => Some(Format::KvLog),
                 Some(_) => Some(Format::Edn),

@@ -198,6 +198,8 @@ pub struct History {
     other_keys: Vec<(OpIndex, u32)>,
     /// Whether the reader has assumed that a `cas` that failed without an error was refused.
     pub(crate) assumes_refusals: bool,
+    /// Whether the file may have been cut off inside the result of its last event.
+    pub(crate) may_be_cut: bool,
 }
 
 /// An event in a history.

@@ -157,7 +157,7 @@ impl<'a> Set<'a> {
             finality: Finality::Phase,
             doubt: "the history has no final phase, and no final reads that agree",
             finals: 0,
-            from: final_phase::begin_of_key(group),
+            from: final_phase::begin_of_key(group, final_phase::last_change(group.ops())),
         };
         for value in findings.initial_items(history, group.key) {
             let number = set.number(value);

@@ -48,7 +48,7 @@ use crate::verdict::{Anomaly, CheckerReport, Valid};
 use cycle::Graph;
 use demand::Demand;
 use sessions::Sessions;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of cycles that are explained for each guarantee.
 const EXPLAINED_MAX: usize = 4;
@@ -106,13 +106,18 @@ pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
     for guarantee in GUARANTEES {
         let name = guarantee.name();
         let mut found = cycles(&sessions, &demands, |demand| demand.is_of(guarantee));
-        if guarantee == Model::WritesFollowReads && found.is_empty() {
-            found.extend(demand::read_of_own_future(&sessions).map(|demand| vec![demand]));
+        let key = |demand: &Demand| sessions.key_of(demand.older);
+        let mut keys: BTreeSet<u32> = found.iter().flatten().map(key).collect();
+        if guarantee == Model::WritesFollowReads {
+            let early = demand::reads_of_own_future(&sessions);
+            keys.extend(early.iter().map(key));
+            let first = early.first().filter(|_| found.is_empty());
+            found.extend(first.map(|demand| vec![*demand]));
         }
         let valid = if found.is_empty() { Valid::True } else { Valid::False };
         models.insert(name.to_owned(), valid);
-        details.insert(name.into(), found.len().into());
-        figures.violating_keys.insert(guarantee, found.len());
+        details.insert(name.into(), keys.len().into());
+        figures.violating_keys.insert(guarantee, keys.len());
         if !found.is_empty() {
             broken.push(name);
         }

@@ -105,50 +105,57 @@ fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + 
         if let Some(why) = siblings.or_else(doubt).or_else(undeclared) {
             return Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))]);
         }
-        if let Some((assumed, mut verdict)) = with_likely_initial(history, request, stop) {
-            let initial = assumed.initial();
-            verdict.notes.push(format!("assumed --initial {initial}, as the first reads suggest"));
+        if let Some((_, verdict)) = with_likely_initial(history, request, stop) {
             return verdict;
         }
     }
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
-        add_longest_prefixes(history, *object, &mut verdict, stop);
+        // This evidence is optional, so it leaves most of the time to `--minimal`.
+        let is_late = stop_after(request.timeout / 4);
+        add_longest_prefixes(history, *object, &mut verdict, &|| stop() || is_late());
     }
     verdict
 }
 
-/// Returns an invalid history with the value of its first reads as its initial value, and its
-/// verdict, if this explains as much as earlier writes would. That verdict shows the violations
-/// that remain, instead of blaming these reads.
+/// Returns the first of the [`likely_beginnings`] of an invalid history that explains as much as
+/// earlier writes would, with its verdict. That verdict shows the violations that remain, instead
+/// of blaming the first reads.
 fn with_likely_initial(
     history: &History,
     request: &Request,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<(History, Verdict)> {
-    let (earlier, assumed) = (!request.starts_empty).then(|| likely_beginnings(history))??;
+    let (earlier, likely) = (!request.starts_empty).then(|| likely_beginnings(history))??;
     let certain = Verdict::merge(run_checkers(&earlier, request, stop));
-    let verdict = check_until(&assumed, request, stop);
     let remaining = doubts::Remaining::of(&earlier, &certain);
-    let is_same = verdict.valid == Valid::False
-        && verdict.anomalies.iter().all(|anomaly| remaining.has(history, anomaly))
-        && verdict.models == certain.models
-        && verdict.anomaly_types == certain.anomaly_types
-        && verdict.anomalies.len() == certain.anomalies.len();
-    is_same.then_some((assumed, verdict))
+    likely.into_iter().find_map(|(assumed, note)| {
+        let mut verdict = check_until(&assumed, request, stop);
+        verdict.notes.push(note);
+        let is_same = verdict.valid == Valid::False
+            && verdict.anomalies.iter().all(|anomaly| remaining.has(history, anomaly))
+            && verdict.models == certain.models
+            && verdict.anomaly_types == certain.anomaly_types
+            && verdict.anomalies.len() == certain.anomalies.len();
+        is_same.then_some((assumed, verdict))
+    })
 }
 
-/// Returns the history after writes of what its first reads found, and with that as initial value.
-fn likely_beginnings(history: &History) -> Option<(History, History)> {
+/// Returns the history after writes of what its first reads found, and substitutes for it that keep
+/// all indices: with one such initial value, and without these reads. Each has a note for the user.
+fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String)>)> {
     let (earlier, value) = history.with_earlier_writes()?;
+    let mut likely = Vec::new();
     // An unexpected item would otherwise be reported as an initial one that was lost.
     // The count or text of one key would be missed in every read of the others.
     let accumulates = |op: OpView<'_>| op.key().is_some() && matches!(op.verb(), "add" | "append");
-    if value.as_items().is_some() || history.ops().any(accumulates) {
-        return None;
+    if value.as_items().is_none() && !history.ops().any(accumulates) {
+        let mut assumed = history.clone();
+        assumed.set_initial(value.clone());
+        likely.push((assumed, format!("assumed --initial {value}, as the first reads suggest")));
     }
-    let mut assumed = history.clone();
-    assumed.set_initial(value);
-    Some((earlier, assumed))
+    let note = format!("ignored the reads of values that may be initial ones, such as {value}");
+    likely.extend(history.without_first_reads().map(|rest| (rest, note)));
+    (!likely.is_empty()).then_some((earlier, likely))
 }
 
 /// Returns the reports of all checkers that apply, by name.

@@ -3,7 +3,8 @@
 //! A register is k-atomic if its operations have an order that agrees with real time and in which
 //! every read returns one of the k latest writes (Aiyer, Alvisi and Bazzi, "On the availability
 //! of non-strict quorum systems", DISC 2005; Golab, Hurwitz and Li, ICDCS 2013). 1-atomic is
-//! linearizable. A compare-and-set counts as a read and a write at one moment.
+//! linearizable. A compare-and-set counts as a read and a write at one moment, or only as a read
+//! if it writes the value that it expects.
 //!
 //! The smallest k is easy to find for most histories, and hard for some:
 //!
@@ -54,6 +55,9 @@ pub fn atomicity(history: &History, options: &Options<'_>) -> Atomicity {
     let operations = match Operations::of(history) {
         Ok(operations) if operations.refusals_without_value > 0 => {
             Err("a compare-and-set failed without reporting the value that it found".to_owned())
+        }
+        Ok(operations) if operations.contradiction.is_some() => {
+            Err("a compare-and-set failed although it found the expected value".to_owned())
         }
         other => other,
     };

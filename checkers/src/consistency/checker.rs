@@ -29,7 +29,7 @@ pub struct ModelResult {
     /// The reason, in one sentence; always present unless `valid` is true.
     pub why: Option<String>,
     /// The number of violations found, in the unit of the model; 0 if the result follows from
-    /// another model's.
+    /// another model's, or if they were not counted.
     pub violations: u64,
     /// The smallest evidence found.
     pub anomaly: Option<Anomaly>,
@@ -177,7 +177,8 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             }
             (None, None) => return None,
         };
-        Some(violated(model, violations, anomaly))
+        // These are reads, which is the unit of no other model.
+        Some(violated(model, if model == Model::Causal { violations } else { 0 }, anomaly))
     }
 
     /// Returns the assumption that does not hold, so that the model cannot be reported as

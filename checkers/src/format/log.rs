@@ -38,7 +38,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
     let mut drafts = Vec::new();
     let mut open: BTreeMap<Process, Value> = BTreeMap::new();
     let mut begin = 0;
-    let (mut fields, mut assumes_refusals) = (None, false);
+    let (mut fields, mut assumes_refusals, mut may_be_cut) = (None, false, false);
     // Whether the current entry, which may have several lines, is from another part of Jepsen.
     let mut is_other = false;
     for line in text.split_inclusive('\n') {
@@ -71,6 +71,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
                 // The line counts, because logs that people write by hand often end like this.
                 if !whole && draft.kind == EventType::Ok && !line.ends_with([']', ')', '}', '"']) {
                     notes.add("the last line has no line break; remove it if it was cut off");
+                    may_be_cut = true;
                 }
                 let is_porcupine = line[..skip].split_whitespace().eq(["INFO", MARK, "-"]);
                 assumes_refusals |= apply_conventions(&mut draft, &mut open, is_porcupine);
@@ -85,6 +86,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
     }
     let mut parsed = jepsen_maps::assemble(drafts, options, notes)?;
     parsed.history.assumes_refusals = assumes_refusals;
+    parsed.history.may_be_cut = may_be_cut;
     Ok(parsed)
 }
 

@@ -159,8 +159,11 @@ fn errors_name_the_line_and_the_problem() {
         "0 :invoke :read",
         "h:1: field `value` is missing: expected a line `process type f value`",
     );
-    let notes = load("0 :invoke :read nil\n0 :ok :read 1", Format::JepsenLog).notes;
-    assert!(notes.iter().any(|note| note.contains("cut off")), "{notes:?}");
+    for (end, certain) in [("1", Some(1)), ("1\n", None), ("[1]", None)] {
+        let log = load(&format!("0 :invoke :read nil\n0 :ok :read {end}"), Format::JepsenLog);
+        assert_eq!(log.notes.iter().any(|note| note.contains("cut off")), certain.is_some());
+        assert_eq!(log.history.without_cut_line().map(|rest| rest.events().len()), certain);
+    }
     let error = read(&b"{}\n\xff"[..], "h", Format::Edn, Options::default()).unwrap_err();
     assert_eq!(error.to_string(), "h:2: column 1: not UTF-8");
 }
@@ -279,6 +282,7 @@ fn formats_are_detected_by_name_and_content() {
     check("history.jsonl", "", Some(Format::Jsonl));
     check("h.json", "\u{feff} [ {\"type\"", Some(Format::ElleJson));
     check("h.json", "{\"type\"", Some(Format::ElleJson));
+    check("h.jsonl", "{\n  \"type\"", Some(Format::ElleJson));
     check("h.edn", "{:type", Some(Format::Edn));
     check("h.edn", "[{:type", Some(Format::Edn));
     check("h.edn", "; hi", Some(Format::Edn));

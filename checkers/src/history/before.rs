@@ -11,6 +11,7 @@ use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
 use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
+use crate::transactions::is_transactional;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,6 +62,53 @@ impl History {
         self.after(&earlier)
     }
 
+    /// Returns this history as if the reads had failed that found what a register may have had at
+    /// first, or `None` if there are none. All events keep their indices.
+    pub fn without_first_reads(&self) -> Option<History> {
+        let earlier = BTreeSet::from_iter(self.earlier_values()?);
+        let is_first = |op: &OpView<'_>| {
+            let is_old = |seen: &Value| earlier.contains(&((op.key(), None), seen.clone()));
+            op.verb() == "read" && op.output().is_some_and(is_old)
+        };
+        self.ops().find(is_first)?;
+        let mut events = self.events().to_vec();
+        for end in self.ops().filter(is_first).filter_map(|op| op.complete) {
+            events[end.index.0 as usize].kind = EventType::Fail;
+        }
+        Some(self.with_events(events.into_iter()))
+    }
+
+    /// Turns Jepsen's `init` operations into events of the nemesis, if all have the same value and
+    /// succeeded before the others began. A list, or the number of a counter, becomes the initial
+    /// value. All events keep their indices. Transactions and writes of registers stay as they are.
+    pub fn apply_setup(&mut self) {
+        let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
+        let first = self.ops().find(|op| !is_init(op)).filter(|op| op.position > 0);
+        let Some(first) = first else { return };
+        let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
+        let is_done = |op: OpView<'_>| op.outcome == EventType::Ok && op.precedes(&first);
+        let (verbs, keys) = (self.verbs(), inits().map(|op| op.key()).collect::<BTreeSet<_>>());
+        let is_initial = (value.as_items().is_some()
+            || value.as_int().is_some() && verbs.contains("add"))
+            && self.ops().all(|op| keys.contains(&op.key()))
+            && !verbs.contains("transfer");
+        if !(is_initial || value.is_null() || verbs.contains("transfer"))
+            || !inits().all(|op| is_done(op) && *op.input() == value)
+            || is_transactional(&self.part(|op| !is_init(op), |_| false))
+        {
+            return;
+        }
+        let mut events = self.events().to_vec();
+        for event in &mut events[..first.invoke.index.0 as usize] {
+            (event.process, event.kind) = (Process::Nemesis, EventType::Info);
+        }
+        let History { assumes_refusals, may_be_cut, .. } = *self;
+        *self = History { assumes_refusals, may_be_cut, ..self.with_events(events.into_iter()) };
+        if is_initial && self.declared(super::INITIAL).is_none() && !self.has_gaps() {
+            self.set_initial(value);
+        }
+    }
+
     /// Returns the elements that each list had at first, or `None` if there are other objects.
     fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
@@ -93,8 +141,11 @@ impl History {
     /// A register may have had several, on replicas that lagged.
     fn earlier_values(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let mut accesses: Vec<Access<'_>> = Vec::new();
-        let has_lists =
-            self.ops().any(|op| op.verb() == "write" && op.input().as_items().is_some());
+        let has_lists = self.ops().any(|op| match op.verb() {
+            "write" => op.input().as_items().is_some(),
+            "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
+            verb => verb == "cas",
+        });
         for op in self.ops().filter(|op| !is_setup(op)) {
             collect(&op, has_lists, &mut accesses)?;
         }
@@ -211,7 +262,7 @@ struct Access<'a> {
 }
 
 /// Adds what an operation read and wrote. Returns `None` if it is not an operation of registers.
-/// A read of a list is one only if lists are written too.
+/// A read of a list is one only if other operations show that lists are values, and not rows.
 fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>) -> Option<()> {
     // A `cas` that was refused has only read, and may report the value.
     let refused = op.complete.filter(|_| op.outcome == EventType::Fail).and_then(refusal);

@@ -171,6 +171,17 @@ impl History {
         self.assumes_refusals.then(|| self.with_events(events))
     }
 
+    /// Returns the history without its last event, or `None` unless that may have been cut off. It
+    /// is empty if only that event shows the argument of its operation.
+    pub fn without_cut_line(&self) -> Option<History> {
+        let last = self.events().last().filter(|_| self.may_be_cut)?;
+        let op = self.op_at(last.index)?;
+        let lacks_argument = op.invoke.field("synthetic").is_some() && !op.input().is_null();
+        let count = if lacks_argument { 0 } else { self.rows.len() - 1 };
+        let rest = self.with_events(self.events().iter().take(count).map(Event::from));
+        Some(History { assumes_refusals: self.assumes_refusals, ..rest })
+    }
+
     /// Returns the history in the order of its recorded times, or `None` if the file had this
     /// order. A client that begins an operation before its last one ended counts as a new client.
     /// At equal times, an operation begins first, unless its client has just ended one. If it then

@@ -65,7 +65,7 @@ pub fn check(history: &History) -> CheckerReport {
             Err(why) => return CheckerReport::unknown(why),
         };
         let left_out = |end: Option<OpView<'_>>| {
-            final_phase::is_left_out(begin, final_phase::begin_of_key(&group), end)
+            final_phase::is_left_out(begin, final_phase::begin_of_key(&group, None), end)
         };
         deliveries::check(&feed, final_phase, left_out, &mut findings);
         folds::check(&feed, final_phase, &mut findings);

@@ -7,8 +7,8 @@
 //! does not end the section, because the client cannot know that it has expired.
 //!
 //! A process holds a lock once at a time. A client that crashed may go on under another process
-//! number, so an operation of a process that does not hold the lock belongs to the only process
-//! that has tried to acquire it with the same value, apart from earlier ones that crashed trying.
+//! number, so an operation of a process that does not hold the lock belongs to the last process
+//! that tried to acquire it with the same value, unless that is `null` or several clients use it.
 //!
 //! If a lock returns numbers, these are fencing tokens, which must rise. Only 0 and 1 may also be
 //! a status; if that matters, the verdict is unknown.
@@ -99,15 +99,33 @@ pub fn check(history: &History) -> CheckerReport {
     findings.report(held, "no lock was ever acquired")
 }
 
+/// Returns the locks with the values that several clients use: a process tried to acquire the lock
+/// with the value of another one that was not yet done with the lock.
+fn shared_values(history: &History) -> BTreeSet<(Option<&Value>, &Value)> {
+    let (mut ends, mut owners, mut shared) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+    for op in history.ops() {
+        ends.insert((op.key(), op.process()), op.complete.unwrap_or(op.invoke).index);
+    }
+    for op in history.ops().filter(|op| op.f().as_str() == "acquire") {
+        if let Some(other) = owners.insert((op.key(), op.input()), op.process())
+            && other != op.process()
+            && ends[&(op.key(), other)] > op.invoke.index
+        {
+            shared.insert((op.key(), op.input()));
+        }
+    }
+    shared
+}
+
 /// Returns the critical sections of each lock.
 fn sections(history: &History) -> BTreeMap<Option<&Value>, Vec<Section<'_>>> {
     let mut open: BTreeMap<(Option<&Value>, Process), Section<'_>> = BTreeMap::new();
-    // The process that tried to acquire a lock with this value; `None` if there are several.
-    let mut owners: BTreeMap<(Option<&Value>, &Value), Option<Process>> = BTreeMap::new();
+    let shared = shared_values(history);
+    let mut owners: BTreeMap<(Option<&Value>, &Value), Process> = BTreeMap::new();
     let mut done: BTreeMap<Option<&Value>, Vec<Section<'_>>> = BTreeMap::new();
     for op in history.ops() {
         let (lock, own) = (op.key(), (op.key(), op.process()));
-        let of_value = || owners.get(&(lock, op.input())).copied().flatten();
+        let of_value = || owners.get(&(lock, op.input())).copied();
         let hold = if open.contains_key(&own) { Some(own) } else { of_value().map(|p| (lock, p)) };
         match op.f().as_str() {
             "acquire" => {
@@ -115,11 +133,8 @@ fn sections(history: &History) -> BTreeMap<Option<&Value>, Vec<Section<'_>>> {
                     let before = open.insert(own, Section { acquire: op, last: None });
                     done.entry(lock).or_default().extend(before);
                 }
-                let owner = owners.entry((lock, op.input())).or_insert(Some(own.1));
-                *owner = owner.filter(|owner| *owner == own.1 && !op.input().is_null());
-                // The client may try again under another process number.
-                if owner.is_some() && op.outcome == EventType::Info && !open.contains_key(&own) {
-                    owners.remove(&(lock, op.input()));
+                if !op.input().is_null() && !shared.contains(&(lock, op.input())) {
+                    owners.insert((lock, op.input()), op.process());
                 }
             }
             "write" => {
@@ -227,6 +242,23 @@ mod tests {
             "0 invoke release 1 7",
         ];
         assert_eq!(kinds(&check(&history(&lines))), ["two-holders"]);
+    }
+
+    #[test]
+    fn earlier_timeout_does_not_hide_two_holders() {
+        let first = ["1 invoke acquire 1 7", "1 info acquire 1 7", "0 invoke acquire 1 7"];
+        let held = ["0 ok acquire 1 7", "6 invoke release 1 7"];
+        let rival = ["2 invoke acquire 1 7", "2 ok acquire 1 7", "0 invoke release 1 7"];
+        let lines = [&first[..], &held[..], &rival[..]].concat();
+        assert_eq!(kinds(&check(&history(&lines))), ["two-holders"]);
+    }
+
+    #[test]
+    fn client_keeps_its_value_through_several_crashes() {
+        let first = ["0 invoke acquire 1 7", "0 ok acquire 1 7", "0 invoke release 1 7"];
+        let again = ["5 invoke acquire 1 7", "5 ok acquire 1 7", "5 invoke write 1 7"];
+        let rival = ["1 invoke acquire 1 8", "1 ok acquire 1 8", "10 invoke release 1 7"];
+        assert_eq!(kinds(&check(&history(&[first, again, rival].concat()))), ["two-holders"]);
     }
 
     #[test]

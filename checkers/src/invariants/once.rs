@@ -110,7 +110,7 @@ impl<'a> Request<'a> {
         }
         let key = key_text(self.key);
         if begin.is_some_and(|begin| begin.index < read.invoke.index)
-            && !final_phase::is_left_out(begin, final_phase::begin_of_key(group), Some(*read))
+            && !final_phase::is_left_out(begin, final_phase::begin_of_key(group, None), Some(*read))
         {
             findings.add("lost-effect", [*last, *read], || {
                 format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))

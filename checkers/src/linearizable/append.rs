@@ -69,7 +69,9 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     }
     let mut lists = Lists::new();
     if let Some((first, second)) = lists.read(context)? {
-        return Ok(decided(Algorithm::Zones, Some(incompatible(context, first, second))));
+        let found = duplicate(context, second);
+        let found = found.unwrap_or_else(|| incompatible(context, first, second));
+        return Ok(decided(Algorithm::Zones, Some(found)));
     }
     let report = lists.into_register(context).and_then(|calls| register::unique(context, &calls));
     let by_last_elements = report.is_some();
@@ -160,6 +162,20 @@ fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     };
     let state = |list: &Vec<Value>| list.iter().map(serde_json::Value::from).collect();
     check_as(context, &AppendList::new(), read, state)
+}
+
+/// Reports an element that is twice in the result of a read, together with its only append.
+fn duplicate(context: &KeyContext<'_, '_>, read: u32) -> Option<Anomaly> {
+    let read = context.op(read as usize);
+    let list = read.output().and_then(items).filter(|_| read.verb() == "read")?;
+    let mut seen = BTreeSet::new();
+    let element = list.iter().find(|element| !seen.insert(*element))?;
+    let append = context.group.ops().find(|op| {
+        op.verb() == "append" && op.input() == element && outcome(op) != EventType::Fail
+    })?;
+    let (reader, writer) = (describe(&read), describe(&append));
+    let text = format!("{reader} contains {element} more than once, but only {writer} added it.");
+    Some(context.anomaly("duplicate-elements", &[append, read], &text))
 }
 
 fn incompatible(context: &KeyContext<'_, '_>, first: u32, second: u32) -> Anomaly {

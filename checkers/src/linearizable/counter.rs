@@ -121,7 +121,10 @@ fn with_sums(
         counter_by_search(context, &calls)
     };
     let (after, before) = (check(false), check(true));
+    // If neither meaning fits, the one that fails later blames the right operation.
+    let end = |report: &KeyReport| report.anomaly.as_ref()?.ops.last().copied();
     Some(match (&after.outcome, &before.outcome) {
+        (Outcome::Violation, Outcome::Violation) if end(&before) > end(&after) => before,
         (Outcome::Linearizable, _) | (_, Outcome::Violation) => after,
         _ => before,
     })

@@ -11,6 +11,7 @@ use super::objects::{lock_client, lock_input, permits_were_available};
 use super::report::check;
 use super::variant::crash;
 use super::{ModelKind, Options};
+use crate::final_phase::has_flag;
 use crate::history::{EventType, History, OpView, Process};
 use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
@@ -183,7 +184,9 @@ fn locks(history: &History) -> Vec<ModelKind> {
     };
     let permits = |op: OpView<'_>| match op.input() {
         Value::Null => true,
-        value => value.as_int().is_some_and(|count| count > 0),
+        Value::Int(count) => *count > 0,
+        // An invocation that the reader added may have a status in place of the number.
+        _ => has_flag(op.invoke, "synthetic"),
     };
     let first = |f: &'static str| history.ops().filter(move |op| op.verb() == f);
     let may_happen = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(_)));
@@ -308,5 +311,6 @@ mod tests {
         let kinds = |lines: &str| guess(&jsonl::read(lines.as_bytes(), "test").unwrap());
         assert_eq!(kinds(lines), [Mutex, OwnedLock, Semaphore]);
         assert_eq!(kinds(&lines.replacen('7', "8", 2)), [Semaphore]);
+        assert_eq!(kinds(&lines.replacen('7', r#"true,"synthetic":true"#, 1)), [Semaphore]);
     }
 }

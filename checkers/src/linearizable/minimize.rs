@@ -293,7 +293,7 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
             | ModelKind::Stack
             | ModelKind::PriorityQueue
             | ModelKind::UnorderedQueue => {
-                let seen = op.output().filter(|seen| !seen.is_null());
+                let seen = op.output().filter(|_| op.input().is_null());
                 let item = seen.unwrap_or_else(|| op.input());
                 (!item.is_null()).then(|| groups.member(item))
             }

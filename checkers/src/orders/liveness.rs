@@ -21,8 +21,9 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
             .moves
             .last()
             .map_or_else(String::new, |last| format!(" since {:.3} s", last.at as f64 / 1e9));
+        let verb = if since.is_empty() { "is still" } else { "has been" };
         let explanation =
-            format!("Order {id} never completed: it has been {}{since}", Stage::name(stage));
+            format!("Order {id} never completed: it {verb} {}{since}", Stage::name(stage));
         let ops = order.ops.iter().map(|op| op.invoke.index).take(8).collect();
         Some(Violation::of("stuck-saga", id, explanation, ops))
     });

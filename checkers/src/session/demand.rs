@@ -96,17 +96,18 @@ pub(super) fn all(sessions: &Sessions<'_>) -> Vec<Demand> {
     demands
 }
 
-/// Returns the demand that a version is older than itself, if a session read it before writing it.
-pub(super) fn read_of_own_future(sessions: &Sessions<'_>) -> Option<Demand> {
-    (0..).zip(sessions.steps()).find_map(|(session, steps)| {
-        (0..).zip(steps).find_map(|(place, read)| {
+/// Returns for each read of a session's own later write the demand that it is older than itself.
+pub(super) fn reads_of_own_future(sessions: &Sessions<'_>) -> Vec<Demand> {
+    let demands = (0_u32..).zip(sessions.steps()).flat_map(|(session, steps)| {
+        (0_u32..).zip(steps).filter_map(move |(place, read)| {
             let (writer, later) = sessions.written(read.version)?;
             let write = steps.get(later as usize).filter(|_| writer == session && later > place)?;
             let (older, newer) = (read.version, write.version);
             let causes = [Some(read.index), Some(write.index), None, None];
             Some(Demand { older, newer, reason: Reason::ReadThenWrote, causes })
         })
-    })
+    });
+    demands.collect()
 }
 
 /// Passes every demand between two versions to `take`. [`horizons`] adds those that define the

@@ -15,6 +15,9 @@ use crate::value::{Number, Value};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
 
+const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
+                            both, add --anomaly G1a --anomaly G1b.";
+
 impl Workload {
     /// Guesses the workload from the operations: lists if anything was appended or read as a
     /// list, rows if anything was inserted, deleted or read by predicate, and registers
@@ -84,9 +87,15 @@ fn try_check(
     };
     let mut report = check(&table, &options);
     if report.valid == Valid::False {
-        expect_certain(&report, &table, workload, &options, &|table| check(table, &options))?;
+        let is_doubted = may_rest_on_retries(&report, workload, &options);
+        let clean = if is_doubted { table.without_reads_of_retries() } else { None };
+        if clean.as_ref().is_some_and(|clean| check(clean, &options).valid != Valid::False) {
+            return Err(UNLESS_DIRTY.into());
+        }
+        let table = clean.as_ref().unwrap_or(&table);
+        expect_certain(&report, table, workload, &options, &|table| check(table, &options))?;
         if workload == Workload::ClosedPredicate {
-            expect_clean_reads(&report, &table, &options, stop)?;
+            expect_clean_reads(&report, table, &options, stop)?;
         }
         if workload == Workload::Append && may_rest_on_dirty_reads(&report, &options) {
             expect_agreed_order(&table.with_unknown_as_aborted(), stop, &|it| check(it, &options))?;
@@ -164,9 +173,7 @@ fn expect_clean_reads(
     }
     let rows = closed_predicate::infer(table, options, stop);
     if report.anomalies.iter().all(|anomaly| rows.may_have_read_dirty(table, anomaly, forbidden)) {
-        let why = "The history shows this anomaly, unless it has dirty reads. To rule out both, \
-                   add --anomaly G1a --anomaly G1b.";
-        return Err(why.into());
+        return Err(UNLESS_DIRTY.into());
     }
     Ok(())
 }
@@ -191,6 +198,17 @@ fn expect_agreed_order(
 fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
     report.anomalies.iter().all(|anomaly| anomaly.kind.starts_with("G0"))
         && !options.forbidden().contains(AnomalyKind::G1a)
+}
+
+/// Returns whether all violations depend on who wrote a value, while dirty reads are allowed. The
+/// inference credits a retry, but a read may have seen the aborted attempt.
+fn may_rest_on_retries(report: &CheckerReport, workload: Workload, options: &Options) -> bool {
+    // All more basic kinds show in the values alone.
+    let needs_writers =
+        |kind: AnomalyKind| kind >= AnomalyKind::FutureRead || kind == AnomalyKind::CyclicVersions;
+    workload != Workload::ClosedPredicate
+        && !options.forbidden().contains(AnomalyKind::G1a)
+        && report.anomalies.iter().all(|it| AnomalyKind::of(it).is_some_and(needs_writers))
 }
 
 /// Checks lists for causal consistency: first which elements each read returned, then their order.

@@ -119,9 +119,12 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         return CheckerReport::unknown(why);
     }
     let Some((table, has_omissions)) = table(history) else {
-        return CheckerReport::unknown(
-            "not all operations are transactions, reads or writes of registers".into(),
-        );
+        let why = if is_lists(history, models) {
+            "the lists are too large, or not all operations are appends and reads of lists"
+        } else {
+            "not all operations are transactions, reads or writes of registers"
+        };
+        return CheckerReport::unknown(why.into());
     };
     let registers = ReadsFrom::new(&table);
     let mut report = CheckerReport::new(Valid::True, None);

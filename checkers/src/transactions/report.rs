@@ -11,7 +11,7 @@ use super::graph::{DependencyKind, Edges};
 use super::kind::{AnomalyKind, KindSet};
 use super::options::{CHECKER, IfOrderUnknown, Options, Workload};
 use super::order::{self, Intervals};
-use super::reason::Reason;
+use super::reason::{A, B, Reason};
 use super::stop::Stop;
 use super::table::Table;
 use super::verdicts::{self, ModelVerdicts};
@@ -453,7 +453,7 @@ impl Report<'_, '_> {
         for at in places {
             let (a, b) = (name(at), name(at + 1));
             let mut step = self.step(cycle, at);
-            step.text = step.text.replace("{a}", &a).replace("{b}", &b);
+            step.text = step.text.replace(A, &a).replace(B, &b);
             words.push(format!("{a} comes before {b}, because {}", step.text));
             steps.push(step);
         }
@@ -473,16 +473,16 @@ impl Report<'_, '_> {
         (self.inference.explain)(cycle.txns[at], next, cycle.dependencies[at])
     }
 
-    /// Describes a step of a cycle, with `{a}` and `{b}` in place of its transactions.
+    /// Describes a step of a cycle, with [`A`] and [`B`] in place of its transactions.
     fn step(&self, cycle: &Cycle, at: usize) -> Step {
         let why = cycle.dependencies[at];
         let step = |text: String| Step { kind: why.name().to_owned(), text, ..Step::default() };
         match why {
             DependencyKind::Process => {
                 let session = self.table.txns()[cycle.txns[at] as usize].session;
-                step(format!("client {} ran {{a}} before {{b}}", self.table.process(session)))
+                step(format!("client {} ran {A} before {B}", self.table.process(session)))
             }
-            DependencyKind::Realtime => step("{a} ended before {b} began".to_owned()),
+            DependencyKind::Realtime => step(format!("{A} ended before {B} began")),
             _ => match self.reason(cycle, at) {
                 Some(Reason { key, ops, before, after, is_unread, text }) => Step {
                     key: Some(self.table.key_json(key)),
@@ -493,7 +493,7 @@ impl Report<'_, '_> {
                     is_unread,
                     ..step(text)
                 },
-                None => step("{b} depends on {a}".to_owned()),
+                None => step(format!("{B} depends on {A}")),
             },
         }
     }

@@ -11,6 +11,7 @@ use crate::history::OpIndex;
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The row of a transaction. Rows are in the order of invocations.
@@ -373,6 +374,31 @@ impl Table {
             }
         }
         table
+    }
+
+    /// Returns a copy without the results of reads that may have seen either an aborted write or
+    /// its retry, or `None` if no write was retried.
+    pub(super) fn without_reads_of_retries(&self) -> Option<Table> {
+        let writes = |aborted: bool| -> BTreeSet<(KeyId, ValueId)> {
+            let ids = self.ids().filter(|id| (self.txn(*id).outcome == Outcome::Fail) == aborted);
+            let write = |op: &MicroOp| match op.action {
+                Action::Write(value) | Action::Append(value) => Some((op.key, value)),
+                _ => None,
+            };
+            ids.flat_map(|id| self.ops(id)).filter_map(write).collect()
+        };
+        let retried = &writes(true) & &writes(false);
+        let mut table = (!retried.is_empty()).then(|| self.clone())?;
+        for op in &mut table.ops {
+            let seen = match &op.action {
+                Action::Read(value) => std::slice::from_ref(value),
+                other => self.list_read(*other).unwrap_or_default(),
+            };
+            if seen.iter().any(|value| retried.contains(&(op.key, *value))) {
+                op.action = Action::ReadUnknown;
+            }
+        }
+        Some(table)
     }
 
     /// Returns a copy with another action at a position of [`Table::all_ops`].

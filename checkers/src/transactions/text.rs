@@ -4,6 +4,7 @@ use super::table::{Action, KeyId, ListId, RowsId, Table, TxnId, ValueId};
 use crate::history::OpIndex;
 use crate::value::Value;
 use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
 
 /// The length above which lists are shortened in the middle.
 const LIST_MAX: usize = 12;
@@ -47,8 +48,12 @@ impl Table {
         value(predicate_of(self.key(key)))
     }
 
+    /// Formats a value. A string that looks like another value, such as `"1"`, keeps its quotes.
     pub(super) fn value_text(&self, id: ValueId) -> String {
-        value(self.value(id))
+        let text = value(self.value(id));
+        let is_bare = self.value(id).as_str() == Some(text.as_str());
+        let is_ambiguous = is_bare && (text == "nil" || Value::from_json(&text).is_some());
+        if is_ambiguous { format!("\"{text}\"") } else { text }
     }
 
     pub(super) fn elements_text(&self, elements: &[ValueId]) -> String {
@@ -123,8 +128,10 @@ impl Table {
         row.complete.or(row.invoke).map(|index| index.0)
     }
 
+    /// Returns the events of transactions in their order, each only once.
     pub(super) fn events(&self, txns: impl Iterator<Item = u32>) -> Vec<OpIndex> {
-        txns.filter_map(|txn| self.event(txn)).map(OpIndex).collect()
+        let mut seen = BTreeSet::new();
+        txns.filter_map(|txn| self.event(txn)).filter(|at| seen.insert(*at)).map(OpIndex).collect()
     }
 
     /// Returns a short name for a transaction: `T12` is the one of event 12.

@@ -333,3 +333,13 @@ fn linearizable_histories_with_repeated_values_satisfy_all_models() {
     let open = checked(&written(&[&steps[..], &[(1, true, 0, 2)]].concat()), Model::Causal);
     assert_eq!(open.valid, Valid::Unknown, "{open:?}");
 }
+
+#[test]
+fn impossible_reads_are_counted_in_the_right_unit() {
+    let unwritten = written(&[(0, true, 0, 7), (0, true, 0, 7)]);
+    assert_eq!(checked(&unwritten, Model::Causal).violations, 2);
+    assert_eq!(checked(&unwritten, Model::Pram).violations, 0);
+    let early = written(&[(0, true, 0, 1), (0, false, 0, 1), (0, true, 1, 2), (0, false, 1, 2)]);
+    let report = session::check(&record(&early), &Options::default());
+    assert_eq!(report.figures.violating_keys[&Model::WritesFollowReads], 2);
+}

@@ -108,3 +108,26 @@ fn a_part_keeps_the_operations_that_give_the_last_one_its_meaning() {
         assert_eq!(small.operations().len(), 3, "{ops}");
     }
 }
+
+#[test]
+fn the_right_operation_is_blamed() {
+    for (kind, ops, words) in [
+        (ModelKind::Stack, "push 1 true; push 2 true; pop null 2; pop null", "at first 1"),
+        (ModelKind::Counter, "inc null 0; inc null 1; inc null 1", "explains inc 1"),
+        (ModelKind::Register, "cas [1,2]; read null 2; write 1; write 1", "read 2"),
+        (ModelKind::Register, "cas [9,2]; read null 2; write 1; write 1", "never written"),
+    ] {
+        let mut text = String::new();
+        for (process, op) in ops.split("; ").enumerate() {
+            let op: Vec<&str> = op.split(' ').collect();
+            let end = if op[0] == "cas" { "info" } else { "ok" };
+            event(&mut text, process, "invoke", op[0], op[1]);
+            event(&mut text, process, end, op[0], op[op.len() - 1]);
+        }
+        let (whole, options) = (read(&text), Options::default());
+        for history in [minimize(&whole, kind, &options).unwrap(), whole] {
+            let why = check(&history, kind, &options).why.unwrap();
+            assert!(why.contains(words), "{ops}: {why}");
+        }
+    }
+}

@@ -35,6 +35,40 @@ fn check_with(text: &str, keys: KeyRules, expected: &[&str]) {
 }
 
 #[test]
+fn explanations_quote_the_history() {
+    for (lines, expected) in [
+        (r#"0 ok ["append","x",1],["r","x",[1,1]]"#, "more than once"),
+        (r#"0 ok ["append","x",1],["append","x",2];1 ok ["r","x",[2,2]]"#, "reads [2 2]"),
+        (r#"0 ok ["append","{a}",1];1 ok ["r","{a}",[]]"#, r#"append of 1 to "{a}""#),
+        (r#"0 ok ["append","x",1];1 ok ["r","x",["1"]]"#, r#"read "1" from x"#),
+    ] {
+        let found = report(&lines.replace(';', "\n"), KeyRules::default()).anomalies;
+        assert!(found.iter().any(|it| it.explanation.contains(expected)), "{found:?}");
+        assert!(found.iter().all(|it| it.ops.first() != it.ops.get(1)), "{found:?}");
+    }
+}
+
+#[test]
+fn duplicates_and_retries_prove_no_other_anomaly() {
+    let duplicated = r#"0 ok ["append","x",1],["r","x",[1,1]]
+        1 ok ["append","x",2]
+        2 ok ["r","x",[1,1,2]]"#;
+    let retried = r#"0 fail ["append","x",1],["append","y",1]
+        1 ok ["append","x",2],["append","y",2]
+        2 ok ["r","x",[1,2]]
+        0 ok ["append","x",1],["append","y",1]
+        2 ok ["r","y",[2,1]]"#;
+    for (text, kind, expected) in [
+        (duplicated, Kind::IncompatibleOrder, Valid::True),
+        (retried, Kind::G0, Valid::Unknown),
+        (retried, Kind::G1, Valid::False),
+    ] {
+        let options = Options { anomalies: KindSet::EMPTY.with(kind), ..Options::default() };
+        assert_eq!(check(&history(text), &options).valid, expected, "{kind}");
+    }
+}
+
+#[test]
 fn cycles_of_lists() {
     check_kinds(
         "(

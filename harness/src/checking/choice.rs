@@ -156,6 +156,9 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     let planned = plan.map(Request::of_plan).transpose()?.map(|request| request.claims.objects);
     match planned.filter(|objects| !objects.is_empty()) {
         Some(objects) => Ok(for_objects(objects).into()),
+        None if is_transactional(history) && linearizable::guess(history).is_empty() => Err(
+            usage_error("for these transactions, `linearizable` is called `strict-serializable`"),
+        ),
         None => guess_objects(history),
     }
 }

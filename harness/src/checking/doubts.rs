@@ -26,12 +26,14 @@ const ATTEMPTS: &str = "The history lacks its beginning, and may be right if ear
 const REFUSALS: &str = "The log does not say why a cas failed, and the history may be right if it \
                         did not find another value. If it did, end its line with the error \
                         :precondition-failed";
+const CUT: &str = "The last line may be cut off, and the history may be right without it. If the \
+                   line is complete, end it with a line break";
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
                     those of one register. Record each key in the field `key`";
-const AMOUNTS: &str = "Additions lack their invocations, so their values may be sums instead of \
-                       amounts. Check the whole history";
+const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
+                       instead of amounts. Check the whole history";
 const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
                         of the item that it added. Check the whole history, with invocations";
 const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
@@ -107,14 +109,14 @@ pub(super) fn is_unaffected(model: Model, why: &str) -> bool {
 }
 
 /// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the
-/// same way. If only some are in doubt, they come last, rule out no model, and get a note.
+/// same way. If only some are in doubt, they are marked, come last, and rule out no model.
 pub(super) fn doubt(
     history: &History,
     claims: &Claims,
     verdict: &mut Verdict,
     recheck: impl Fn(&History) -> Verdict,
 ) -> Option<String> {
-    let (mut kinds, mut doubted) = (verdict.anomaly_types.clone(), BTreeSet::new());
+    let mut kinds = verdict.anomaly_types.clone();
     for (reading, why) in readings(history, claims) {
         let is_violated = |model: Model| verdict.models.get(model.name()) == Some(&Valid::False);
         if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
@@ -126,22 +128,24 @@ pub(super) fn doubt(
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
         let remaining = Remaining::of(&reading, &certain);
-        verdict.anomalies.sort_by_cached_key(|anomaly| {
-            let is_gone = !remaining.has(history, anomaly);
-            (is_gone, is_gone && !remaining.blames(history, anomaly))
-        });
-        let gone = verdict.anomalies.iter().filter(|anomaly| !remaining.has(history, anomaly));
-        doubted.extend(gone.map(|anomaly| anomaly.kind.clone()));
+        for anomaly in &mut verdict.anomalies {
+            anomaly.evidence.doubted |= !remaining.has(history, anomaly);
+        }
+        let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);
+        verdict.anomalies.sort_by_cached_key(is_unrelated);
         for (model, valid) in &mut verdict.models {
             if *valid == Valid::False && certain.models.get(model) != Some(&Valid::False) {
                 *valid = Valid::Unknown;
             }
         }
     }
-    if is_excerpt(history) {
-        verdict.anomalies.sort_by_key(|anomaly| UNCAUSED.contains(&anomaly.kind.as_str()));
-        doubted.extend(kinds.iter().filter(|kind| UNCAUSED.contains(&kind.as_str())).cloned());
+    let lacks_causes = is_excerpt(history);
+    let mut doubted = BTreeSet::new();
+    for Anomaly { kind, evidence, .. } in &mut verdict.anomalies {
+        evidence.doubted |= lacks_causes && UNCAUSED.contains(&kind.as_str());
+        doubted.extend(evidence.doubted.then(|| kind.clone()));
     }
+    verdict.anomalies.sort_by_key(|anomaly| anomaly.evidence.doubted);
     if let Some(first) = verdict.anomalies.first().filter(|_| !doubted.is_empty()) {
         verdict.why = Some(first.explanation.clone());
     }
@@ -179,8 +183,11 @@ pub(super) fn of_excerpt(
     found: &[String],
     certain: &[String],
 ) -> Option<String> {
-    let lacks_amount = |op: OpView<'_>| op.verb() == "add" && is_cut(&op);
-    if objects.contains(&ModelKind::Counter) && history.ops().any(lacks_amount) {
+    let lacks_amount = |op: OpView<'_>| {
+        is_cut(&op) && (op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null())
+    };
+    let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
+    if counts && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
     if may_lack_item(history) {
@@ -190,7 +197,7 @@ pub(super) fn of_excerpt(
     if !is_excerpt(history) || certain.iter().any(|kind| kind == "internal") {
         return None;
     }
-    if objects.iter().any(|kind| matches!(kind, ModelKind::Counter | ModelKind::Semaphore)) {
+    if counts {
         return Some(NUMBER.to_owned());
     }
     let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
@@ -347,7 +354,11 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         after_reordered_attempts,
         initial_item(history, &claims.objects),
     ];
-    readings.into_iter().flatten().collect()
+    let uncut = history.without_cut_line().into_iter().flat_map(|rest| {
+        let others = self::readings(&rest, claims);
+        [(rest, CUT.to_owned())].into_iter().chain(others)
+    });
+    readings.into_iter().flatten().chain(uncut).collect()
 }
 
 /// Returns the history of sets or lists with its initial number as their only item.
@@ -420,6 +431,9 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
     let remedy = match value {
         _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
             "Then list its rows in an operation `init`, or check the whole history".to_owned()
+        }
+        Value::List(_) if is_transactional(history) && has_appends(history) => {
+            "Then begin with a transaction that appends them, or check the whole history".to_owned()
         }
         Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
             "Then list all of them in --initial, or check the whole history".to_owned()
@@ -540,6 +554,14 @@ mod tests {
             let request = Request { source, starts_empty: false, ..claims.into() };
             assert_eq!(check(&read.unwrap().history, &request).valid, valid, "{text}");
         }
+    }
+
+    #[test]
+    fn a_token_is_no_number_of_permits() {
+        let options = Options { synthesise: true, ..Options::default() };
+        let read = format::read(&b"0 :ok :acquire 9\n"[..], "test", Format::JepsenLog, options);
+        let why = of_excerpt(&read.unwrap().history, &[ModelKind::Semaphore], &[], &[]);
+        assert_eq!(why.as_deref(), Some(AMOUNTS));
     }
 
     #[test]

@@ -96,7 +96,7 @@ pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
 
 /// Returns the most important finding in one sentence, such as `Order o120 was shipped twice.`
 pub fn finding(verdict: &Verdict) -> Option<String> {
-    main_anomaly(verdict).map(finding::finding)
+    main_anomaly(verdict).filter(|anomaly| !anomaly.evidence.doubted).map(finding::finding)
 }
 
 /// Returns the most important anomaly of an invalid history.
@@ -265,21 +265,24 @@ struct Count {
 }
 
 /// Counts the anomalies of each type. Checkers explain only the first ones. Those that count the
-/// others report one of many cycles that share transactions.
+/// others report one of many cycles that share transactions. Anomalies in doubt do not count.
 fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
     let mut counts: Vec<(&str, Count)> = Vec::new();
-    for Anomaly { kind, checker, .. } in &verdict.anomalies {
+    let (doubted, certain): (Vec<_>, Vec<_>) =
+        verdict.anomalies.iter().partition(|anomaly| anomaly.evidence.doubted);
+    for Anomaly { kind, checker, .. } in certain.iter().copied() {
         if counts.iter().any(|(known, _)| known == kind) {
             continue;
         }
         let found = verdict.figures().filter_map(|figures| figures.found.get(&**kind).copied());
-        let found = found.max().map(|found| found as usize);
+        let has_doubts = doubted.iter().any(|anomaly| anomaly.kind == *kind);
+        let found = found.max().filter(|_| !has_doubts).map(|found| found as usize);
         // Two checkers may report the same anomaly.
-        let own = verdict.anomalies.iter().filter(|anomaly| anomaly.checker == *checker);
+        let own = certain.iter().filter(|anomaly| anomaly.checker == *checker);
         let shown = own.filter(|anomaly| anomaly.kind == *kind).count();
         let is_cycle = kind.starts_with('G') && !["G1a", "G1b"].contains(&kind.as_str());
         let is_complete = shown < EXPLAINED_MIN || checker == linearizable::CHECKER;
-        let is_exact = !is_cycle && (found.is_some() || is_complete);
+        let is_exact = !is_cycle && !has_doubts && (found.is_some() || is_complete);
         counts.push((kind, Count { number: found.unwrap_or(0).max(shown), is_exact }));
     }
     counts
@@ -291,7 +294,9 @@ pub fn count_more(verdict: &Verdict, shown: usize, noun: &str) -> Option<String>
     let counts = counts(verdict);
     let total: usize = counts.iter().map(|(_, count)| count.number).sum();
     let is_exact = counts.iter().all(|(_, count)| count.is_exact || count.number == 1);
-    let at_least = if is_exact { "" } else { "at least " };
+    // This checker stops at the first violation of each key.
+    let stops = verdict.anomalies.iter().any(|anomaly| anomaly.checker == linearizable::CHECKER);
+    let at_least = if is_exact && !stops { "" } else { "at least " };
     let more = total.checked_sub(shown).filter(|more| *more > 0)?;
     Some(format!("{at_least}{}", text::count(more, noun)))
 }

@@ -2,7 +2,7 @@
 
 use super::doubts::{Remaining, UNCAUSED, is_excerpt};
 use super::{Request, run_checkers, stop_after, with_likely_initial};
-use quorate_checkers::checker::ORDERS;
+use quorate_checkers::checker::{BANK, ORDERS};
 use quorate_checkers::history::{History, OpIndex};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -48,6 +48,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
             let mut findings = smaller.anomalies.iter().filter(is_of_workload);
             smaller.valid == Valid::False
                 && smaller.anomaly_types.iter().all(is_known)
+                && totals(&smaller).all(|total| totals(verdict).any(|whole| whole == total))
                 && findings.all(|it| known.contains(&identity(part, it)))
         };
         let first = verdict.anomalies.first();
@@ -60,6 +61,12 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // In a part, any read can be the first. It still proves what it proves in the whole history.
     smallest.set_initial(smallest.initial().clone());
     Some(smallest)
+}
+
+/// Returns the total of each bank. It may be that of most reads, and so depend on the part.
+fn totals(verdict: &Verdict) -> impl Iterator<Item = (&String, &Json)> {
+    let details = verdict.checkers.get(BANK.name).into_iter().flat_map(|bank| &bank.details);
+    details.filter(|(name, _)| name.starts_with("total"))
 }
 
 /// Returns a part that fails whatever its first reads found, if `verdict` blames such reads. In an

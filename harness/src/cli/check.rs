@@ -104,6 +104,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     }
     let begun = Instant::now();
     let mut loaded = load::load(Path::new("results"), Some(&args.history), args.from)?;
+    loaded.history.apply_setup();
     if let Some(initial) = &args.initial {
         loaded.history.set_initial(initial_value(initial)?);
     }
@@ -185,8 +186,9 @@ fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
     claims.staleness = args.staleness;
     for (name, value) in pairs("--workload-opt", &args.workload_options)? {
         let is_bank = claims.guarantees.contains(&&checker::BANK);
-        match (name.as_str(), value.as_str(), value.parse()) {
-            ("total", _, Ok(total)) if is_bank => claims.bank.total = Some(total),
+        let number = value.parse::<i64>().ok().or_else(|| Value::from_json(&value)?.as_int());
+        match (name.as_str(), value.as_str(), number) {
+            ("total", _, Some(total)) if is_bank => claims.bank.total = Some(total),
             ("negative-balances", "yes" | "no", _) if is_bank => {
                 claims.bank.negative = Some(value == "yes");
             }
@@ -217,9 +219,10 @@ fn write_minimal(
         return Ok(());
     };
     super::convert::write_as(path, &small, format::Format::Jsonl)?;
-    // A few operations may look like those of another type of object.
+    // A few operations may look like those of another type of object, or of the workload `set`.
     let objects = &request.claims.objects;
-    let named = objects.first().filter(|_| linearizable::guess(&small) != *objects);
+    let named =
+        objects.first().filter(|it| it.name() == "set" || linearizable::guess(&small) != *objects);
     let how = named.map(|object| format!(" with --model {}", object.name())).unwrap_or_default();
     let (small, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     errln!("shrunk to {small} of {all}; the history still fails{how}");

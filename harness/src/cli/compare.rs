@@ -99,7 +99,8 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
 
 /// Checks a recorded history.
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
-    let loaded = load::load(&args.options.output.results, Some(path), None)?;
+    let mut loaded = load::load(&args.options.output.results, Some(path), None)?;
+    loaded.history.apply_setup();
     if !args.options.output.quiet {
         loaded.print_notes();
     }

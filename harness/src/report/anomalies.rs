@@ -62,7 +62,7 @@ pub(super) fn section(
                         }
                     }
                 }
-                @if let Some(others) = count(anomalies.len(), "further violation") {
+                @if let Some(others) = count(anomalies.iter().filter(|it| !it.evidence.doubted).count(), "further violation") {
                     p.quiet { "Counted, but not explained: " (others) "." }
                 }
             }
@@ -100,6 +100,7 @@ fn card(
                 }
                 (text::label(&anomaly.kind))
                 span.by { "detected by " (text::label(&anomaly.checker)) }
+                @if anomaly.evidence.doubted { span.by { "in doubt" } }
             }
             @if let Some(meaning) = quorate_checkers::meaning(&anomaly.checker, &anomaly.kind) {
                 p.definition { (text::sentence(meaning)) }

@@ -270,7 +270,8 @@ pub fn describe_anomaly(
     plan: Option<&Plan>,
     style: Style,
 ) -> Vec<String> {
-    let mut lines = vec![format!("  {}", style.bold(&anomaly.kind))];
+    let doubt = if anomaly.evidence.doubted { " (in doubt)" } else { "" };
+    let mut lines = vec![format!("  {}{doubt}", style.bold(&anomaly.kind))];
     // Keep the lines of quoted logs.
     let explain =
         |line: &str| if line.starts_with(' ') { format!("    {line}") } else { wrap(line, 4) };
@@ -290,7 +291,7 @@ fn events(anomaly: &Anomaly) -> Vec<String> {
     let Some(Saga { events, .. }) = &anomaly.evidence.order else { return Vec::new() };
     let mut lines = vec!["    events of the order:".to_owned()];
     lines.extend(events.iter().take(EVENTS_MAX).map(|line| {
-        let node = line.node.as_deref().unwrap_or_default();
+        let node = line.node.as_deref().unwrap_or("a node");
         let verb = match line.how {
             EventKind::Request => format!("sends to {node}: "),
             EventKind::Response => format!("receives from {node}: "),

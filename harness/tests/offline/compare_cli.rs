@@ -242,8 +242,17 @@ fn a_value_that_may_be_initial_is_not_blamed() {
     write(&bench.path().join("two.jsonl"), &[&steps[..], &[(2, "read", "z", json!(9))]].concat());
     let text = expect(&quorate(bench.path(), &["check", "two.jsonl", "--format", "json"]), 1);
     let verdict: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!(verdict["anomalies"][0]["type"], "stale-read");
-    assert!(verdict["notes"][0].as_str().unwrap().contains("thin-air-read"), "{text}");
+    assert_eq!(verdict["anomaly_types"], json!(["stale-read"]));
+    assert!(verdict["notes"][0].as_str().unwrap().contains("ignored the reads"), "{text}");
+    assert!(expect(&quorate(bench.path(), &["compare", "two.jsonl"]), 0).contains("no (1 key)"));
+    // A cas cannot be ignored, so its anomaly stays, but is not counted.
+    let cas = [(2, "cas", "z", json!([9, 8])), (2, "cas", "w", json!([7, 6]))];
+    write(&bench.path().join("cas.jsonl"), &[&steps[..], &cas].concat());
+    let text = expect(&quorate(bench.path(), &["check", "cas.jsonl"]), 1);
+    assert!(
+        text.contains("This history shows stale reads.") && text.contains("may be due"),
+        "{text}"
+    );
     assert!(!expect(&quorate(bench.path(), &["compare", "stale.jsonl"]), 0).contains("behind"));
     // The real violation has the same type as the first reads.
     let reads = [(2, "read", "a", json!(9)), (1, "read", "x", json!(33))];
@@ -439,7 +448,7 @@ fn a_run_that_was_sorted_or_lacks_invocations_has_other_readings() {
         (2, 0, "ok", "inc", json!(2)),
         (3, 0, "ok", "read", json!(2)),
     ];
-    for (events, reason) in [(sorted, "Several clients"), (sums, "Additions lack")] {
+    for (events, reason) in [(sorted, "Several clients"), (sums, "Operations lack")] {
         let begin = json!({"time": 0, "process": "nemesis", "type": "info", "f": "main-phase"});
         let mut text = begin.to_string();
         for (at, process, kind, f, value) in events {

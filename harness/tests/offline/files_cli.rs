@@ -422,3 +422,29 @@ fn a_report_of_etcd_is_checked_shown_and_converted() {
     let error = complaint(&quorate(folder, &["check", "report"]), 254);
     assert!(error.contains("client-3/watch.json: cannot be read"), "{error}");
 }
+
+#[test]
+fn a_minimal_history_has_the_explanation_of_the_whole() {
+    let check = |ops: &[(&str, &str)], options: &[&str], expected: &str| {
+        let event = |kind: &str, (at, (f, value)): (usize, &(&str, &str))| {
+            let value = if (kind, *f) == ("invoke", "read") { "null" } else { *value };
+            format!(r#"{{"process":{at},"type":"{kind}","f":"{f}","value":{value}}}"#)
+        };
+        let events: Vec<_> =
+            ops.iter().enumerate().flat_map(|op| [event("invoke", op), event("ok", op)]).collect();
+        let bench = bench();
+        fs::write(bench.path().join("a"), events.join("\n")).unwrap();
+        for [from, to] in [["a", "b"], ["b", "c"]] {
+            let mut args = vec!["check", from, "--minimal", to, "--format", "json"];
+            args.extend(options);
+            let text = String::from_utf8(quorate(bench.path(), &args).stdout).unwrap();
+            assert!(text.contains(expected), "{text}");
+        }
+    };
+    let reads = ["[5,5]", "[5,5]", "[5,4]", "[5,3]"].map(|balances| ("read", balances));
+    check(&reads, &["-w", "bank"], "instead of 10");
+    check(&reads, &["-w", "bank", "--workload-opt", "total=1e1"], "instead of 10");
+    check(&[("init", "null"), ("append", "1"), ("read", "[1,1]")], &[], "duplicate-elements");
+    let stale = [("txn", r#"[["w",1,1]]"#), ("txn", r#"[["r",1,null]]"#)];
+    check(&stale, &["-m", "strict-serializable"], "T3 did not see T1's write");
+}

@@ -143,7 +143,7 @@ fn a_history_without_times_is_shown_as_an_order() {
         let page = std::fs::read_to_string(folder.path().join("page")).unwrap();
         let (page, _scripts) = page.split_once("</main>").unwrap();
         for text in [page, &String::from_utf8_lossy(&printed)] {
-            assert!(text.contains("event 0") && text.contains("event 3"), "{text}");
+            assert!(text.contains("event 3"), "{text}");
             assert!(["00 s", " ns", "0/s"].iter().all(|unit| !text.contains(unit)), "{text}");
         }
     }

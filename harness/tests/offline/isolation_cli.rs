@@ -793,8 +793,17 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-m causal", 1, "read nil []; write [1] [1]; read nil [7]"),
         ("-m counter", 2, "inc nil 101; inc nil 102"),
         ("-m counter", 1, "inc nil 1; inc nil 3"),
+        ("-m counter", 0, "init 5 5; add 1 1; read nil 6"),
+        ("-m counter", 1, "init 5 5; add 1 1; read nil 7"),
+        ("-m queue", 0, "init [7] [7]; enqueue 1 1; dequeue nil 7"),
+        ("-m queue", 1, "init [7] [7]; enqueue 1 1; dequeue nil 1"),
         ("-m append-text", 2, r#"append "a" "a"; get nil "xa""#),
         ("-m append-text", 1, r#"append "a" "a"; get nil "ax""#),
+        ("-m append-text", 2, r#"get nil "a"; put "a" "a"; append "b" "b""#),
+        ("-m append-list", 2, "read nil [7]; write [1] [1]; append 2 2; read nil [1,2]"),
+        ("-m register", 2, "read nil [1]; cas [[1],[2]] [[1],[2]]"),
+        ("-m register", 2, "read nil [1]; write 2 2; read nil 2"),
+        ("-m queue", 2, "enq 1 1; deq nil 7; offer 2 2; take nil 1"),
         ("-w log", 2, "poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]"),
         ("-w queue", 1, "enqueue 1 1; dequeue nil 1; dequeue nil nil; dequeue nil 7"),
         ("-m register", 1, "read nil 3; read nil 5"),
@@ -808,7 +817,7 @@ fn contents_from_before_an_excerpt_are_no_violation() {
     ] {
         fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
         let options: Vec<&str> = options.split(' ').collect();
-        expect(&path, &options, code, if code == 2 { "--initial" } else { "INVALID" });
+        expect(&path, &options, code, ["VALID", "INVALID", "--initial"][code as usize]);
     }
     fs::write(&path, events("txn [[:rp,true,nil]] [[:rp,true,{1,2}]]").concat()).unwrap();
     expect(&path, &[], 2, "`init`");

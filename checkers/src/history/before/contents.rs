@@ -65,26 +65,27 @@ fn return_sums<'a>(group: &KeyGroup<'a>) -> BTreeSet<&'a str> {
     if results.len() > 1 { names } else { BTreeSet::new() }
 }
 
-/// Returns what the first read of each text shows before the appended pieces, if nobody wrote it.
+/// Returns what a first read of each text shows before the pieces, if nobody had written it yet.
 pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
     if !history.ops().all(|op| matches!(op.verb(), "append" | "read" | "write")) {
         return Vec::new();
     }
     let texts = history.by_key();
     let old = texts.groups().filter_map(|group| {
-        let reads = group.ops().filter(|op| op.verb() == "read");
-        let read = reads
-            .filter(|op| op.outcome == EventType::Ok)
-            .min_by_key(|op| op.complete.map(|event| event.index))?;
-        let mut rest = read.output()?.as_str()?;
-        let appends = group.ops().filter(|op| op.verb() == "append" && !read.precedes(op));
-        let mut pieces: Vec<&str> = appends.filter_map(|op| op.input().as_str()).collect();
-        while let Some(at) = pieces.iter().rposition(|piece| rest.ends_with(*piece)) {
-            rest = rest.strip_suffix(pieces.remove(at))?;
-        }
-        let is_old = !rest.is_empty()
-            && group.ops().all(|op| op.verb() == "read" || op.input().as_str() != Some(rest));
-        is_old.then_some(((history.op(read.position).key(), None), Value::str(rest)))
+        let reads = group.ops().filter(|op| op.verb() == "read" && op.outcome == EventType::Ok);
+        let first = reads.clone().min_by_key(|op| op.complete.map(|event| event.index))?;
+        let text = reads.take_while(|read| !first.precedes(read)).find_map(|read| {
+            let mut rest = read.output()?.as_str()?;
+            let mut begun = group.ops().take_while(|op| !read.precedes(op));
+            let appends = begun.clone().filter(|op| op.verb() == "append");
+            let mut pieces: Vec<&str> = appends.filter_map(|op| op.input().as_str()).collect();
+            while let Some(at) = pieces.iter().rposition(|piece| rest.ends_with(*piece)) {
+                rest = rest.strip_suffix(pieces.remove(at))?;
+            }
+            let is_new = begun.any(|op| op.verb() != "read" && op.input().as_str() == Some(rest));
+            (!is_new && !rest.is_empty()).then_some(Value::str(rest))
+        })?;
+        Some(((history.op(first.position).key(), None), text))
     });
     old.collect()
 }
@@ -145,7 +146,7 @@ struct Collection<'a> {
 type Collections<'a> = BTreeMap<(Option<&'a Value>, Option<String>), Collection<'a>>;
 
 /// The operations that add one item.
-const ADDS: [&str; 6] = ["add", "broadcast", "append", "enqueue", "push", "insert"];
+const ADDS: [&str; 8] = ["add", "broadcast", "append", "enqueue", "enq", "offer", "push", "insert"];
 
 impl<'a> Collection<'a> {
     fn of<'c>(all: &'c mut Collections<'a>, object: Object<'a>) -> &'c mut Collection<'a> {
@@ -200,8 +201,9 @@ impl<'a> Collection<'a> {
 /// Returns the history after adds of the items that were there at first, and some of these.
 pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut all, is_log) = (Collections::new(), crate::invariants::is_log(history));
+    let is_list = history.names().contains("append");
     for op in history.ops() {
-        if is_log { collect_steps(op, &mut all) } else { collect(op, &mut all) }?;
+        if is_log { collect_steps(op, &mut all) } else { collect(op, is_list, &mut all) }?;
     }
     let names = || history.ops().map(|op| op.verb());
     let usual = if names().any(|f| matches!(f, "dequeue" | "drain")) { "enqueue" } else { "add" };
@@ -227,7 +229,7 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
 }
 
 /// Notes what an operation added or saw. Returns `None` if it is not one of a collection.
-fn collect<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
+fn collect<'a>(op: OpView<'a>, is_list: bool, all: &mut Collections<'a>) -> Option<()> {
     let collection = Collection::of(all, (op.key(), None));
     let completion = op.complete.filter(|_| op.outcome != EventType::Fail);
     let result = completion.map_or(&Value::Null, |event| event.value());
@@ -237,9 +239,20 @@ fn collect<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
         "add" if answered(false) => vec![op.input()],
         "contains" | "remove" if answered(true) => vec![op.input()],
         "contains" | "remove" | "redrive" => return Some(()),
-        "read" | "drain" | "dequeue" | "pop" | "poll" | "peek" if result.is_null() => Vec::new(),
         "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),
-        "dequeue" | "pop" | "poll" | "peek" => vec![result],
+        "dequeue" | "deq" | "take" | "pop" | "poll" | "peek" => {
+            if result.is_null() {
+                Vec::new()
+            } else {
+                vec![result]
+            }
+        }
+        "write" if is_list => {
+            for item in op.input().as_items().unwrap_or_default() {
+                collection.added.entry(item).or_insert(op.invoke.index);
+            }
+            return Some(());
+        }
         f => {
             collection.added.entry(op.input()).or_insert(op.invoke.index);
             return ADDS.contains(&f).then_some(());

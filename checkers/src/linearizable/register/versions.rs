@@ -76,7 +76,7 @@ struct Bound {
 const NEVER: Bound = Bound { begin: 0, call: NONE, value: NONE };
 
 /// Determines the versions. Returns `None` if some observer can have seen several, and a conflict
-/// if one can have seen none. Every observed value must have at least one version.
+/// if one can have seen none.
 pub(super) fn rename<'a>(register: &RegisterCalls<'a>) -> Result<Option<Versions<'a>>, Conflict> {
     let mut work = Renaming::new(register);
     Ok(work.settle()?.then(|| work.names()))
@@ -169,8 +169,10 @@ impl<'a, 'b> Renaming<'a, 'b> {
         let begun = list.partition_point(|version| version.invoke < until);
         let Some(known) = begun.checked_sub(1).map(|last| latest[observer.value as usize][last])
         else {
-            let before = list.first().map_or(observer.call, |version| version.call);
-            return Err(Conflict::Inside { before, after: observer.call });
+            let before = list.first().ok_or(Conflict::ThinAir(observer.call))?.call;
+            let ended = self.register.calls.iter().position(|call| call.complete == until);
+            let after = ended.map_or(observer.call, |at| at as u32);
+            return Err(Conflict::Inside { before, after });
         };
         let version = &mut list[known.place as usize];
         if known.end < observer.ended.begin {

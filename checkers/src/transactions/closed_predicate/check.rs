@@ -87,12 +87,14 @@ impl Universe {
         let Expected::State(state) = observation.expected else {
             let Expected::Not(predicate) = observation.expected else { return };
             let name = table.key_text(observation.key);
+            let is_alone = all.iter().all(|it| it.txn == txn || Some(it.txn) == writer);
+            let only = if is_alone { "only " } else { "" };
             let by = writer.map(|writer| (kind, writer));
             return self.report_wrong_match(table, txn, predicate, observation.key, by, || {
                 match writer {
                     None => format!("did not find {name}, although every version of it matches"),
                     Some(writer) => format!(
-                        "did not find {name}, which only {} explains; but that transaction {but}",
+                        "did not find {name}, which {only}{} explains; but that transaction {but}",
                         table.describe(writer)
                     ),
                 }

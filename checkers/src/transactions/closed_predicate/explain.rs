@@ -3,7 +3,7 @@
 use super::observations::{Expected, Observation};
 use super::{RowWrite, Universe};
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::reason::Reason;
+use crate::transactions::reason::{A, B, Reason};
 use crate::transactions::table::{Action, KeyId, Table, TxnId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
 use serde_json::{Value as Json, json};
@@ -54,7 +54,7 @@ impl Explainer<'_> {
             if why == DependencyKind::Ww {
                 let left = write_of(self.reader)?;
                 let (later, earlier) =
-                    (self.write_text("{b}", key, left), self.write_text("{a}", key, found));
+                    (self.write_text(B, key, left), self.write_text(A, key, found));
                 ((found.op, left.op), Some(left), format!("{later} came after {earlier}"))
             } else {
                 ((found.op, observation.op), None, self.read_text(observation, found))
@@ -89,29 +89,29 @@ impl Explainer<'_> {
     }
 
     fn read_text(&self, observation: &Observation, found: RowWrite) -> String {
-        let write_text = self.write_text("{a}", observation.key, found);
+        let write_text = self.write_text(A, observation.key, found);
         let name = self.table.key_text(observation.key);
         match observation.expected {
             Expected::Not(predicate) => format!(
-                "{{b}} read by predicate {} and did not find {name}, which {write_text} explains",
+                "{B} read by predicate {} and did not find {name}, which {write_text} explains",
                 self.table.predicate_text(predicate)
             ),
-            Expected::State(None) => format!("{{b}} found no {name} after {write_text}"),
-            Expected::State(Some(_)) => format!("{{b}} read {write_text}"),
+            Expected::State(None) => format!("{B} found no {name} after {write_text}"),
+            Expected::State(Some(_)) => format!("{B} read {write_text}"),
         }
     }
 
     fn missed_text(&self, observation: &Observation, later: RowWrite) -> String {
-        let write_text = self.write_text("{b}", observation.key, later);
+        let write_text = self.write_text(B, observation.key, later);
         let name = self.table.key_text(observation.key);
         match observation.expected {
             Expected::Not(predicate) => format!(
-                "{{a}} read by predicate {} and did not see {write_text}",
+                "{A} read by predicate {} and did not see {write_text}",
                 self.table.predicate_text(predicate)
             ),
-            Expected::State(None) => format!("{{a}} found no {name} and did not see {write_text}"),
+            Expected::State(None) => format!("{A} found no {name} and did not see {write_text}"),
             Expected::State(Some(value)) => format!(
-                "{{a}} read {name} = {} and did not see {write_text}",
+                "{A} read {name} = {} and did not see {write_text}",
                 self.table.value_text(value)
             ),
         }

@@ -3,7 +3,7 @@
 use super::Lists;
 use super::open::order_of;
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::reason::{Reason, pairs};
+use crate::transactions::reason::{A, B, Reason, pairs};
 use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};
 
 /// Returns the evidence for a data dependency from `a` to `b`. If there is more than one, it
@@ -27,17 +27,17 @@ pub(in crate::transactions) fn explain(
                 let distance = place(after).checked_sub(place(before) + 1)?;
                 let unread = if is_unread(after) { ", which no read shows yet," } else { "" };
                 let (later, earlier) = (append(after), table.value_text(before));
-                let text = format!("{{b}} appended {later}{unread} after {{a}} appended {earlier}");
+                let text = format!("{B} appended {later}{unread} after {A} appended {earlier}");
                 (distance, Some(before), Some(after), text)
             }
             (DependencyKind::Wr, (Action::Append(element), read)) => {
                 by_others(table, b, key, read)?.last().filter(|last| **last == element)?;
-                let text = format!("{{b}} read {{a}}'s append of {}", append(element));
+                let text = format!("{B} read {A}'s append of {}", append(element));
                 (0, Some(element), None, text)
             }
             (DependencyKind::Rw, (read, Action::Append(after))) => {
                 let seen = by_others(table, a, key, read).filter(|seen| order.starts_with(seen))?;
-                let text = format!("{{a}} did not see {{b}}'s append of {}", append(after));
+                let text = format!("{A} did not see {B}'s append of {}", append(after));
                 (place(after).checked_sub(seen.len())?, seen.last().copied(), Some(after), text)
             }
             _ => return None,

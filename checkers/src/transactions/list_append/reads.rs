@@ -214,7 +214,7 @@ impl Key<'_> {
         }
     }
 
-    /// Reports that a read contradicts another read, or the version order if `other` is `None`.
+    /// Reports that a read contradicts another read, or the longest one if `other` is `None`.
     /// This violates the models that forbid `counts_as`.
     fn report_contradiction(
         &self,
@@ -225,7 +225,7 @@ impl Key<'_> {
     ) {
         let other = match other {
             Some(other) => self.table.list_read(other.action).map(|elements| (other.txn, elements)),
-            None => self.longest.map(|(reader, _)| (reader, &self.order[..])),
+            None => self.longest.map(|(reader, read)| (reader, self.table.list(read.list))),
         };
         let (Some(elements), Some((reader, others))) = (self.table.list_read(access.action), other)
         else {
@@ -233,6 +233,9 @@ impl Key<'_> {
         };
         let table = self.table;
         let at = elements.iter().zip(others).take_while(|(a, b)| a == b).count();
+        if at == elements.len().min(others.len()) {
+            return; // Both show the same duplicate, which the version order omits.
+        }
         let counts_as = KindSet::EMPTY.with(counts_as);
         lists.findings.add_as(AnomalyKind::IncompatibleOrder, counts_as, || {
             let values = json!([table.elements_json(elements), table.elements_json(others)]);

@@ -48,7 +48,7 @@ fn own_order(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &m
         let Some(before) = last.replace(element) else { continue };
         let (first, second) = (scratch.entry(before).place, scratch.entry(element).place);
         // Elements that no read shows have the place `NONE`, which is the greatest number.
-        let Some((reader, _)) = key.longest.filter(|_| first > second) else { continue };
+        let Some((reader, read)) = key.longest.filter(|_| first > second) else { continue };
         let table = key.table;
         findings.add(AnomalyKind::IncompatibleOrder, || Finding {
             text: format!(
@@ -58,7 +58,7 @@ fn own_order(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &m
                 table.key_text(key.id),
                 table.value_text(element),
                 table.describe(reader),
-                table.elements_text(&key.order),
+                table.elements_text(table.list(read.list)),
             ),
             txns: vec![reader, access.txn],
             evidence: key.evidence(&[("value", before), ("value'", element)]),

@@ -40,7 +40,6 @@ impl ReadsFrom<'_> {
         let nodes = nodes.into_iter().filter(|node| *node != INITIAL);
         let mut events = self.table.events(nodes.map(|node| self.row(node).0));
         events.sort_unstable();
-        events.dedup();
         events
     }
 

@@ -3,7 +3,7 @@
 use super::Registers;
 use crate::transactions::access::Accesses;
 use crate::transactions::graph::DependencyKind;
-use crate::transactions::reason::{Reason, pairs};
+use crate::transactions::reason::{A, B, Reason, pairs};
 use crate::transactions::table::{Action, KeyId, MicroOp, Table, TxnId, ValueId};
 
 /// Returns the evidence for a data dependency from `a` to `b`.
@@ -19,7 +19,7 @@ pub(in crate::transactions) fn explain(
         let (name, text) = (|| table.key_text(key), |value| table.value_text(value));
         let (did, u, v) = match (why, actions) {
             (DependencyKind::Wr, (Action::Write(u), Action::Read(v))) if u == v => {
-                let text = format!("{{b}} read {} from {}, which {{a}} wrote", text(u), name());
+                let text = format!("{B} read {} from {}, which {A} wrote", text(u), name());
                 let before = table.value_json(u);
                 return Some(Reason { key, ops, before, after: None, is_unread: false, text });
             }
@@ -33,7 +33,7 @@ pub(in crate::transactions) fn explain(
         };
         let rule = is_last(second, ops.1).then(|| rule(table, registers, key, u, v))??;
         let (name, old, new) = (name(), text(u), text(v));
-        let text = format!("{{a}} {did} {name} = {old}, which {{b}} replaced by {new}: {rule}");
+        let text = format!("{A} {did} {name} = {old}, which {B} replaced by {new}: {rule}");
         let (before, after) = (table.value_json(u), Some(table.value_json(v)));
         Some(Reason { key, ops, before, after, is_unread: false, text })
     })

@@ -91,8 +91,7 @@ fn prove(
     let beyond = || Proof::no_order("All orders were tried.".into());
     match saturate(problem, stop) {
         Saturation::Cycle(found) => {
-            let links: Vec<Link> = found.iter().map(|at| problem.links[*at as usize]).collect();
-            let cycle = cycle_steps(problem, &links);
+            let cycle = cycle_steps(problem, &shown_links(problem, &found));
             Proof {
                 kind: kind(problem, &found, model),
                 text: format!("{}: a cycle.", problem.registers.reasons(&cycle).join("; ")),
@@ -113,6 +112,22 @@ fn prove(
         }
         Saturation::Acyclic => beyond(),
     }
+}
+
+/// Returns the links that explain a cycle. The initial state overwrites nothing: if it would have
+/// to, they show why the writer precedes the reader, and that the reader missed its write.
+fn shown_links(problem: &Problem<'_, '_>, cycle: &[u32]) -> Vec<Link> {
+    let link = |at: &u32| problem.links[*at as usize];
+    let missed = cycle.iter().find_map(|at| {
+        let Link { from, to, cause: Cause::Overwritten { key, reader } } = link(at) else {
+            return None;
+        };
+        let writer = problem.node(from).filter(|_| problem.node(to) == Some(INITIAL))?;
+        let path = with_premises(problem, &[*at]).remove(at).filter(|path| !path.is_empty())?;
+        let back = problem.anti(reader, key, INITIAL, writer);
+        Some(path.iter().map(link).chain([back]).collect::<Vec<_>>())
+    });
+    missed.unwrap_or_else(|| cycle.iter().map(link).collect())
 }
 
 /// Distinguishes two cases: either of two writers comes first.

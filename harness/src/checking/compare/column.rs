@@ -207,19 +207,19 @@ fn add_doubts(
     Ok(())
 }
 
-/// Returns the results with the value of the first reads as the initial value, if this explains as
-/// much as earlier writes would. They do not blame these reads.
+/// Returns the results for the first likely beginning that explains as much as earlier writes
+/// would. They do not blame the first reads.
 fn with_likely_initial(
     history: &History,
     check: impl Fn(&History) -> Result<Results>,
 ) -> Option<Results> {
-    let (earlier, assumed) = checking::likely_beginnings(history)?;
+    let (earlier, likely) = checking::likely_beginnings(history)?;
     let outline = |(cells, anomalies): &Results| -> Vec<_> {
         let kind = |model: &Model| anomalies.get(model).map(|it| it.kind.clone());
         cells.iter().map(|(model, cell)| (cell.valid, cell.violations, kind(model))).collect()
     };
-    let (certain, likely) = (check(&earlier).ok()?, check(&assumed).ok()?);
-    (outline(&certain) == outline(&likely)).then_some(likely)
+    let certain = outline(&check(&earlier).ok()?);
+    likely.iter().filter_map(|(assumed, _)| check(assumed).ok()).find(|it| outline(it) == certain)
 }
 
 /// Checks whether the history is a run with all of its events, in the order of their recording.
