@@ -16,12 +16,14 @@
 //! | [`Format::KvLog`] | as EDN | `get`, `put` and `append` of strings that all succeed | times, nodes, extra fields, the nemesis |
 //! | [`Format::Intervals`] | `method value begin end` per line | no | |
 //! | [`Format::Dbcop`], [`Format::Cobra`], [`Format::Plume`], [`Format::Awdit`] | streaming: sessions of transactions without times | no | |
+//! | [`Format::JepsenStore`] | versions 0 and 1, with checksums | no | |
 //! | [`etcd`] | a folder with the report of a robustness test | no | |
 
 pub(crate) mod edn;
 pub mod etcd;
 mod intervals;
 mod jepsen_maps;
+mod jepsen_store;
 pub(crate) mod json;
 mod log;
 mod maps;
@@ -58,6 +60,8 @@ crate::named_enum! {
         Plume = "plume",
         /// AWDIT's text format: `r key value`, with bars between transactions and sessions.
         Awdit = "awdit",
+        /// Jepsen's binary `test.jepsen`.
+        JepsenStore = "jepsen-store",
     }
 }
 
@@ -111,7 +115,12 @@ impl Format {
     pub fn is_written(self) -> bool {
         !matches!(
             self,
-            Format::Intervals | Format::Dbcop | Format::Cobra | Format::Plume | Format::Awdit
+            Format::Intervals
+                | Format::Dbcop
+                | Format::Cobra
+                | Format::Plume
+                | Format::Awdit
+                | Format::JepsenStore
         )
     }
 
@@ -129,6 +138,7 @@ impl Format {
             "edn" => Some(Format::Edn),
             "log" => Some(Format::JepsenLog),
             "txt" => Some(Format::KvLog),
+            "jepsen" => Some(Format::JepsenStore),
             "bincode" => Some(Format::Dbcop),
             "plume" => Some(Format::Plume),
             "awdit" => Some(Format::Awdit),
@@ -140,6 +150,9 @@ impl Format {
     /// the content does not match the extension, the content decides. Returns `None` if neither
     /// is known.
     pub fn detect(file: &str, head: &[u8]) -> Option<Format> {
+        if head.starts_with(jepsen_store::MAGIC) {
+            return Some(Format::JepsenStore);
+        }
         let named = Format::of_name(file);
         if named == Some(Format::Dbcop) {
             return named;
@@ -208,6 +221,9 @@ pub fn read(
     let mut bytes = Vec::new();
     let read = input.read_to_end(&mut bytes);
     read.map_err(|error| ReadErrorKind::Io(error).at(origin, 1))?;
+    if format == Format::JepsenStore {
+        return jepsen_store::read(&bytes, origin, options);
+    }
     let text = text_of(&bytes, origin)?;
     let result = match format {
         Format::JepsenLog => log::read(text, options),
@@ -244,7 +260,12 @@ pub fn write(
         Format::ElleJson => maps::write_json(&mut output, history)?,
         Format::JepsenLog => log::write(&mut output, history)?,
         Format::KvLog => log::write_kv(&mut output, history)?,
-        Format::Intervals | Format::Dbcop | Format::Cobra | Format::Plume | Format::Awdit => {
+        Format::Intervals
+        | Format::Dbcop
+        | Format::Cobra
+        | Format::Plume
+        | Format::Awdit
+        | Format::JepsenStore => {
             let why = "this format can only be read";
             return Err(WriteError::Unrepresentable { format, at: OpIndex(0), why });
         }

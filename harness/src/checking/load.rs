@@ -82,7 +82,7 @@ pub fn load(
     if let Some(ParsedHistory { history, notes }) = other.map(read_folder).transpose()?.flatten() {
         return Ok(LoadedHistory { history, plan: None, folder: None, notes, missing: Vec::new() });
     }
-    if let Some(file) = other.map(jepsen_history).transpose()?.flatten() {
+    if let Some(file) = other.and_then(jepsen_history) {
         return load_file(&file, format);
     }
     if let Some(report) = other.and_then(first_report) {
@@ -130,17 +130,10 @@ fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
 }
 
 /// Returns the history file in a folder that Jepsen stored, if it is one.
-fn jepsen_history(folder: &Path) -> Result<Option<PathBuf>> {
-    let texts = ["history.edn", "history.txt", "jepsen.log"].map(|name| folder.join(name));
-    let found = texts.into_iter().find(|path| path.is_file());
-    let binary = folder.join("test.jepsen");
-    if found.is_none() && binary.is_file() {
-        return Err(usage_error(format!(
-            "{}: Jepsen's binary format cannot be read; save the history as history.edn",
-            binary.display()
-        )));
-    }
-    Ok(found)
+fn jepsen_history(folder: &Path) -> Option<PathBuf> {
+    // After a crash, the log has events that the binary file lacks.
+    let names = ["history.edn", "history.txt", "jepsen.log", "test.jepsen"];
+    names.into_iter().map(|name| folder.join(name)).find(|path| path.is_file())
 }
 
 /// Reads a folder with the session logs `T<n>.log` of Cobra, or with the folders `client-<n>` of
@@ -256,14 +249,15 @@ impl Source<'_> {
     /// Returns the content for a reader of this format. Streams and compressed files are limited
     /// so that they cannot fill the memory.
     fn open_as(&mut self, format: Format) -> io::Result<Box<dyn Read + Send + '_>> {
-        use Format::{Cobra, Dbcop, Edn, ElleJson, Intervals, JepsenLog, KvLog};
+        use Format::{Cobra, Dbcop, Edn, ElleJson, Intervals, JepsenLog, JepsenStore, KvLog};
         let size = match self {
             Source::File(path) => Some(fs::metadata(path)?.len() as usize),
             Source::Stream(_) => None,
         };
         let (input, packed) = self.open()?;
-        let is_binary = matches!(format, Dbcop | Cobra);
-        let is_held = matches!(format, Edn | ElleJson | Intervals | JepsenLog | KvLog);
+        let is_binary = matches!(format, Dbcop | Cobra | JepsenStore);
+        let is_held =
+            matches!(format, Edn | ElleJson | Intervals | JepsenLog | JepsenStore | KvLog);
         let max = match size {
             Some(size) if packed => size.saturating_mul(PACKED_MAX).max(LINE_MAX),
             None if is_held => TEXT_MAX,

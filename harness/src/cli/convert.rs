@@ -19,7 +19,7 @@ use std::process::ExitCode;
 /// Convert a history to another format.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Formats: jsonl, edn, elle-json, jepsen-log, kv-log; read only: intervals, dbcop, cobra, plume, awdit\nFiles whose names end in .gz are compressed.\n\nExamples:\n  quorate convert results/latest/history.jsonl history.edn\n  quorate convert etcd_007.log history.jsonl\n  quorate convert jepsen.txt - --from edn --to jsonl | head"
+    after_help = "Formats: jsonl, edn, elle-json, jepsen-log, kv-log\nRead only: intervals, dbcop, cobra, plume, awdit, jepsen-store\nFiles whose names end in .gz are compressed.\n\nExamples:\n  quorate convert results/latest/history.jsonl history.edn\n  quorate convert etcd_007.log history.jsonl\n  quorate convert jepsen.txt - --from edn --to jsonl | head"
 )]
 pub struct Args {
     /// The history to read, or a folder of etcd or Cobra; `-` is stdin
