@@ -12,8 +12,10 @@
 mod choice;
 mod claims;
 pub mod compare;
+mod deadline;
 mod doubts;
 mod finding;
+mod grep;
 mod guess;
 pub mod headline;
 pub(crate) mod histogram;
@@ -29,6 +31,7 @@ pub mod statements;
 pub mod stopped;
 
 pub use claims::{claims_for, default_guarantee};
+pub use deadline::Deadline;
 pub use longest_prefix::add_longest_prefixes;
 pub use minimize::minimize;
 pub use model_options::{ModelOptions, models};
@@ -88,6 +91,11 @@ pub fn check(history: &History, request: &Request) -> Verdict {
     check_until(history, request, &stop_after(request.timeout))
 }
 
+/// Returns the verdict "unknown", for a reason that concerns the whole history.
+pub fn undecided(why: String) -> Verdict {
+    Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))])
+}
+
 fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + Sync)) -> Verdict {
     let mut verdict = Verdict::merge(run_checkers(history, request, stop));
     simplest::sort_for_display(history, &mut verdict.anomalies);
@@ -103,7 +111,7 @@ fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + 
             doubts::undeclared(history, &request.claims.objects, &options)
         };
         if let Some(why) = siblings.or_else(doubt).or_else(undeclared) {
-            return Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))]);
+            return undecided(why);
         }
         if let Some((_, verdict)) = with_likely_initial(history, request, stop) {
             return verdict;

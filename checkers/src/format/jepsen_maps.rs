@@ -19,6 +19,7 @@
 //! * An event without `f` is a `txn` if its value is a transaction. An invocation without a
 //!   process gets a new one, and a completion gets that of the only operation that it can
 //!   complete.
+//! * All events of the nemesis get the type `info`. Some tests invoke its operations.
 //! * On request, an operation with only a completion gets an invocation (see `synthesis`).
 
 mod synthesis;
@@ -168,6 +169,11 @@ pub(super) fn assemble(
     options: Options,
     mut notes: Notes,
 ) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
+    for draft in drafts.iter_mut().filter(|draft| draft.process == Some(Process::Nemesis)) {
+        if std::mem::replace(&mut draft.kind, EventType::Info) != EventType::Info {
+            notes.count("of the nemesis got the type `info`");
+        }
+    }
     name_processes(&mut drafts, &mut notes)?;
     tuples::split(&mut drafts, options.tuples, &mut notes)?;
     // What the first event says about the whole history also holds if another becomes the first.

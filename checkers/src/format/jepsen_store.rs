@@ -124,7 +124,8 @@ impl<'a> Blocks<'a> {
 
     /// Verifies the block at an offset, and returns its type and its data.
     fn at(&mut self, at: usize) -> Decoded<(usize, Cursor<'a>)> {
-        let mut block = Cursor { rest: self.file.get(at..).unwrap_or_default(), at };
+        let cut = || fault(self.file.len(), format!("the file is cut off before byte {at}"));
+        let mut block = Cursor { rest: self.file.get(at..).ok_or_else(cut)?, at };
         let header = block.take(HEADER)?;
         let mut fields = Cursor { rest: header, at };
         let (length, checksum, kind) = (fields.size(8)?, fields.size(4)?, fields.size(2)?);

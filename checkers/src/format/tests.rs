@@ -42,6 +42,8 @@ fn reads_all_edn_variants_that_jepsen_writes() {
         assert_eq!(written(&loaded.history, Format::Jsonl), expected, "{text}");
         assert_eq!(loaded.notes, ["2 events had a value that was read as a tuple `[key value]`"]);
     }
+    let invoked = load(&lines.replace(":type :info", ":type :invoke"), Format::Edn);
+    assert_eq!(written(&invoked.history, Format::Jsonl), expected);
     let again = written(&load(lines, Format::Edn).history, Format::Edn);
     let keyed = lines.replace("[3 nil]", "nil, :key 3").replace("[3 7]", "7, :key 3");
     assert_eq!(again, keyed.replace(", :error nil", ""));

@@ -106,6 +106,11 @@ impl History {
         self.declare(FROM_START, Some(Value::from(self.rows.len())));
     }
 
+    /// Declares that events are missing, although the indices may not show it.
+    pub fn set_excerpt(&mut self) {
+        self.declare(EXCERPT, Some(Value::Bool(true)));
+    }
+
     /// Returns the value of a field that concerns the whole history.
     pub(crate) fn declared(&self, field: &str) -> Option<&Value> {
         self.events().first()?.field(field)

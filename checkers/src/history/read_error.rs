@@ -5,7 +5,6 @@ use std::fmt;
 
 /// An error in a history, with its position.
 #[derive(Debug, thiserror::Error)]
-#[error("{origin}:{line}: {kind}")]
 pub struct ReadError {
     /// The name of the file.
     pub origin: String,
@@ -13,6 +12,16 @@ pub struct ReadError {
     pub line: u64,
     /// The error.
     pub kind: ReadErrorKind,
+}
+
+impl fmt::Display for ReadError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ReadError { origin, line, kind } = self;
+        match kind {
+            ReadErrorKind::Binary { .. } => write!(f, "{origin}: {kind}"),
+            _ => write!(f, "{origin}:{line}: {kind}"),
+        }
+    }
 }
 
 /// An error in one line of a history.

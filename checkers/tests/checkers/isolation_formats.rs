@@ -104,15 +104,13 @@ fn dbcop_binary() {
         assert!(read(&bytes[..cut], "h", Format::Dbcop, Options::default()).is_err(), "{cut}");
     }
     let longer: Vec<u8> = bytes.iter().copied().chain([0]).collect();
-    let message = format!(
-        "h:1: byte {}: expected the end of the file after the last session",
-        bytes.len() + 1
-    );
+    let message =
+        format!("h: byte {}: expected the end of the file after the last session", bytes.len() + 1);
     refuse(&longer, Format::Dbcop, &message);
     let mut flagged = bytes;
     let last = flagged.len() - 1;
     flagged[last] = 7;
-    let message = format!("h:1: byte {}: `committed` is 7: expected 0 or 1", last + 1);
+    let message = format!("h: byte {}: `committed` is 7: expected 0 or 1", last + 1);
     refuse(&flagged, Format::Dbcop, &message);
 }
 
@@ -148,12 +146,12 @@ fn cobra_logs() {
     assert_eq!(lines(&loaded), expected);
     let kinds = loaded.history.ops().filter(|op| op.outcome == EventType::Info).count();
     assert_eq!(kinds, 1);
-    refuse(b"X", Format::Cobra, "h:1: byte 1: expected `S`, `W`, `R` or `C`, found byte 88");
-    refuse(b"C", Format::Cobra, "h:1: byte 1: `C` outside a transaction");
+    refuse(b"X", Format::Cobra, "h: byte 1: expected `S`, `W`, `R` or `C`, found byte 88");
+    refuse(b"C", Format::Cobra, "h: byte 1: `C` outside a transaction");
     let mut wrong = Vec::new();
     record(&mut wrong, b'S', &[1]);
     record(&mut wrong, b'C', &[2]);
-    refuse(&wrong, Format::Cobra, "h:1: byte 18: `C` of transaction 2 inside transaction 1");
+    refuse(&wrong, Format::Cobra, "h: byte 18: `C` of transaction 2 inside transaction 1");
 }
 
 #[test]

@@ -137,6 +137,17 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     if !requested.anomalies.is_empty() || requested.models_of(Family::Transactions).is_some() {
         return guess_transactions(history, options()?);
     }
+    if let Some(isolation) = requested.isolation_levels()
+        && isolation::is_lists(history, &isolation)
+        && is_transactional(history)
+    {
+        // The rules for keys need a model of dependencies, so they get one that `causal` implies.
+        let models = vec![Model::ReadUncommitted];
+        let if_order_unknown = IfOrderUnknown::Search;
+        let options = Options { models, if_order_unknown, ..Options::default() };
+        let transactions = guess_transactions(history, options)?.claims.transactions;
+        return Ok(Claims { isolation, transactions, ..Claims::default() }.into());
+    }
     if !requested.is_models_alone()
         && let Some(registers) = requested.models_of(Family::Registers)
         && let Some(model) = registers.iter().find(|model| **model != Model::Linearizable)
@@ -189,8 +200,7 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
     {
         return Some(Claims { registers, ..Claims::default() }.into());
     }
-    let models = requested.models.iter().map(|name| isolation::find(name));
-    let isolation: Vec<Model> = models.collect::<Option<_>>()?;
+    let isolation = requested.isolation_levels()?;
     if !isolation::is_lists(history, &isolation) && !isolation::is_registers(history) {
         return None;
     }

@@ -1,6 +1,6 @@
 //! Loads a history from a run folder or a history file.
 
-use super::Request;
+use super::{Request, grep};
 use crate::errln;
 use crate::plan::Plan;
 use crate::run::remarks;
@@ -92,6 +92,13 @@ pub fn load(
     let folder =
         results::find(results_dir, named).map_err(|error| usage_error(format!("{error:#}")))?;
     load_run(&folder)
+}
+
+/// Loads a history like [`load`], and applies its `init` operations, as a check needs it.
+pub fn to_check(results_dir: &Path, path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
+    let mut loaded = load(results_dir, Some(path), format)?;
+    loaded.history.apply_setup();
+    Ok(loaded)
 }
 
 /// Loads the run in exactly this folder.
@@ -205,6 +212,9 @@ const LINE_MAX: usize = 64 << 20;
 /// The maximum length of a text from a stream that must be in memory as a whole.
 const TEXT_MAX: usize = 1 << 30;
 
+/// The maximum length of a text that is read again without the marks of `grep`.
+const GREP_MAX: usize = 64 << 20;
+
 /// Compressed files may become this many times longer. Histories shrink to a twentieth; more than
 /// this is a file that was made to fill the memory.
 const PACKED_MAX: usize = 200;
@@ -244,6 +254,12 @@ impl Source<'_> {
         let unpacked: Box<dyn Read + Send> =
             if packed { Box::new(GzipReader(MultiGzDecoder::new(input))) } else { Box::new(input) };
         Ok((unpacked, packed))
+    }
+
+    /// Returns the content if it is a text of at most [`GREP_MAX`] bytes.
+    fn as_text(&mut self) -> Option<String> {
+        let text = io::read_to_string(self.open().ok()?.0.take(GREP_MAX as u64 + 1)).ok()?;
+        (text.len() <= GREP_MAX).then_some(text)
     }
 
     /// Returns the content for a reader of this format. Streams and compressed files are limited
@@ -380,26 +396,45 @@ pub fn read(
         return Ok((history, notes));
     }
     let (mut source, origin) = Source::of(path)?;
+    let mut loaded = parse(&mut source, &origin, format, torn_allowed).or_else(|error| {
+        let selection = source.as_text().filter(|_| !torn_allowed);
+        let selection = selection.and_then(|text| grep::selection(&text)).ok_or(error)?;
+        let mut source = Source::Stream(Replay::new(io::Cursor::new(selection.text)));
+        let mut loaded = parse(&mut source, &origin, format, false)?;
+        loaded.notes.push("the marks of grep were removed from the lines".to_owned());
+        if selection.has_gaps {
+            loaded.history.set_excerpt();
+        }
+        anyhow::Ok(loaded)
+    })?;
+    if is_whole_key(path) {
+        loaded.history.set_from_start();
+    }
+    Ok((loaded.history, loaded.notes))
+}
+
+fn parse(
+    source: &mut Source<'_>,
+    origin: &str,
+    format: Option<Format>,
+    torn_allowed: bool,
+) -> Result<ParsedHistory> {
     let cannot = |error| usage_error(format!("{origin}: cannot be read: {error}"));
     let (file, packed) = source.open().map_err(cannot)?;
     let mut head = Vec::new();
     file.take(HEAD as u64).read_to_end(&mut head).map_err(cannot)?;
-    let name = origin.strip_suffix(".gz").filter(|_| packed).unwrap_or(&origin);
+    let name = origin.strip_suffix(".gz").filter(|_| packed).unwrap_or(origin);
     let format = format.or_else(|| Format::detect(name, &head)).ok_or_else(|| {
         usage_error(format!("{origin}: unknown history format; set it with --from"))
     })?;
     let options = format::Options { allow_torn_tail: torn_allowed, ..format::Options::default() };
     let read = source.open_as(format).map_err(cannot)?;
-    let mut loaded = match format::read(read, &origin, format, options) {
-        Ok(loaded) => loaded,
+    let loaded = match format::read(read, origin, format, options) {
         // A run has all of its events.
-        Err(error) if torn_allowed => return Err(usage_error_from(error)),
-        Err(error) => leniently(&mut source, &origin, format, error).map_err(usage_error_from)?,
+        Err(error) if !torn_allowed => leniently(source, origin, format, error),
+        loaded => loaded,
     };
-    if is_whole_key(path) {
-        loaded.history.set_from_start();
-    }
-    Ok((loaded.history, loaded.notes))
+    loaded.map_err(usage_error_from)
 }
 
 /// Checks whether a file is Jepsen's `independent/<key>/history.edn`. It has all operations of one

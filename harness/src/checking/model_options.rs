@@ -4,7 +4,9 @@ use crate::usage::usage_error_from;
 use anyhow::Result;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::{Family, Model};
-use quorate_checkers::transactions::{AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options};
+use quorate_checkers::transactions::{
+    AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options, isolation,
+};
 use quorate_targets::names::UnknownName;
 
 /// The models and anomalies to check, and the rules for the versions of registers.
@@ -58,6 +60,11 @@ impl ModelOptions {
     /// Returns the named models if all of them belong to this family.
     pub(super) fn models_of(&self, family: Family) -> Option<Vec<Model>> {
         self.models.iter().map(|name| family.find(name)).collect()
+    }
+
+    /// Returns the named models if all of them can be checked without the order of versions.
+    pub(super) fn isolation_levels(&self) -> Option<Vec<Model>> {
+        self.models.iter().map(|name| isolation::find(name)).collect()
     }
 
     /// Converts the options to those of the transaction checker. Fails on unknown names.

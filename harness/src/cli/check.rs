@@ -3,12 +3,12 @@
 use super::run::pairs;
 use super::{Format, exit_code, usage_error};
 use crate::checking::load::{self, LoadedHistory};
-use crate::checking::{self, ModelOptions, Request};
+use crate::checking::{self, Deadline, ModelOptions, Request};
 use crate::plan::duration;
 use crate::report;
 use crate::report::dot;
 use crate::run::results::VerdictFile;
-use crate::terminal::out;
+use crate::terminal::out::{self, Style};
 use crate::terminal::output;
 use crate::terminal::summary;
 use crate::text;
@@ -22,10 +22,15 @@ use quorate_checkers::linearizable::Variant;
 use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Verdict;
-use std::mem::ManuallyDrop;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+/// The beginning of the reason for "unknown" if a step was abandoned.
+const LATE: &str = "The check reached its time limit";
+
+/// The file name that means stdout.
+const STDOUT: &str = "-";
 
 /// Check a recorded history for consistency violations.
 #[derive(clap::Args, Debug)]
@@ -62,7 +67,8 @@ pub struct Args {
     /// The format of a history file [default: by its extension and its first bytes]
     #[arg(long, value_name = "FORMAT", value_parser = super::convert::format_named)]
     from: Option<format::Format>,
-    /// Stop after this time and report "unknown"; includes the time for `--minimal`
+    /// Stop after this time and report "unknown"; includes reading a file, `--minimal`, `--html`
+    /// and `--dot`
     #[arg(long, value_name = "T", value_parser = duration::parse, default_value = "10m")]
     timeout: Duration,
     /// Threads that check keys in parallel [default: one per core]
@@ -71,7 +77,7 @@ pub struct Args {
     /// Shrink a failing history and write the result to this file
     #[arg(long, value_name = "FILE")]
     minimal: Option<PathBuf>,
-    /// Write an HTML report to this file
+    /// Write an HTML report to this file. `-` prints it instead of the verdict
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Write a Graphviz graph to this file: dependencies between transactions, or the order of a
@@ -102,56 +108,95 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     if args.threads == Some(0) {
         return Err(usage_error("--threads must be at least 1"));
     }
-    let begun = Instant::now();
-    let mut loaded = load::load(Path::new("results"), Some(&args.history), args.from)?;
-    loaded.history.apply_setup();
-    if let Some(initial) = &args.initial {
-        loaded.history.set_initial(initial_value(initial)?);
-    }
-    // The process ends with this command, so freeing millions of values one by one is a waste.
-    let loaded = ManuallyDrop::new(loaded);
-    let mut request = request(args, &loaded)?;
+    let Some((loaded, deadline)) = read(args)? else {
+        let verdict = checking::undecided(format!("{LATE} before the history was read."));
+        match args.format {
+            Format::Json => out::json(&verdict)?,
+            Format::Text => summary::print_conclusion(&verdict, None, &[], Style::stdout()),
+        }
+        return Ok(exit_code(verdict.valid));
+    };
+    let mut request = request(args, loaded)?;
     if !args.quiet {
         loaded.print_notes();
         if let Some(source) = &request.source {
             errln!("{source}");
         }
     }
-    let keys = request.claims.transactions.as_ref().map(|options| options.keys).unwrap_or_default();
-    let graph = args.dot.as_ref().map(|_| dot::of_history(&loaded.history, keys)).transpose()?;
-    let (verdict, run) = (loaded.check(&request), loaded.run());
-    if let Some(path) = &args.minimal {
-        request.timeout = args.timeout.saturating_sub(begun.elapsed());
-        write_minimal(path, &loaded.history, &request, &verdict)?;
+    request.timeout = deadline.left();
+    let (history, request, run) = (&loaded.history, leak(request), loaded.run());
+    let verdict = deadline.run(|| loaded.check(request));
+    let verdict = leak(verdict.unwrap_or_else(|| checking::undecided(format!("{LATE}."))));
+    if let Some(path) = &args.dot {
+        let keys = request.claims.transactions.as_ref().map(|it| it.keys).unwrap_or_default();
+        let graph = deadline.run(move || dot::of_history(history, keys)).transpose()?;
+        write_text(path, graph)?;
     }
+    // The report comes before the smallest history, whose search may use all the time.
     if let Some(path) = &args.html {
-        let page = report::of_history(&loaded.history, &verdict);
-        output::write(path, |out| Ok(write!(out, "{page}")?))?;
+        write_text(path, deadline.run(|| report::of_history(history, verdict)))?;
     }
-    match args.dot.as_ref().zip(graph) {
-        Some((path, graph)) if path == Path::new("-") => {
-            out::bytes(graph.as_bytes());
-            return Ok(exit_code(verdict.valid));
+    if let Some(path) = &args.minimal {
+        let shrinking = Request { timeout: deadline.left(), ..request.clone() };
+        match deadline.run(move || checking::minimize(history, &shrinking, verdict)) {
+            Some(Some(small)) => write_minimal(path, &small, history, request)?,
+            Some(None) => errln!("{} was not written: no violation was found", path.display()),
+            None => write_text(path, None)?,
         }
-        Some((path, graph)) => output::write(path, |out| Ok(out.write_all(graph.as_bytes())?))?,
-        None => {}
+    }
+    if [&args.dot, &args.html].contains(&&Some(STDOUT.into())) {
+        return Ok(exit_code(verdict.valid));
     }
     match args.format {
         Format::Json => match run {
-            Some((plan, folder)) => out::json(&VerdictFile::of(&verdict, plan, folder))?,
-            None => out::json(&verdict)?,
+            Some((plan, folder)) => out::json(&VerdictFile::of(verdict, plan, folder))?,
+            None => out::json(verdict)?,
         },
         Format::Text => {
             let ModelOptions { models, anomalies, .. } = &args.model_options;
             let is_other = |name: &&String| run.is_some_and(|(plan, _)| plan.workload != **name);
             let named = models.iter().chain(anomalies).chain(args.workload.iter().filter(is_other));
-            summary::print(&verdict, &loaded.history, run, &named.cloned().collect::<Vec<_>>());
+            summary::print(verdict, history, run, &named.cloned().collect::<Vec<_>>());
             if args.staleness {
-                outln!("  staleness  {}", staleness(&verdict));
+                outln!("  staleness  {}", staleness(verdict));
             }
         }
     }
     Ok(exit_code(verdict.valid))
+}
+
+/// Loads the history and starts the clock. Returns `None` if the time is up before that is done.
+fn read(args: &Args) -> Result<Option<(&'static LoadedHistory, Deadline)>> {
+    let (path, format) = (args.history.clone(), args.from);
+    let is_stream = !path.is_file() && !path.is_dir();
+    let load = move || load::to_check(Path::new("results"), &path, format);
+    let mut deadline = Deadline::after(args.timeout);
+    let loaded = if is_stream { Some(load()) } else { deadline.run(load) };
+    let Some(mut loaded) = loaded.transpose()? else { return Ok(None) };
+    // A pipe may come from a test that is still running.
+    if is_stream {
+        deadline = Deadline::after(args.timeout);
+    }
+    if let Some(initial) = &args.initial {
+        loaded.history.set_initial(initial_value(initial)?);
+    }
+    Ok(Some((leak(loaded), deadline)))
+}
+
+/// Keeps a value until the process ends. A step that is abandoned may still use it, and freeing
+/// millions of values one by one would be a waste.
+fn leak<T>(value: T) -> &'static T {
+    Box::leak(Box::new(value))
+}
+
+/// Writes a text to a file or stdout, or says that it was not ready in time.
+fn write_text(path: &Path, text: Option<String>) -> Result<()> {
+    match text {
+        Some(text) if path == Path::new(STDOUT) => out::bytes(text.as_bytes()),
+        Some(text) => output::write(path, |out| Ok(out.write_all(text.as_bytes())?))?,
+        None => errln!("{} was not written in time; raise --timeout", path.display()),
+    }
+    Ok(())
 }
 
 /// Parses `--initial`. Plain words are strings, because shells remove the quotes around them.
@@ -169,7 +214,6 @@ fn initial_value(text: &str) -> Result<Value> {
 fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
     let (plan, workload) = (loaded.plan.as_ref(), args.workload.as_deref());
     let mut request = Request::choose(&loaded.history, plan, workload, &args.model_options)?;
-    request.timeout = args.timeout;
     request.threads = args.threads;
     let claims = &mut request.claims;
     claims.variant = match args.variant {
@@ -207,22 +251,13 @@ fn staleness(verdict: &Verdict) -> &str {
     words.unwrap_or("not measured: it applies to registers whose linearizability was decided")
 }
 
-/// Writes the smallest failing history, if the history fails.
-fn write_minimal(
-    path: &Path,
-    history: &History,
-    request: &Request,
-    verdict: &Verdict,
-) -> Result<()> {
-    let Some(small) = checking::minimize(history, request, verdict) else {
-        errln!("{} was not written: no violation was found", path.display());
-        return Ok(());
-    };
-    super::convert::write_as(path, &small, format::Format::Jsonl)?;
+/// Writes the smallest failing part of a history.
+fn write_minimal(path: &Path, small: &History, history: &History, request: &Request) -> Result<()> {
+    super::convert::write_as(path, small, format::Format::Jsonl)?;
     // A few operations may look like those of another type of object, or of the workload `set`.
     let objects = &request.claims.objects;
     let named =
-        objects.first().filter(|it| it.name() == "set" || linearizable::guess(&small) != *objects);
+        objects.first().filter(|it| it.name() == "set" || linearizable::guess(small) != *objects);
     let how = named.map(|object| format!(" with --model {}", object.name())).unwrap_or_default();
     let (small, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     errln!("shrunk to {small} of {all}; the history still fails{how}");

@@ -99,8 +99,7 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
 
 /// Checks a recorded history.
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
-    let mut loaded = load::load(&args.options.output.results, Some(path), None)?;
-    loaded.history.apply_setup();
+    let loaded = load::to_check(&args.options.output.results, path, None)?;
     if !args.options.output.quiet {
         loaded.print_notes();
     }

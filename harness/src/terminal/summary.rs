@@ -72,7 +72,12 @@ pub fn title(plan: &Plan, style: Style) -> String {
 }
 
 /// Prints the verdict: for a violation, first what it violates, and last what was found.
-fn print_conclusion(verdict: &Verdict, plan: Option<&Plan>, requested: &[String], style: Style) {
+pub fn print_conclusion(
+    verdict: &Verdict,
+    plan: Option<&Plan>,
+    requested: &[String],
+    style: Style,
+) {
     // Other checks say nothing about what the target promises.
     let plan = plan.filter(|_| requested.is_empty());
     if let Some(missed) = plan.and_then(|plan| headline::missed_bugs(verdict, plan)) {

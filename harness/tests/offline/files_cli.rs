@@ -102,6 +102,29 @@ fn stdin_is_read() {
 }
 
 #[test]
+fn the_output_of_grep_is_read_and_its_line_numbers_show_gaps() {
+    let bench = bench();
+    expect(&quorate(bench.path(), &["convert", "bad.jsonl", "bad.edn"]), 0);
+    expect(&quorate(bench.path(), &["convert", "bad.jsonl", "bad.log"]), 0);
+    // Without its write, the last read looks as if nobody had written its value.
+    let write = lines(&STALE[..2]).replace(":1}", ":7}").replace("\"time\":1,", "\"time\":2,");
+    fs::write(bench.path().join("good.jsonl"), lines(&STALE[..2]) + &write + &lines(&STALE[2..]))
+        .unwrap();
+    for (options, code) in [
+        ("-n . bad.jsonl", 1),
+        ("-Hn . bad.edn", 1),
+        ("-n . bad.log", 1),
+        ("-n -A1 invoke good.jsonl", 0),
+        ("-n -e :1} -e read good.jsonl", 2),
+        ("-A1 -e invoke.*:1} -e null good.jsonl", 2),
+    ] {
+        let grep = Command::new("grep").args(options.split(' ')).current_dir(&bench).output();
+        let text = String::from_utf8(grep.unwrap().stdout).unwrap();
+        expect(&with_stdin(bench.path(), &["check", "-"], &text), code);
+    }
+}
+
+#[test]
 fn endless_input_does_not_exhaust_the_memory() {
     let bench = bench();
     symlink("/dev/zero", bench.path().join("endless.edn")).unwrap();

@@ -92,6 +92,21 @@ fn without_time_the_verdict_is_unknown() {
 }
 
 #[test]
+fn causal_lists_may_have_linearizable_keys() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("lists.edn");
+    let txn = |process: u32, step: &str| {
+        let event = |kind| format!("{{:process {process} :type :{kind} :f :txn :value [{step}]}}");
+        event("invoke") + &event("ok")
+    };
+    for (seen, code) in [("[1]", 0), ("[]", 1)] {
+        fs::write(&path, txn(0, "[:append 1 1]") + &txn(1, &format!("[:r 1 {seen}]"))).unwrap();
+        expect(&path, &["-m", "causal"], 0, "VALID");
+        expect(&path, &["-m", "causal", "--linearizable-keys"], code, "VALID");
+    }
+}
+
+#[test]
 fn a_given_order_of_transactions_is_used() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ordered.jsonl");
