@@ -268,6 +268,10 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     let mut report = linearizable::check_each(case.history, objects, &options(case));
     if case.claims.staleness && case.history.has_real_time() {
         let (why, measured) = match objects[..] {
+            [ModelKind::Register, ..] if case.claims.variant != Variant::Plain => {
+                let why = "not measured: staleness applies only to plain linearizability";
+                (Some(why.to_owned()), serde_json::json!({ "why": why }))
+            }
             [ModelKind::Register, ..] => {
                 let staleness = linearizable::staleness(case.history, &options(case));
                 (Some(staleness.to_string()), staleness.to_json())

@@ -24,7 +24,7 @@ use crate::linearizable::describe::counted;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use serde_json::json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of characters shown of a value.
 const SHOWN_MAX: usize = 60;
@@ -100,7 +100,7 @@ pub fn check(history: &History) -> CheckerReport {
 
 /// Returns the answered reads of a key that began after this event.
 fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>> {
-    let finals = group.ops().filter(|op| op.f().as_str() == "read");
+    let finals = group.ops().filter(|op| op.verb() == "read");
     let finals = finals.filter(|op| Some(op.invoke.index) > over);
     let read = |op: OpView<'a>| {
         Some(Read { op, node: final_phase::node(&op), value: plain(op.output()?) })
@@ -130,6 +130,16 @@ fn ending<'a, 'b>(
     let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), from);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
     let result = compare(group, reads, &chosen);
+    if matches!(result, Ending::Agreed(_)) {
+        let written: BTreeSet<&Value> = group.ops().map(|op| op.input()).collect();
+        let lists = chosen.iter().filter_map(|(_, read)| reads[*read].op.output());
+        let lists = lists.filter(|list| list.as_list().is_some() && written.contains(list));
+        if lists.collect::<BTreeSet<_>>().len() > 1 {
+            let why = "the last reads return lists that were written with the same elements in \
+                       different orders, and it is unclear whether the order matters";
+            return Ending::Undecided(why.to_owned());
+        }
+    }
     if !matches!(result, Ending::Diverged(..)) {
         return result;
     }
@@ -154,10 +164,20 @@ fn compare<'a, 'b>(
     reads: &'a [Read<'b>],
     chosen: &[(&str, usize)],
 ) -> Ending<'a, 'b> {
-    let chosen: Vec<&'a Read<'b>> = chosen.iter().map(|(_, read)| &reads[*read]).collect();
+    // Of the reads of one value, the last to begin is the hardest to explain. The first is shown
+    // if it proves the same.
+    let mut by_value: BTreeMap<&Value, [usize; 2]> = BTreeMap::new();
+    for (at, (_, read)) in chosen.iter().enumerate() {
+        let [_, last] = by_value.entry(&reads[*read].value).or_insert([at; 2]);
+        if *read > chosen[*last].1 {
+            *last = at;
+        }
+    }
+    let kept: BTreeSet<usize> = by_value.into_values().flatten().collect();
+    let chosen: Vec<&'a Read<'b>> = kept.into_iter().map(|at| &reads[chosen[at].1]).collect();
     let may_alternate = |old: &Value, new: &Value| {
         let crashed = group.ops().filter(|op| op.outcome == EventType::Info);
-        let crashed = crashed.filter(|op| op.f().as_str() != "read").count();
+        let crashed = crashed.filter(|op| op.verb() != "read").count();
         let both = reads.iter().filter(|read| read.value == *old || read.value == *new);
         crashed_change(group, new, old).is_some()
             && final_phase::alternations(both.map(|read| (read.op, read.value == *new))) <= crashed
@@ -185,9 +205,10 @@ fn compare<'a, 'b>(
 fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIndex> {
     let (mut added, mut removed, mut is_overwritten) = (Vec::new(), Vec::new(), false);
     for op in group.ops().filter(|op| op.outcome == EventType::Info) {
-        match op.f().as_str() {
+        match op.verb() {
             "read" => {}
-            "add" | "broadcast" => added.push(op),
+            // The argument of `inc` or `dec` is not what it adds.
+            _ if matches!(op.f().as_str(), "add" | "broadcast") => added.push(op),
             "remove" if !op.input().is_null() => removed.push(op),
             "write" if op.input().is_null() && matches!(new.as_list(), Some([])) => {
                 return Some(op.invoke.index);

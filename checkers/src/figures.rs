@@ -13,6 +13,8 @@ pub struct Figures {
     pub found: BTreeMap<&'static str, u64>,
     /// The number of keys that violate each session guarantee.
     pub violating_keys: BTreeMap<Model, usize>,
+    /// Why the other session guarantees are undecided, if they are.
+    pub unclear: Option<String>,
     /// The number of keys that each algorithm decided.
     pub algorithms: BTreeMap<String, u64>,
     /// The number of clients and where it comes from, if the verdict depends on it.

@@ -129,7 +129,7 @@ pub(crate) fn has_flag(event: EventView<'_>, field: &str) -> bool {
 /// Returns the last event among the operations that may have changed something. A crashed one
 /// may take effect later: see [`late_change`].
 pub(crate) fn last_change<'a>(ops: impl Iterator<Item = OpView<'a>>) -> Option<OpIndex> {
-    let changes = ops.filter(|op| op.f().as_str() != "read" && op.outcome != EventType::Fail);
+    let changes = ops.filter(|op| op.verb() != "read" && op.outcome != EventType::Fail);
     changes.map(|op| op.complete.unwrap_or(op.invoke).index).max()
 }
 

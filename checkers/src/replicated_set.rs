@@ -65,7 +65,7 @@ use fate::{ElementFate, Fate};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of stale elements that are listed.
 const LISTED_MAX: usize = 8;
@@ -79,8 +79,8 @@ struct Set<'a> {
     elements: Vec<Element<'a>>,
     /// The indices of the elements by value.
     numbers: HashMap<&'a Value, usize, FxBuildHasher>,
-    /// Elements that a read returned more than once, with the read.
-    twice: Vec<(usize, usize)>,
+    /// Reads, each with an element that it returned more than once.
+    twice: BTreeSet<(usize, usize)>,
     finality: Finality,
     /// The reason why nothing is final, if that is so.
     doubt: &'a str,
@@ -135,6 +135,14 @@ pub fn check(history: &History) -> CheckerReport {
         if let Some(why) = &unfinished {
             (set.finality, set.doubt) = (Finality::None, why);
         }
+        // Other tools do not record that a final read was left out.
+        if begin.is_none_or(|event| event.f().as_str() != final_phase::FINAL_PHASE)
+            && set.finals == set.reads.len()
+            && set.elements.iter().any(Element::may_exist)
+        {
+            let key = final_phase::of_key(set.key);
+            findings.undecided(|| format!("no final read{key} shows whether elements were kept"));
+        }
         set.check_elements(&mut tally, &mut findings);
     }
     tally.report(findings)
@@ -153,7 +161,7 @@ impl<'a> Set<'a> {
             reads: Vec::new(),
             elements: Vec::new(),
             numbers: HashMap::default(),
-            twice: Vec::new(),
+            twice: BTreeSet::new(),
             finality: Finality::Phase,
             doubt: "the history has no final phase, and no final reads that agree",
             finals: 0,
@@ -210,7 +218,7 @@ impl<'a> Set<'a> {
         for value in read.elements {
             let number = self.number(value);
             if self.elements[number].read_by.last() == Some(&place) {
-                self.twice.push((number, place));
+                self.twice.insert((place, number));
             } else {
                 self.elements[number].seen(place, read.op);
             }
@@ -279,6 +287,11 @@ impl<'a> Set<'a> {
             } else if let Some(change) = self.late_change(element, fate.fate, &last) {
                 fate.fate = Fate::Undecided;
                 findings.undecided(|| final_phase::late_change(self.key, change));
+            } else if let Some(index) = self.idle_remove(element, fate.fate) {
+                fate.fate = Fate::Undecided;
+                findings.undecided(|| format!(
+                    "the remove at event {index} returned 0; if it found nothing, record `false`"
+                ));
             } else if let Some(kind) = fate.fate.anomaly() {
                 let ops = fate::evidence(self.history, element, &fate, &self.reads);
                 let explain = || fate::explain(self.history, self.key, element, &fate);
@@ -287,7 +300,7 @@ impl<'a> Set<'a> {
             tally.count(self, element, &fate);
         }
         tally.duplicated += self.twice.len() as u64;
-        for (number, read) in &self.twice {
+        for (read, number) in &self.twice {
             let (element, op) = (&self.elements[*number], self.reads[*read].op);
             findings.add("duplicated-element", [op], || {
                 format!(
@@ -298,6 +311,13 @@ impl<'a> Set<'a> {
                 )
             });
         }
+    }
+
+    /// Returns the last remove of a resurrected element, if its result may count what it removed.
+    fn idle_remove(&self, element: &Element<'_>, fate: Fate) -> Option<OpIndex> {
+        let op = self.history.op_at(element.removes.last.filter(|_| fate == Fate::Resurrected)?)?;
+        let result = op.output().filter(|result| *result != op.input())?;
+        (result.as_int() == Some(0)).then_some(op.invoke.index)
     }
 
     /// Returns a crashed change of a missing or lost element that may have taken effect after all

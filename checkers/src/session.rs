@@ -25,11 +25,11 @@
 //! also checked together, because their demands may contradict each other even if those of each
 //! guarantee do not.
 //!
-//! *Assumptions*: the values of a key are unique. If a value was written twice, or `null` was
-//! written, the verdict is "unknown", unless the history is linearizable. A read of a value that
-//! nobody wrote violates all guarantees. A crashed write counts as soon as a session has read it. A
-//! compare-and-set reads one version and writes the next. `delete` is not supported, because its
-//! result cannot be distinguished from the initial value.
+//! *Assumptions*: the values of a key are unique. If a value was written twice, or the initial
+//! value was written (as `delete` does), its reads are ignored. What the others do not violate is
+//! then "unknown", unless the history is sequentially consistent. A read of a value that nobody
+//! wrote violates all guarantees. A crashed write counts as soon as a session has read it. A
+//! compare-and-set reads one version and writes the next.
 //!
 //! *Cost*: O(n) for the first two guarantees and O(n · sessions) for the others, in two passes.
 //! Memory is needed only for demands on versions that were not written in the order of their
@@ -42,7 +42,7 @@ mod sessions;
 use crate::consistency::{ConsistencyChecker, ModelResult, Options, rewrite};
 use crate::figures::Figures;
 use crate::history::History;
-use crate::linearizable::same_initial;
+use crate::linearizable::{Unknown, same_initial};
 use crate::models::Model;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use cycle::Graph;
@@ -82,11 +82,12 @@ pub fn check_only(history: &History, guarantees: &[Model], options: &Options<'_>
         let broken: Vec<&str> = broken.map(|(name, _)| name.as_str()).collect();
         format!("not {}: {}", broken.join(", not "), anomaly.explanation)
     });
+    report.why = report.why.or_else(|| report.figures.unclear.clone());
     report
 }
 
 /// Checks the session guarantees of a history of reads and writes. Of the `options`, only the
-/// request to stop applies.
+/// limits of time and memory apply.
 pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
     if let Err(why) = same_initial(history) {
         return CheckerReport::unknown(why);
@@ -95,7 +96,17 @@ pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
         Ok(sessions) => sessions,
         Err(why) => return without_versions(history, why, options),
     };
-    let demands = demand::all(&sessions);
+    let demands = match demand::all(&sessions, options) {
+        Ok(demands) => demands,
+        Err(why) => return without_versions(history, why.to_string(), options),
+    };
+    let mut unclear = sessions.unclear.clone();
+    let mut explain = |name: &str, found: &[Vec<Demand>]| {
+        let first = found.iter().take(EXPLAINED_MAX).map(|cycle| anomaly(name, &sessions, cycle));
+        let is_certain =
+            |it: &Anomaly| rewrite(history, &it.ops).map(|why| unclear = Some(why)).is_none();
+        first.filter(is_certain).collect::<Vec<_>>()
+    };
     let mut models = BTreeMap::new();
     let mut anomalies = Vec::new();
     let (mut details, mut figures) = (serde_json::Map::new(), Figures::default());
@@ -104,6 +115,9 @@ pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
     details.insert("writes".into(), sessions.writes().into());
     let mut broken = Vec::new();
     for guarantee in GUARANTEES {
+        if options.is_stopped() {
+            return CheckerReport::unknown(Unknown::Stopped.to_string());
+        }
         let name = guarantee.name();
         let mut found = cycles(&sessions, &demands, |demand| demand.is_of(guarantee));
         let key = |demand: &Demand| sessions.key_of(demand.older);
@@ -114,25 +128,27 @@ pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
             let first = early.first().filter(|_| found.is_empty());
             found.extend(first.map(|demand| vec![*demand]));
         }
-        let valid = if found.is_empty() { Valid::True } else { Valid::False };
+        let explained = explain(name, &found);
+        let valid = match (explained.is_empty(), found.is_empty() && sessions.unclear.is_none()) {
+            (false, _) => Valid::False,
+            (true, false) => Valid::Unknown,
+            (true, true) => Valid::True,
+        };
         models.insert(name.to_owned(), valid);
-        details.insert(name.into(), keys.len().into());
-        figures.violating_keys.insert(guarantee, keys.len());
-        if !found.is_empty() {
-            broken.push(name);
-        }
-        let explained = found.iter().take(EXPLAINED_MAX);
-        anomalies.extend(explained.map(|cycle| anomaly(name, &sessions, cycle)));
+        let keys = if explained.is_empty() { 0 } else { keys.len() };
+        details.insert(name.into(), keys.into());
+        figures.violating_keys.insert(guarantee, keys);
+        broken.extend(explained.first().map(|_| name));
+        anomalies.extend(explained);
     }
     if broken.is_empty() {
         let found = cycles(&sessions, &demands, |_| true);
-        if let Some(cycle) = found.first() {
-            broken.push(ALL_FOUR.name());
-            anomalies.push(anomaly(ALL_FOUR.name(), &sessions, cycle));
-        }
+        anomalies.extend(explain(ALL_FOUR.name(), &found).into_iter().take(1));
+        broken.extend(anomalies.first().map(|_| ALL_FOUR.name()));
     }
-    if let Some(why) = anomalies.iter().find_map(|anomaly| rewrite(history, &anomaly.ops)) {
-        return CheckerReport::unknown(why);
+    figures.unclear.clone_from(&unclear);
+    if let Some(why) = unclear.filter(|_| broken.is_empty()) {
+        return without_versions(history, why, options);
     }
     let valid = if broken.is_empty() { Valid::True } else { Valid::False };
     models.insert(ALL_FOUR.name().to_owned(), valid);

@@ -52,10 +52,22 @@ fn in_time(options: &Options<'_>) -> Result<(), String> {
     if options.is_stopped() { Err(Unknown::Stopped.to_string()) } else { Ok(()) }
 }
 
+/// Returns the steps of a path to `end`, except those that follow a session. These prove nothing,
+/// because a session keeps its order without the operations in between.
+fn jumps(registers: &ReadsFrom<'_>, path: &[Node], end: Node) -> BTreeSet<(Node, Node)> {
+    let steps = path.iter().copied().zip(path.iter().copied().skip(1).chain([end]));
+    steps.filter(|(from, to)| registers.before(*to) != Some(*from)).collect()
+}
+
+/// Returns the operations at both ends of these steps.
+fn ends(steps: impl IntoIterator<Item = (Node, Node)>) -> BTreeSet<Node> {
+    steps.into_iter().flat_map(<[Node; 2]>::from).filter(|node| *node != INITIAL).collect()
+}
+
 /// Returns the operations that prove that `from` comes causally before `to`.
-fn proof(graph: &Graph<'_, '_>, from: Node, to: Node) -> impl Iterator<Item = Node> + use<> {
+fn proof(registers: &ReadsFrom<'_>, graph: &Graph<'_, '_>, from: Node, to: Node) -> BTreeSet<Node> {
     let path = (from != INITIAL).then(|| graph.path(from, to, usize::MAX)).flatten();
-    path.into_iter().flatten().chain([from, to]).filter(|node| *node != INITIAL)
+    ends(jumps(registers, &path.unwrap_or_default(), to).into_iter().chain([(from, to)]))
 }
 
 /// Checks causal consistency. `order` must respect the causal order.
@@ -84,7 +96,7 @@ pub(super) fn consistent(
     })?;
     let graph = Graph::new(registers, &[]);
     let steps = first.iter().flat_map(|edge| [(edge.to, edge.from), (edge.from, edge.reader)]);
-    let causes = steps.flat_map(|(from, to)| proof(&graph, from, to)).collect();
+    let causes = steps.flat_map(|(from, to)| proof(registers, &graph, from, to)).collect();
     Ok(Some(UnexplainedViolation { violations: readers.len() as u64, causes }))
 }
 
@@ -128,9 +140,8 @@ pub(super) fn convergent(
     let graph = Graph::new(registers, &pairs(registers, order, options)?);
     let Err(cycle) = graph.order() else { return Ok(None) };
     let cycle = graph.shorten(cycle);
-    let mut causes: BTreeSet<_> = cycle.iter().copied().filter(|node| *node != INITIAL).collect();
-    let next = cycle.iter().skip(1).chain(cycle.first());
-    let mut steps: BTreeSet<(Node, Node)> = cycle.iter().copied().zip(next.copied()).collect();
+    let mut steps = jumps(registers, &cycle, cycle[0]);
+    let mut causes = ends(steps.iter().copied());
     let base = Graph::new(registers, &[]);
     let components = graph.components();
     let mut keys = BTreeSet::new();
@@ -139,7 +150,7 @@ pub(super) fn convergent(
             keys.insert(edge.key);
         }
         if steps.remove(&(edge.from, edge.to)) {
-            causes.extend(proof(&base, edge.from, edge.reader));
+            causes.extend(proof(registers, &base, edge.from, edge.reader));
         }
     })?;
     Ok(Some(UnexplainedViolation { violations: keys.len() as u64, causes }))
@@ -167,6 +178,7 @@ pub(super) fn circular(
             }
         }
     }
-    let causes = graph.shorten(cycle).into_iter().collect();
+    let cycle = graph.shorten(cycle);
+    let causes = ends(jumps(registers, &cycle, cycle[0]));
     UnexplainedViolation { violations: broken.len() as u64, causes }
 }

@@ -66,7 +66,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         let (object, operations) = if lists::is_lists(history) {
             (ModelKind::AppendList, Err("it is not checked for lists".to_owned()))
         } else {
-            (ModelKind::Register, Operations::of(history))
+            (ModelKind::Register, Operations::despite_clears(history))
         };
         ConsistencyChecker { history, object, operations, options }
     }
@@ -95,6 +95,10 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             };
             results.push(result);
         }
+        let is_open = |it: &ModelResult| it.valid == Valid::Unknown && models.contains(&it.model);
+        if !models.contains(&Model::Sequential) && results.iter().any(is_open) {
+            results.extend(registers.ok().and_then(|registers| self.sequential_order(&registers)));
+        }
         // An undecided model may follow from one that was decided later.
         for at in 0..results.len() {
             if results[at].valid == Valid::Unknown
@@ -108,8 +112,8 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         found.cloned().collect()
     }
 
-    /// Returns the result for all models at once, if there is one: a linearizable history satisfies
-    /// them all, and a read of a value that nobody wrote violates them all.
+    /// Returns the result for all weak models at once, if there is one: a sequentially consistent
+    /// history satisfies them all, and a read of a value that nobody wrote violates them all.
     pub(crate) fn for_all_models(&self) -> Option<ModelResult> {
         let linearizable = self.linearizable(STEPS_FEW);
         if linearizable.valid == Valid::True {
@@ -117,6 +121,17 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         }
         let registers = ReadsFrom::new(&self.operations.as_ref().ok()?.table);
         self.impossible(&registers, Model::Linearizable)
+            .or_else(|| self.sequential_order(&registers))
+    }
+
+    /// Returns that the history is sequentially consistent, if a short search shows it. Only this
+    /// search can choose among the writes of a value that was written several times.
+    fn sequential_order(&self, registers: &ReadsFrom<'_>) -> Option<ModelResult> {
+        let is_whole = self.operations.as_ref().is_ok_and(|ops| !ops.has_omissions());
+        let options = Options { steps: self.options.steps.min(STEPS_FEW), ..self.options };
+        let found =
+            (is_whole && registers.ambiguous() > 0).then(|| sequential::check(registers, &options));
+        (found?.valid() == Valid::True).then(|| holds(Model::Sequential))
     }
 
     fn linearizable(&self, steps: u64) -> ModelResult {
@@ -186,7 +201,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     fn assumption(&self, registers: &ReadsFrom<'_>) -> Option<String> {
         let refusals = self.operations.as_ref().map_or(0, |ops| ops.refusals_without_value);
         match (registers.ambiguous(), refusals) {
-            (0, 0) => None,
+            (0, 0) => self.operations.as_ref().ok()?.cleared.clone(),
             (0, 1) => Some(
                 "one compare-and-set failed without reporting the value that it found".to_owned(),
             ),
@@ -230,7 +245,8 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
 fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolation) -> ModelResult {
     let part = reduce::smallest(registers, &broken.causes, |part| breaks(part, model));
     let part = part.as_ref().map(ReadsFrom::new);
-    let explanation = part.as_ref().and_then(|part| {
+    let small = part.as_ref().filter(|part| part.len() <= reduce::OPERATIONS_MAX);
+    let explanation = small.and_then(|part| {
         let session = first_broken(part, model);
         explain::explain(part, model, session)
     });

@@ -55,14 +55,16 @@ pub(super) fn causes(
     let mut paths = Paths::new(registers.len());
     while let Some((from, to, limit)) = open.pop() {
         nodes.extend([from, to]);
-        // The label of a step is its first operation, or the number of its demand after those.
+        // The label of a step is its reader, or the number of its demand after all operations. A
+        // step within a session needs no operation: the session keeps its order without it.
         let before = |node: Node| {
             let is_causal = views.causal() || registers.session(node) == session;
             let reads = registers.reads(node).iter().filter(move |_| is_causal);
-            let kept = reads.filter_map(|read| read.writer()).chain(registers.before(node));
+            let reads = reads.filter_map(move |read| Some((read.writer()?, node)));
+            let kept = reads.chain(registers.before(node).map(|from| (from, INITIAL)));
             let earlier = into.of(node).iter().filter(move |number| **number < limit);
             let step = |at: &usize| (demands[*at].from, (registers.len() + at) as u32);
-            kept.filter(|node| *node != INITIAL).map(|node| (node, node)).chain(earlier.map(step))
+            kept.filter(|(from, _)| *from != INITIAL).chain(earlier.map(step))
         };
         for label in paths.shortest((to, from), usize::MAX, before).unwrap_or_default() {
             let demand = (label as usize).checked_sub(registers.len());

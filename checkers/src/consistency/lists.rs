@@ -38,7 +38,8 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
     if history.initial().as_map().is_some() {
         return Err("the initial value must be one list for all keys".to_owned());
     }
-    let table = match elements(history, &appends(history)?) {
+    let appends = appends(history);
+    let table = match elements(history, &appends) {
         Ok(table) => table,
         Err(anomaly) => return Ok(Some(*anomaly)),
     };
@@ -82,6 +83,12 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
             return Ok(Some(violation("not-causal", op(read), &[early, late], &text)));
         }
     }
+    if let Some(((key, element), _)) = appends.iter().find(|(_, only)| only.is_none()) {
+        return Err(format!(
+            "{element} was appended several times{}, so it is unclear which append a read saw",
+            on_key(*key)
+        ));
+    }
     match history.ops().find(returns_list) {
         Some(op) => Err(format!(
             "the append at index {} returned a list, not its element or a status",
@@ -98,27 +105,22 @@ fn returns_list(op: &OpView<'_>) -> bool {
     op.verb() == "append" && matches!(result.and_then(Value::as_list), Some([_, ..]))
 }
 
-/// The appends that may have happened, by list and element.
-type Appends<'a> = BTreeMap<(Option<&'a Value>, &'a Value), OpView<'a>>;
+/// The appends that may have happened, by list and element; `None` if there are several.
+type Appends<'a> = BTreeMap<(Option<&'a Value>, &'a Value), Option<OpView<'a>>>;
 
-/// Returns the appends that may have happened. Fails if an element was appended twice.
-fn appends(history: &History) -> Result<Appends<'_>, String> {
+/// Returns the appends that may have happened.
+fn appends(history: &History) -> Appends<'_> {
     let mut appends = Appends::new();
     let happened = |op: &OpView<'_>| op.f().as_str() == "append" && outcome(op) != EventType::Fail;
     for op in history.ops().filter(happened) {
-        if appends.insert((op.key(), op.input()), op).is_some() {
-            return Err(format!(
-                "{} was appended several times{}, so it is unclear which append a read saw",
-                op.input(),
-                on_key(op.key())
-            ));
-        }
+        appends.entry((op.key(), op.input())).and_modify(|only| *only = None).or_insert(Some(op));
     }
-    Ok(appends)
+    appends
 }
 
 /// Returns a table in which each append writes a register of its own, and each read reads those of
-/// its elements. Fails if no appends can produce the list of a read.
+/// its elements. Omits elements with several appends. Fails if no appends can produce the list of a
+/// read.
 fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anomaly>> {
     let (_, initial) = filling(history, ModelKind::AppendList);
     let mut table = Table::default();
@@ -126,6 +128,7 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
         let Process::Client(process) = op.process() else { continue };
         let wrong = |kind, text: String| Box::new(violation(kind, op, &[], &text));
         let (elements, action): (_, fn(_) -> _) = match (op.verb(), op.output()) {
+            ("append", _) if matches!(appends.get(&(op.key(), op.input())), Some(None)) => continue,
             // A crashed append ends its session, so it is in no causal past unless it was read.
             ("append", _) if outcome(&op) != EventType::Fail => {
                 (std::slice::from_ref(op.input()), Action::Write)
@@ -145,6 +148,7 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
                 let text = format!("contains {element}, which no append can have added");
                 return Err(wrong("thin-air-read", text));
             };
+            let Some(append) = append else { continue };
             if !seen.insert(append.position) {
                 return Err(wrong("duplicated-element", format!("contains {element} twice")));
             }

@@ -13,6 +13,7 @@ use crate::transactions::{Action, KeyId, Outcome, Table, ValueId};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::collections::BTreeSet;
 
 type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
@@ -30,6 +31,9 @@ pub struct Operations {
     /// The position of the first compare-and-set that was refused although it reported the
     /// expected value.
     pub contradiction: Option<usize>,
+    /// Names the first write of the initial value, such as a delete. The table lacks the reads and
+    /// writes of this value on the keys to which it was written.
+    pub(super) cleared: Option<String>,
 }
 
 /// An operation before it is decided whether it counts.
@@ -47,17 +51,25 @@ struct Row {
 impl Operations {
     /// Converts `read`, `write` and `cas`. An error names any other operation. Takes linear time.
     pub fn of(history: &History) -> Result<Operations, String> {
+        let mut operations = Operations::despite_clears(history)?;
+        operations.cleared.take().map_or(Ok(operations), Err)
+    }
+
+    /// Like [`Operations::of`], but a write of the initial value is no error.
+    pub(super) fn despite_clears(history: &History) -> Result<Operations, String> {
         same_initial(history)?;
         let mut operations = Operations {
             table: Table::with_initial(history.initial()),
             refusals_without_value: 0,
             crashed_cas: 0,
             contradiction: None,
+            cleared: None,
         };
         let mut rows: Vec<Row> = Vec::with_capacity(history.operations().len());
         for op in history.ops() {
             operations.read(&op, &mut rows)?;
         }
+        remove_cleared(&mut rows);
         remove_impossible(&mut rows);
         promote(&mut rows);
         let is_open = |row: &&Row| row.outcome == Outcome::Info && row.seen && row.read.is_some();
@@ -66,10 +78,12 @@ impl Operations {
         Ok(operations)
     }
 
-    /// Returns whether the table lacks something that compare-and-sets show. It can then prove a
+    /// Returns whether the table lacks something that the history shows. It can then prove a
     /// violation, but not that a model holds.
     pub(crate) fn has_omissions(&self) -> bool {
-        self.refusals_without_value + self.crashed_cas > 0 || self.contradiction.is_some()
+        self.refusals_without_value + self.crashed_cas > 0
+            || self.contradiction.is_some()
+            || self.cleared.is_some()
     }
 
     fn read(&mut self, op: &OpView<'_>, rows: &mut Vec<Row>) -> Result<(), String> {
@@ -89,12 +103,12 @@ impl Operations {
             }
             "write" => {
                 no_other_value(op)?;
-                rows.push(Row { write: self.written(op, op.input())?, ..row });
+                rows.push(Row { write: self.written(op, op.input()), ..row });
             }
             "cas" => {
                 let (old, new) = old_and_new(op).map_err(|why| why.to_string())?;
                 no_other_value(op)?;
-                let (old, new) = (self.table.value_id(old), self.written(op, new)?);
+                let (old, new) = (self.table.value_id(old), self.written(op, new));
                 if outcome == Outcome::Fail {
                     self.refused(op, old, &row, rows);
                 }
@@ -110,15 +124,18 @@ impl Operations {
         Ok(())
     }
 
-    fn written(&mut self, op: &OpView<'_>, value: &Value) -> Result<Option<ValueId>, String> {
+    fn written(&mut self, op: &OpView<'_>, value: &Value) -> Option<ValueId> {
         match self.table.value_id(value) {
-            ValueId::NIL if op.outcome == EventType::Fail => Ok(None),
-            ValueId::NIL => Err(format!(
-                "event {} writes {value}, which reads cannot distinguish from a register that was \
-                 never written",
-                op.invoke.index
-            )),
-            id => Ok(Some(id)),
+            ValueId::NIL if op.outcome == EventType::Fail => None,
+            ValueId::NIL if self.cleared.is_none() => {
+                self.cleared = Some(format!(
+                    "event {} writes {value}, which reads cannot distinguish from a register that \
+                     was never written",
+                    op.invoke.index
+                ));
+                Some(ValueId::NIL)
+            }
+            id => Some(id),
         }
     }
 
@@ -183,6 +200,16 @@ pub(crate) fn rewrite(history: &History, events: &[OpIndex]) -> Option<String> {
         "the cas at index {index} writes the value that it expects, so it is unclear which write a \
          read saw"
     ))
+}
+
+/// Removes the reads and writes of the initial value of keys to which it was written again.
+fn remove_cleared(rows: &mut [Row]) {
+    let clears = rows.iter().filter(|row| row.write == Some(ValueId::NIL));
+    let keys: BTreeSet<KeyId> = clears.map(|row| row.key).collect();
+    for row in rows.iter_mut().filter(|row| keys.contains(&row.key)) {
+        row.read = row.read.filter(|value| *value != ValueId::NIL);
+        row.write = row.write.filter(|value| *value != ValueId::NIL);
+    }
 }
 
 /// Removes the writes of crashed compare-and-sets that expect a value that nobody can have written.

@@ -5,17 +5,20 @@
 //! when another begins, it ends first. Methods become operations with the names that this crate
 //! uses. `-1` means that nothing was taken. For sets and semaphores, the last number is the result:
 //! 1 means true. `read_modify_write old new` is a `cas` on a register whose initial value is 0.
-//! Clients are renumbered, because calls of one process in the file may overlap.
+//! Clients are renumbered, because calls of one process in the file may overlap. A client never has
+//! calls of two processes, which would claim an order of their sessions.
 
 use crate::history::{
     Builder, Event, EventType, History, Names, Nanos, ParsedHistory, Process, ReadErrorKind,
 };
 use crate::value::Value;
+use std::collections::BTreeMap;
 
 /// One call.
 struct Call {
     /// The offset of its line in bytes.
     at: usize,
+    process: Option<i64>,
     begin: u64,
     end: u64,
     f: &'static str,
@@ -64,7 +67,7 @@ fn call(at: usize, line: &str) -> Result<Call, String> {
     let (f, input, output) = meaning(&method.to_lowercase(), &numbers).ok_or_else(|| {
         format!("unknown method `{method}`, or wrong number of values: {}", numbers.len())
     })?;
-    Ok(Call { at, begin, end, f, input, output })
+    Ok(Call { at, process: words[0].parse().ok(), begin, end, f, input, output })
 }
 
 /// Returns the operation, its argument and its result.
@@ -112,11 +115,12 @@ fn history(calls: &[Call]) -> Result<History, (usize, ReadErrorKind)> {
     ends.sort_unstable();
     let mut names = Names::default();
     let mut builder = Builder::default();
-    let (mut clients, mut free) = (vec![0; calls.len()], Vec::new());
+    let mut clients = vec![0; calls.len()];
+    let mut idle: BTreeMap<Option<i64>, Vec<u64>> = BTreeMap::new();
     let mut next = 0..;
     for (time, order, index) in ends {
         let call = &calls[index];
-        let begins = order == EventOrder::Begins;
+        let (begins, free) = (order == EventOrder::Begins, idle.entry(call.process).or_default());
         if begins {
             clients[index] = free.pop().or_else(|| next.next()).unwrap_or_default();
         } else {
@@ -150,6 +154,7 @@ mod tests {
         assert_eq!(plain[1..], ["0 ok enqueue 2", "0 invoke dequeue null", "0 ok dequeue null"]);
         let full = lines("# set\n2 0 2 CONTAINS 2 0\n0 0 4 INSERT 2 1\n");
         assert_eq!(full[2..], ["0 ok contains [2,false]", "1 ok add [2,true]"]);
+        assert_eq!(lines("# rmw\n0 0 1 PEEK 1\n1 2 3 PEEK 1\n")[3], "1 ok peek 1");
     }
 
     #[test]

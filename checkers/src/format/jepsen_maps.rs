@@ -20,6 +20,7 @@
 //!   process gets a new one, and a completion gets that of the only operation that it can
 //!   complete.
 //! * All events of the nemesis get the type `info`. Some tests invoke its operations.
+//! * An invocation whose completion was in a gap of the indices gets a process of its own.
 //! * On request, an operation with only a completion gets an invocation (see `synthesis`).
 
 mod synthesis;
@@ -126,10 +127,7 @@ pub(super) fn draft(
             "time" => draft.time = time(&value)?,
             "process" if !value.is_null() => draft.process = Some(fields::process(&value)?),
             "type" => kind = Some(fields::kind(&value)?),
-            "f" if !value.is_null() => {
-                let text = value.as_str().ok_or_else(|| fields::wrong("f", F, &value))?;
-                f = Some(names.get(text));
-            }
+            "f" if !value.is_null() => f = Some(value),
             "index" | "process" | "f" => {}
             "key" => draft.key = Some(value),
             "value" => draft.value = value,
@@ -144,7 +142,7 @@ pub(super) fn draft(
     }
     draft.kind = kind.ok_or(ReadErrorKind::Missing { field: "type", expected: TYPE })?;
     match f {
-        Some(f) => draft.f = f,
+        Some(f) => draft.f = operation_name(&f, draft.process, names)?,
         None if micro_ops(&draft.value).is_some() => {
             notes.count("had no `f`, so `txn` was assumed");
         }
@@ -152,6 +150,19 @@ pub(super) fn draft(
     }
     draft.extra = extra;
     Ok(draft)
+}
+
+/// Parses `f`. A composed nemesis may have any value there, such as `["parts" :start]`.
+pub(super) fn operation_name(
+    f: &Value,
+    process: Option<Process>,
+    names: &mut Names,
+) -> Result<Name, ReadErrorKind> {
+    match f.as_str() {
+        Some(text) => Ok(names.get(text)),
+        None if process == Some(Process::Nemesis) => Ok(names.get(&f.to_string())),
+        None => Err(fields::wrong("f", F, f)),
+    }
 }
 
 /// Parses a time. Jepsen writes -1 if the time is unknown.
@@ -197,6 +208,7 @@ pub(super) fn assemble(
             declared.push((REAL_TIME.into(), Value::Bool(false)));
         }
     }
+    detach_unfinished(&mut drafts, &mut notes);
     if options.synthesise {
         drafts = synthesis::complete(drafts, &mut notes);
     }
@@ -208,12 +220,7 @@ pub(super) fn assemble(
     let mut last = Nanos::default();
     for mut draft in drafts {
         let index = builder.next_index();
-        if let Some(original) = draft.index.filter(|original| *original != index.0)
-            && draft.extra.iter().all(|(name, _)| name.as_str() != ORIGINAL_INDEX)
-        {
-            notes.count("got a new index; the old one is in the field `original-index`");
-            draft.extra.push((ORIGINAL_INDEX.into(), Value::Int(original.into())));
-        }
+        keep_index(&mut draft, index.0, &mut notes);
         match draft.time {
             None => notes.count("had no time and got that of the previous event"),
             Some(time) if time < last => {
@@ -241,6 +248,18 @@ pub(super) fn assemble(
 }
 
 const ORIGINAL_INDEX: &str = "original-index";
+
+/// Keeps the index of an event that gets a `new` one. Of two old indices the greater one stays,
+/// because those of the parts of a merged file would hide that events are missing.
+fn keep_index(draft: &mut Draft, new: u32, notes: &mut Notes) {
+    let Some(old) = draft.index.filter(|old| *old != new).map(i64::from) else { return };
+    let older = draft.extra.iter().find(|(name, _)| name.as_str() == ORIGINAL_INDEX);
+    if older.and_then(|(_, older)| older.as_int()) < Some(old) {
+        notes.count("got a new index; the old one is in the field `original-index`");
+        draft.extra.retain(|(name, _)| name.as_str() != ORIGINAL_INDEX);
+        draft.extra.push((ORIGINAL_INDEX.into(), Value::Int(old)));
+    }
+}
 
 /// Removes the message from a refusal in Jepsen's style, whose label is a keyword.
 fn drop_message(draft: &mut Draft) {
@@ -278,7 +297,9 @@ fn skips_indices(drafts: &[Draft]) -> bool {
 /// Returns whether the file has no times, and its indices begin again with other processes.
 fn has_unordered_parts(drafts: &[Draft]) -> bool {
     let goes_back = |at: &usize| drafts[*at].index.is_some_and(|n| Some(n) < drafts[*at - 1].index);
-    let Some(begin) = (1..drafts.len()).find(goes_back) else { return false };
+    let follows_nemesis = |at: &usize| drafts[*at - 1].process == Some(Process::Nemesis);
+    let begin = (1..drafts.len()).skip_while(follows_nemesis).find(goes_back);
+    let Some(begin) = begin else { return false };
     let clients = |part: &[Draft]| -> BTreeSet<Process> {
         part.iter().filter_map(|draft| draft.process).filter(|it| *it != Process::Nemesis).collect()
     };
@@ -349,14 +370,40 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
     has_ties
 }
 
-/// Assigns a process to each event that has none.
-fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> Result<(), (usize, ReadErrorKind)> {
+/// Returns the numbers after those of all clients.
+fn unused_processes(drafts: &[Draft]) -> impl Iterator<Item = u64> + use<> {
     let known = drafts.iter().filter_map(|draft| match draft.process {
         Some(Process::Client(number)) => Some(number),
         _ => None,
     });
     let last = known.max();
-    let mut fresh = (last.unwrap_or(0)..=u64::MAX).skip(usize::from(last.is_some()));
+    (last.unwrap_or(0)..=u64::MAX).skip(usize::from(last.is_some()))
+}
+
+/// Gives a process of its own to each invocation whose client goes on after a gap in the indices,
+/// as `grep -v fail` leaves it. Its completion was in the gap, so its outcome is unknown.
+fn detach_unfinished(drafts: &mut [Draft], notes: &mut Notes) {
+    let mut fresh = unused_processes(drafts);
+    let mut open: BTreeMap<u64, usize> = BTreeMap::new();
+    for at in 0..drafts.len() {
+        let Some(Process::Client(client)) = drafts[at].process else { continue };
+        let begins = drafts[at].kind == EventType::Invoke;
+        let begin = if begins { open.insert(client, at) } else { open.remove(&client) };
+        if let Some(begin) = begin
+            && (begins || drafts[begin].f != drafts[at].f)
+            && let Some((from, to)) = drafts[begin].index.zip(drafts[at].index)
+            && to.saturating_sub(from) as usize > at - begin
+            && let Some(number) = fresh.next()
+        {
+            notes.count("had no completion and got a new process");
+            drafts[begin].process = Some(Process::Client(number));
+        }
+    }
+}
+
+/// Assigns a process to each event that has none.
+fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> Result<(), (usize, ReadErrorKind)> {
+    let mut fresh = unused_processes(drafts);
     let mut open: Vec<(u64, Name, Value)> = Vec::new();
     for draft in drafts.iter_mut().filter(|draft| draft.process.is_none()) {
         notes.count("had no process and got one");

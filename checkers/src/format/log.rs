@@ -17,7 +17,7 @@
 use super::edn::{EdnError, Scanner, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes, TORN_TAIL};
 use super::{Format, Options, WriteError};
-use crate::history::fields::{self, F};
+use crate::history::fields;
 use crate::history::{
     EventType, EventView, History, Names, OpIndex, ParsedHistory, Process, ReadErrorKind,
 };
@@ -35,8 +35,10 @@ const REFUSED: &str = "precondition-failed";
 pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     let mut names = Names::default();
     let mut notes = Notes::default();
-    let mut drafts = Vec::new();
+    let mut drafts: Vec<Draft> = Vec::new();
     let mut open: BTreeMap<Process, Value> = BTreeMap::new();
+    // These grow in place, because a copy for each line would take quadratic time.
+    let mut long_errors: BTreeMap<usize, String> = BTreeMap::new();
     let mut begin = 0;
     let (mut fields, mut assumes_refusals, mut may_be_cut) = (None, false, false);
     // Whether the current entry, which may have several lines, is from another part of Jepsen.
@@ -52,14 +54,17 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
         let Some(skip) = event_begin(line) else {
             let is_log = LEVELS.iter().any(|level| line.contains(level));
             is_other |= is_log;
-            match drafts.last_mut().and_then(|draft: &mut Draft| draft.error.as_mut()) {
+            match drafts.last().and_then(|draft| draft.error.as_ref()) {
                 _ if line.is_empty() => {}
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
                 _ if is_other => {}
                 // An error printed as plain text can have several lines.
-                Some(Value::Str(error)) => *error = format!("{error}\n{line}").into(),
+                Some(error @ (Value::Str(_) | Value::Symbol(_))) => {
+                    let first = || error.as_str().unwrap_or_default().to_owned();
+                    long_errors.entry(drafts.len() - 1).or_insert_with(first).extend(["\n", line]);
+                }
                 _ => {
-                    let problem = format!("expected `INFO  {MARK} - ` or a process");
+                    let problem = format!("expected `INFO  {MARK} - ` or a process and a type");
                     return Err((at, ReadErrorKind::Syntax { column: 0, field: None, problem }));
                 }
             }
@@ -84,6 +89,9 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
             Err((offset, fault)) => return Err((at + offset, fault)),
         }
     }
+    for (at, error) in long_errors {
+        drafts[at].error = Some(error.into());
+    }
     let mut parsed = jepsen_maps::assemble(drafts, options, notes)?;
     parsed.history.assumes_refusals = assumes_refusals;
     parsed.history.may_be_cut = may_be_cut;
@@ -98,12 +106,14 @@ const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
 fn event_begin(line: &str) -> Option<usize> {
     let (first, rest) = line.split_once([' ', '\t']).unwrap_or((line, ""));
     let is_process = first.starts_with(':') || first.parse::<u64>().is_ok();
+    // A line of a message may begin with a number, too.
+    let is_type = |word: &str| word.starts_with(':') || fields::kind_of(word).is_ok();
+    if is_process && rest.split_whitespace().next().is_some_and(is_type) {
+        return Some(0);
+    }
     // The error of an event may mention a logger, too.
     let marks = [MARK, "jepsen.print"].into_iter().filter_map(|mark| line.split_once(mark));
     let marked = marks.min_by_key(|(before, _)| before.len());
-    if is_process && (marked.is_none() || rest.trim_start().starts_with(':')) {
-        return Some(0);
-    }
     let event = marked?.1.trim_start_matches(':').trim_start();
     let event = event.strip_prefix("- ").unwrap_or(event);
     let begins = event.starts_with(|c: char| c.is_ascii_digit() || c == ':');
@@ -142,9 +152,7 @@ fn line_draft(
     let fault = |fault| (0, fault);
     let process = fields::process(&form("process")?).map_err(fault)?;
     let kind = fields::kind(&form("type")?).map_err(fault)?;
-    let f = form("f")?;
-    let f = f.as_str().map(|text| names.get(text)).ok_or_else(|| fields::wrong("f", F, &f));
-    let f = f.map_err(fault)?;
+    let f = jepsen_maps::operation_name(&form("f")?, Some(process), names).map_err(fault)?;
     let value = form("value")?;
     let rest = line[scanner.at()..].trim();
     let mut error = Scanner::new(rest);
@@ -235,7 +243,7 @@ fn log_line(out: &mut String, history: &History, event: EventView<'_>) -> std::f
         error => {
             write_value(out, &jepsen_maps::keyword_txn(event.value().clone()))?;
             match error {
-                Some(error) if cas_failed && *error == refused => {}
+                Some(error) if history.assumes_refusals && cas_failed && *error == refused => {}
                 Some(error) => {
                     out.push('\t');
                     write_value(out, error)?;

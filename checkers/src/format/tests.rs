@@ -154,7 +154,7 @@ fn errors_name_the_line_and_the_problem() {
     refuse(
         Format::JepsenLog,
         "0 :invoke :read nil\nhello",
-        "h:2: column 1: expected `INFO  jepsen.util - ` or a process",
+        "h:2: column 1: expected `INFO  jepsen.util - ` or a process and a type",
     );
     refuse(
         Format::JepsenLog,
@@ -317,6 +317,7 @@ fn errors_printed_as_plain_text_are_text() {
         error("java.io.IOException: closed\n  at Client"),
         Value::str("java.io.IOException: closed\n  at Client")
     );
+    assert_eq!(error("timeout:\n503 Unavailable"), Value::str("timeout:\n503 Unavailable"));
     assert_eq!(error("[:timeout 5]").as_list().map(<[Value]>::len), Some(2));
 }
 
@@ -333,6 +334,37 @@ fn logs_of_all_versions_of_jepsen_are_read() {
         let read = read(log.as_bytes(), "h", Format::JepsenLog, Options::default()).unwrap();
         assert_eq!(read.history.events().first().unwrap().value(), &Value::Int(1), "{line}");
     }
+}
+
+#[test]
+fn the_nemesis_may_name_its_operations_with_any_value() {
+    let edn = load("{:type :info :f [\"parts\" :start] :process :nemesis}", Format::Edn);
+    let log = load(":nemesis :info [\"parts\" :start] nil\n", Format::JepsenLog);
+    assert_eq!(edn.history.events(), log.history.events());
+}
+
+#[test]
+fn a_completion_may_be_missing_only_in_a_gap() {
+    for (next, is_read) in [(1, false), (2, true)] {
+        let event = |index: u32| format!("{{:index {index} :type :invoke :f :read :process 0}}");
+        let text = event(0) + &event(next);
+        assert_eq!(read(text.as_bytes(), "h", Format::Edn, Options::default()).is_ok(), is_read);
+    }
+}
+
+#[test]
+fn the_end_of_a_merged_file_is_an_excerpt() {
+    let text = "{:index 2 :original-index 0 :type :invoke :f :read :process 1}";
+    assert!(load(text, Format::Edn).history.lacks_beginning());
+}
+
+#[test]
+fn parts_without_times_have_no_order_after_a_part_of_the_nemesis() {
+    let events = [(1, ":nemesis"), (0, "0"), (1, "1"), (0, "2")].map(|(index, process)| {
+        let kind = if process == ":nemesis" { "info" } else { "invoke" };
+        format!("{{:index {index} :type :{kind} :f :read :process {process}}}")
+    });
+    assert!(!load(&events.concat(), Format::Edn).history.has_real_time());
 }
 
 #[test]

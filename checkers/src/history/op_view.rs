@@ -43,7 +43,7 @@ impl<'a> OpView<'a> {
     }
 
     /// Returns whether the operation was completed before another one began.
-    pub(crate) fn precedes(&self, other: &OpView<'_>) -> bool {
+    pub fn precedes(&self, other: &OpView<'_>) -> bool {
         self.complete.is_some_and(|event| event.index < other.invoke.index)
     }
 

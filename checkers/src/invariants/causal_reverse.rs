@@ -79,7 +79,10 @@ pub fn check(history: &History) -> CheckerReport {
                     )
                 }),
                 None => findings.undecided(|| {
-                    format!("the read at event {index} returned row {row}, which nobody inserted")
+                    format!(
+                        "the read at event {index} returned row {row}, which nobody inserted; list \
+                         the rows that the table had at first with --initial"
+                    )
                 }),
             }
         }

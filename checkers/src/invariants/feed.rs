@@ -35,7 +35,7 @@ pub use observations::{Feed, Poll, Sighting, View};
 
 use crate::final_phase;
 use crate::findings::Findings;
-use crate::history::{History, OpView};
+use crate::history::{History, OpIndex};
 use crate::verdict::CheckerReport;
 
 /// Returns whether the history is one of feeds: whether it appends an `event`.
@@ -64,10 +64,14 @@ pub fn check(history: &History) -> CheckerReport {
             Ok(feed) => feed,
             Err(why) => return CheckerReport::unknown(why),
         };
-        let left_out = |end: Option<OpView<'_>>| {
-            final_phase::is_left_out(begin, final_phase::begin_of_key(&group, None), end)
+        // The field `final?` holds for one feed, and may come again after further appends.
+        let round = |over: Option<OpIndex>| match begin? {
+            mark if mark.f().as_str() == final_phase::FINAL_PHASE => Some(mark.index),
+            _ => Some(OpIndex(final_phase::begin_of_key(&group, over)?.0.saturating_sub(1))),
         };
-        deliveries::check(&feed, final_phase, left_out, &mut findings);
+        let last = round(feed.appends.iter().filter_map(|it| Some(it.op.complete?.index)).max());
+        let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
+        deliveries::check(&feed, rounds.into_iter().flatten(), &mut findings);
         folds::check(&feed, final_phase, &mut findings);
         polls += feed.polls.len();
     }

@@ -9,6 +9,8 @@
 //! A process holds a lock once at a time. A client that crashed may go on under another process
 //! number, so an operation of a process that does not hold the lock belongs to the last process
 //! that tried to acquire it with the same value, unless that is `null` or several clients use it.
+//! If it may be that of a crashed holder, and another has got the lock since, the verdict is
+//! unknown.
 //!
 //! If a lock returns numbers, these are fencing tokens, which must rise. Only 0 and 1 may also be
 //! a status; if that matters, the verdict is unknown.
@@ -18,7 +20,7 @@
 
 use super::{EventType, Findings, is_granted};
 use crate::findings::moment;
-use crate::history::{EventView, History, OpView, Process};
+use crate::history::{EventView, History, OpIndex, OpView, Process};
 use crate::linearizable::{falling_tokens, unclear_tokens};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -32,15 +34,11 @@ struct Section<'a> {
     last: Option<OpView<'a>>,
 }
 
-impl Section<'_> {
+impl<'a> Section<'a> {
     /// Returns the events between which the client holds the lock.
-    fn span(&self) -> [EventView<'_>; 2] {
+    fn span(&self) -> [EventView<'a>; 2] {
         let begin = self.acquire.complete.unwrap_or(self.acquire.invoke);
-        let end = self.last.map_or(begin, |last| match last.complete {
-            Some(end) if last.f().as_str() == "write" && last.outcome != EventType::Info => end,
-            _ => last.invoke,
-        });
-        [begin, end]
+        [begin, self.last.map_or(begin, held_until)]
     }
 
     fn words(&self) -> String {
@@ -53,6 +51,14 @@ impl Section<'_> {
     }
 }
 
+/// Returns the event until which a `write` or a `release` shows that its client holds the lock.
+fn held_until(op: OpView<'_>) -> EventView<'_> {
+    match op.complete {
+        Some(end) if op.f().as_str() == "write" && op.outcome != EventType::Info => end,
+        _ => op.invoke,
+    }
+}
+
 /// Checks whether no client gets a lock while another holds it.
 pub fn check(history: &History) -> CheckerReport {
     let mut findings =
@@ -60,7 +66,7 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_real_time(history);
     let mut held = 0;
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();
-    for (lock, mut sections) in sections(history) {
+    for (lock, mut sections) in sections(history, &mut findings) {
         held += sections.len();
         sections.sort_by_key(|section| section.span()[0].index);
         // The earlier sections that ended last, of two different processes.
@@ -118,23 +124,48 @@ fn shared_values(history: &History) -> BTreeSet<(Option<&Value>, &Value)> {
 }
 
 /// Returns the critical sections of each lock.
-fn sections(history: &History) -> BTreeMap<Option<&Value>, Vec<Section<'_>>> {
+fn sections<'a>(
+    history: &'a History,
+    findings: &mut Findings,
+) -> BTreeMap<Option<&'a Value>, Vec<Section<'a>>> {
     let mut open: BTreeMap<(Option<&Value>, Process), Section<'_>> = BTreeMap::new();
     let shared = shared_values(history);
     let mut owners: BTreeMap<(Option<&Value>, &Value), Process> = BTreeMap::new();
     let mut done: BTreeMap<Option<&Value>, Vec<Section<'_>>> = BTreeMap::new();
+    let mut tried: BTreeSet<(Option<&Value>, Process)> = BTreeSet::new();
+    let mut reused: BTreeSet<(Option<&Value>, &Value)> = BTreeSet::new();
+    let mut crashed: BTreeSet<Process> = BTreeSet::new();
+    // The writes and releases that may be those of any client that crashed.
+    let mut strays = Vec::new();
     for op in history.ops() {
         let (lock, own) = (op.key(), (op.key(), op.process()));
         let of_value = || owners.get(&(lock, op.input())).copied();
         let hold = if open.contains_key(&own) { Some(own) } else { of_value().map(|p| (lock, p)) };
+        // A value that has changed hands may be shared, unless its last owner has crashed.
+        let is_owner = |(_, owner): (Option<&Value>, Process)| {
+            crashed.contains(&owner) || !reused.contains(&(lock, op.input()))
+        };
+        if matches!(op.f().as_str(), "write" | "release")
+            && !tried.contains(&own)
+            && !hold.is_some_and(is_owner)
+        {
+            strays.push(op);
+        }
+        if op.outcome == EventType::Info {
+            crashed.insert(op.process());
+        }
         match op.f().as_str() {
             "acquire" => {
+                tried.insert(own);
                 if is_granted(&op) {
                     let before = open.insert(own, Section { acquire: op, last: None });
                     done.entry(lock).or_default().extend(before);
                 }
                 if !op.input().is_null() && !shared.contains(&(lock, op.input())) {
-                    owners.insert((lock, op.input()), op.process());
+                    let before = owners.insert((lock, op.input()), op.process());
+                    if before.is_some_and(|other| other != op.process()) {
+                        reused.insert((lock, op.input()));
+                    }
                 }
             }
             "write" => {
@@ -150,10 +181,37 @@ fn sections(history: &History) -> BTreeMap<Option<&Value>, Vec<Section<'_>>> {
             _ => {}
         }
     }
+    let left = open.values().filter(|section| crashed.contains(&section.acquire.process()));
+    check_strays(&strays, left, done.values().flatten().chain(open.values()), findings);
     for ((lock, _), section) in open {
         done.entry(lock).or_default().push(section);
     }
     done
+}
+
+/// Notes the `strays` that would show two holders if they continue a section that a crash `left`.
+fn check_strays<'s, 'a: 's>(
+    strays: &[OpView<'a>],
+    left: impl Iterator<Item = &'s Section<'a>>,
+    all: impl Iterator<Item = &'s Section<'a>>,
+    findings: &mut Findings,
+) {
+    let begin = |section: &Section<'a>| (section.acquire.key(), section.span()[0].index);
+    let (left, all): (BTreeSet<_>, BTreeSet<_>) =
+        (left.map(begin).collect(), all.map(begin).collect());
+    for op in strays {
+        let (first, end) = ((op.key(), OpIndex(0)), (op.key(), held_until(*op).index));
+        if left.range(first..end).next().is_some_and(|it| all.range(*it..end).nth(1).is_some()) {
+            findings.undecided(|| {
+                format!(
+                    "the {} at event {} may be that of a holder that crashed, and another client \
+                     got the lock in between; give each client its own value",
+                    op.f(),
+                    op.invoke.index
+                )
+            });
+        }
+    }
 }
 
 #[cfg(test)]

@@ -109,8 +109,9 @@ impl<'a> Request<'a> {
             return;
         }
         let key = key_text(self.key);
+        let from = final_phase::begin_of_key(group, last.complete.map(|end| end.index));
         if begin.is_some_and(|begin| begin.index < read.invoke.index)
-            && !final_phase::is_left_out(begin, final_phase::begin_of_key(group, None), Some(*read))
+            && !final_phase::is_left_out(begin, from, Some(*read))
         {
             findings.add("lost-effect", [*last, *read], || {
                 format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))

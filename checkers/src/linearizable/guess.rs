@@ -168,7 +168,8 @@ fn registers(history: &History) -> Vec<ModelKind> {
 /// result, a semaphore is possible only if a release came first. Numbers other than 1 may name the
 /// holders of a lock if an acquire succeeded before any release, or if the first release follows a
 /// crashed acquire of the same number. But a semaphore may do the same, if it is faulty or the
-/// acquire timed out, so only results that it cannot return rule it out.
+/// acquire timed out, so only results that it cannot return rule it out. The same holds if no
+/// operation has a value.
 fn locks(history: &History) -> Vec<ModelKind> {
     if history.initial().as_int().is_some_and(|permits| permits > 0) {
         return vec![ModelKind::Semaphore];
@@ -209,11 +210,12 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let counts = history.ops().any(|op| !op.input().is_null());
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
+    let may_be_lock = may_name_holders || may_be_held && !counts;
     let is_lock = history.ops().any(|op| {
-        op.f().as_str() != op.verb() || may_name_holders && permits_were_available(&op).is_err()
+        op.f().as_str() != op.verb() || may_be_lock && permits_were_available(&op).is_err()
     });
     let semaphore = !is_lock && history.ops().all(permits) && (counts || empty || tries);
-    let lock = may_name_holders || history.ops().all(own) && !(tries && empty) || !semaphore;
+    let lock = may_be_lock || history.ops().all(own) && !(tries && empty) || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
         (ModelKind::OwnedLock, lock && !is_released_by_others(history)),
@@ -225,9 +227,10 @@ fn locks(history: &History) -> Vec<ModelKind> {
 /// Returns whether a client released a lock that it cannot have held, because it had not acquired
 /// it since its last release.
 fn is_released_by_others(history: &History) -> bool {
-    let mut held: BTreeMap<(Option<&Value>, Option<u64>), bool> = BTreeMap::new();
+    let mut held = BTreeMap::new();
     history.ops().filter(|op| op.outcome != EventType::Fail).any(|op| {
-        let held = held.entry((op.key(), lock_client(&op).ok().flatten())).or_default();
+        let client = (lock_client(&op, &[]).ok().flatten(), op.input().as_str());
+        let held: &mut bool = held.entry((op.key(), client)).or_default();
         let acquires = op.verb() == "acquire";
         !std::mem::replace(held, acquires) && !acquires && op.outcome == EventType::Ok
     })

@@ -10,8 +10,8 @@ use super::by_model::ModelCalls;
 use super::describe::{describe, on_key};
 use super::key::{KeyContext, KeyReport, decided, undecided};
 use super::objects::{
-    Fall, falling_tokens, lock_client, lock_input, owned_lock, token, tokens, unclear_results,
-    unclear_tokens,
+    Fall, falling_tokens, holder_names, lock_client, lock_input, owned_lock, token, tokens,
+    unclear_results, unclear_tokens,
 };
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
@@ -90,8 +90,9 @@ fn overlapping_fall<'a>(
     let mut sorted = ended.clone();
     sorted.sort_by_key(|(token, _)| *token);
     let rank = |token: &Value| sorted.partition_point(|(other, _)| *other < token);
+    let names = holder_names(&context.group);
     let calls = ModelCalls::<Fenced>::of(&context.group, |op| {
-        let client = if is_owned { lock_client(op)? } else { Some(0) };
+        let client = if is_owned { lock_client(op, &names)? } else { Some(0) };
         Ok(client.zip(lock_input(op)?).map(|input| ((input, token(op).map(rank)), Some(()))))
     })?;
     let found = calls.explain(context, &Fenced);
@@ -157,8 +158,11 @@ fn holds<'a>(context: &KeyContext<'a, '_>) -> Result<Option<RegisterCalls<'a>>, 
     const NULL: &Value = &Value::Null;
     let mut clients: HashMap<u64, Client, FxBuildHasher> = HashMap::default();
     let (mut calls, mut values) = (Vec::new(), vec![NULL]);
+    let names = holder_names(&context.group);
     for (at, op) in context.group.ops().enumerate() {
-        let (Some(input), Some(client)) = (lock_input(&op)?, lock_client(&op)?) else { continue };
+        let (Some(input), Some(client)) = (lock_input(&op)?, lock_client(&op, &names)?) else {
+            continue;
+        };
         let (invoke, complete) = register::positions(&context.group, at);
         let known = clients.get_mut(&client);
         if known.as_ref().is_some_and(|known| known.until > invoke) {

@@ -16,6 +16,7 @@
 //! processes as possible, unless the verdict depends on the processes. (Delta debugging: Zeller and
 //! Hildebrandt, "Simplifying and isolating failure-inducing input", 2002.)
 
+use super::initial::filling;
 use super::kind::ModelKind;
 use super::objects::success;
 use super::options::Options;
@@ -28,7 +29,7 @@ use crate::ddmin::ddmin;
 use crate::history::{EventType, EventView, History, KeyGroup, OpIndex, OpView, Process};
 use crate::value::{Name, Value};
 use crate::verdict::{CheckerReport, Valid};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of checks, for a minimal history and for a core.
 const CHECKS_MAX: usize = 2000;
@@ -49,14 +50,23 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     }
     let mut smaller = Minimizer::new(original(history), kind, options, CHECKS_MAX, &report);
     let first = report.anomalies.first();
+    let named = smaller.named(&report);
     let culprit = first.and_then(|anomaly| anomaly.ops.first().copied());
     if let Some(op) = culprit.and_then(|index| history.op_at(index)) {
         let key = op.key();
         let part = smaller.best.part(|other| other.key() == key, |_| false);
         smaller.attempt(part);
     }
-    smaller.shortest_prefix();
-    smaller.keep_evidence(&first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default());
+    // In a prefix, an earlier read from the future would look like this one.
+    let is_unwritten = smaller.anomaly.as_deref() == Some("thin-air-read");
+    let needed = named.last().filter(|_| is_unwritten && kind == ModelKind::Register);
+    smaller.shortest_prefix(needed.copied());
+    // If shorter prefixes were undecided, the part could fail for a reason that only follows.
+    if smaller.anomaly.as_deref() == Some("nonlinearizable") && smaller.last > named.last().copied()
+    {
+        smaller.kept.clone_from(&named);
+    }
+    smaller.keep_evidence(&named);
     smaller.shrink(clusters);
     smaller.shrink(observers);
     let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
@@ -90,11 +100,8 @@ pub(super) fn core(
         return None;
     }
     let mut smaller = Minimizer::new(own, kind, &options, CORE_CHECKS_MAX, &report);
-    smaller.shortest_prefix();
-    let named = check(&smaller.best, kind, &options).anomalies.into_iter().next();
-    let named = named.map(|anomaly| anomaly.ops).unwrap_or_default();
-    let index = |op: &OpIndex| OpIndex(original_index(smaller.best.event(*op)) as u32);
-    let named: Vec<OpIndex> = named.iter().map(index).collect();
+    smaller.shortest_prefix(None);
+    let named = smaller.named(&check(&smaller.best, kind, &options));
     smaller.keep_evidence(&named);
     smaller.shrink(clusters);
     let place = |op: OpView<'_>| {
@@ -104,10 +111,10 @@ pub(super) fn core(
     smaller.best.ops().map(place).collect()
 }
 
-const ORIGINAL: &str = "original-index";
+pub(super) const ORIGINAL: &str = "original-index";
 
 /// Copies a history and stores the index of each event in a field, unless it has this field.
-pub(crate) fn original(history: &History) -> History {
+pub fn original(history: &History) -> History {
     let mark = |event: EventView<'_>| {
         let mut event = event.to_event();
         let mut extra = event.extra.take().map(Vec::from).unwrap_or_default();
@@ -137,6 +144,8 @@ struct Minimizer<'a, 'b> {
     /// Whether that prefix fails in another way without its last event. For example, a read from
     /// the future is a read from thin air until the write begins.
     fails_earlier: bool,
+    /// The original indices of events whose operations are never removed.
+    kept: Vec<i64>,
 }
 
 /// Types of anomaly that also occur if an operation is missing that another one depends on.
@@ -152,7 +161,8 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         report: &CheckerReport,
     ) -> Self {
         let anomaly = report.anomalies.first().map(|anomaly| anomaly.kind.clone());
-        Minimizer { kind, options, checks, best, anomaly, last: None, fails_earlier: false }
+        let (last, fails_earlier, kept) = Default::default();
+        Minimizer { kind, options, checks, best, anomaly, last, fails_earlier, kept }
     }
 
     /// Returns whether the checks or the time are used up.
@@ -206,10 +216,17 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         )
     }
 
-    /// Finds the shortest failing prefix by bisection.
-    fn shortest_prefix(&mut self) {
+    /// Returns the original indices of the first anomaly in a report on the best history.
+    fn named(&self, report: &CheckerReport) -> Vec<i64> {
+        let events = report.anomalies.iter().take(1).flat_map(|anomaly| &anomaly.ops);
+        events.map(|at| original_index(self.best.event(*at))).collect()
+    }
+
+    /// Finds by bisection the shortest failing prefix that contains the event `needed`.
+    fn shortest_prefix(&mut self, needed: Option<i64>) {
         let all = self.best.events().to_vec();
-        let (mut passes, mut fails) = (0, all.len());
+        let before = self.best.events().iter().position(|it| Some(original_index(it)) == needed);
+        let (mut passes, mut fails) = (before.unwrap_or(0), all.len());
         while fails - passes > 1 && !self.is_over() {
             let middle = usize::midpoint(passes, fails);
             let prefix = History::from_events(all[..middle].to_vec()).unwrap_or_default();
@@ -225,10 +242,9 @@ impl<'a, 'b> Minimizer<'a, 'b> {
 
     /// Tries to keep only the clusters of the operations that the evidence names. Usually these
     /// fail on their own.
-    fn keep_evidence(&mut self, ops: &[OpIndex]) {
-        let groups = clusters(&self.best, self.kind);
-        let is_named =
-            |event: EventView<'_>| ops.iter().any(|at| i64::from(at.0) == original_index(event));
+    fn keep_evidence(&mut self, ops: &[i64]) {
+        let groups = self.groups(clusters);
+        let is_named = |event: EventView<'_>| ops.contains(&original_index(event));
         let named = |op: &OpView<'_>| is_named(op.invoke) || op.complete.is_some_and(is_named);
         let keep: Vec<Option<u32>> =
             self.best.ops().filter(named).map(|op| groups[op.position]).collect();
@@ -258,11 +274,27 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         self.attempt(History::from_events(events).unwrap_or_default());
     }
 
+    /// Groups the operations, except those that are kept or may have taken an initial item. That
+    /// item would stay without them, and seem lost.
+    fn groups(&self, grouping: Grouping) -> Vec<Option<u32>> {
+        let mut groups = grouping(&self.best, self.kind);
+        let initial = BTreeSet::from_iter(filling(&self.best, self.kind).1);
+        for op in self.best.ops() {
+            let takes = !initial.is_empty() && takes(&op) && !observes(&op);
+            if takes && op.output().is_none_or(|item| initial.contains(item))
+                || self.kept.contains(&original_index(op.invoke))
+            {
+                groups[op.position] = None;
+            }
+        }
+        groups
+    }
+
     /// Removes groups by delta debugging.
     fn shrink(&mut self, grouping: Grouping) {
         struct Exhausted;
         let whole = self.best.clone();
-        let groups = grouping(&whole, self.kind);
+        let groups = self.groups(grouping);
         let all: BTreeSet<u32> = groups.iter().copied().flatten().collect();
         let mut attempt = |smaller: &mut Self, kept: &[u32]| {
             if smaller.is_over() {
@@ -303,13 +335,15 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     of_op.into_iter().map(|member| Some(groups.group(member?))).collect()
 }
 
+fn takes(op: &OpView<'_>) -> bool {
+    matches!(op.f().as_str(), "dequeue" | "deq" | "pop" | "poll" | "take")
+}
+
 /// Returns whether an operation only observes the object.
 fn observes(op: &OpView<'_>) -> bool {
     match op.f().as_str() {
         "read" | "r" | "get" | "contains" | "peek" => true,
-        "dequeue" | "deq" | "pop" | "poll" | "take" => {
-            op.outcome == EventType::Fail || op.output().is_some_and(Value::is_null)
-        }
+        _ if takes(op) => op.outcome == EventType::Fail || op.output().is_some_and(Value::is_null),
         _ => op.outcome == EventType::Fail,
     }
 }
@@ -325,18 +359,19 @@ fn observers(history: &History, _: ModelKind) -> Vec<Option<u32>> {
 fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     let mut groups: Vec<_> = (0..history.operations().len() as u32).map(Some).collect();
     let last = history.events().last().and_then(|event| history.op_at(event.index));
+    let mut latest = BTreeMap::new();
+    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
+        latest.extend(contents(&op, kind, true).into_iter().map(|given| (given, op.position)));
+    }
     for found in last.iter().flat_map(|last| contents(last, kind, false)) {
-        let is_source = |op: &OpView<'_>| {
-            op.outcome != EventType::Fail && contents(op, kind, true).contains(&found)
-        };
-        if let Some(source) = history.ops().filter(is_source).map(|op| op.position).max() {
+        if let Some(&source) = latest.get(&found) {
             groups[source] = None;
         }
     }
     groups
 }
 
-/// Returns the element, or the registers with their values, that an operation `writes` or found.
+/// Returns the elements, or the registers with their values, that an operation `writes` or found.
 fn contents<'a>(op: &OpView<'a>, kind: ModelKind, writes: bool) -> Vec<&'a [Value]> {
     let adds = matches!(op.f().as_str(), "add" | "insert");
     let is_present = success(op) == Some(!adds);
@@ -347,6 +382,10 @@ fn contents<'a>(op: &OpView<'a>, kind: ModelKind, writes: bool) -> Vec<&'a [Valu
     };
     match (kind, op.output().unwrap_or(op.input()).as_list()) {
         (ModelKind::Set, _) if has_element => vec![std::slice::from_ref(op.input())],
+        (ModelKind::GrowOnlySet, _) if writes && adds => vec![std::slice::from_ref(op.input())],
+        (ModelKind::GrowOnlySet, _) if !writes && !adds => {
+            op.output().and_then(Value::as_items).unwrap_or_default().chunks(1).collect()
+        }
         (ModelKind::MultiRegister, Some(steps)) => steps.iter().filter_map(access).collect(),
         _ => Vec::new(),
     }

@@ -6,6 +6,7 @@ use super::by_model::{
 use super::describe::{describe, on_key};
 use super::key::{KeyContext, KeyReport};
 use super::options::Unknown;
+use crate::final_phase::has_flag;
 use crate::history::{EventType, KeyGroup, OpView, Process};
 use crate::model::{
     Counter, CounterInput, Membership, MembershipInput, MembershipOutput, Mutex, MutexInput,
@@ -119,11 +120,15 @@ pub(crate) fn mutex(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
 /// Checks a lock that only its holder may release. The holder is the process, or the value of the
 /// operation if it has one.
 pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let names = holder_names(&context.group);
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<OwnedLock>>, Unknown> {
-        let Some(client) = lock_client(op)? else { return Ok(None) };
+        let Some(client) = lock_client(op, &names)? else { return Ok(None) };
         Ok(lock_input(op)?.map(|input| ((client, input), Some(()))))
     };
-    check_as(context, &OwnedLock, read, |holder| json!(holder))
+    check_as(context, &OwnedLock, read, |holder| {
+        let name = holder.and_then(|number| names.get(number as usize));
+        name.map_or_else(|| json!(holder), |name| json!(name))
+    })
 }
 
 /// Returns why a lock is undecided, if its verdict depends on whether 0 and 1 are fencing tokens:
@@ -219,7 +224,7 @@ pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option
 /// Returns whether the result of an operation on a lock only repeats its argument or its client.
 fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
     *result == op.input()
-        || lock_client(op).ok().flatten().map(Value::from).as_ref() == Some(*result)
+        || lock_client(op, &[]).ok().flatten().map(Value::from).as_ref() == Some(*result)
 }
 
 /// Two acquires whose fencing tokens do not rise, and an explanation.
@@ -270,8 +275,19 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<Fall<'a>> {
     Some((ops, format!("{one} and {other} got the same fencing token{}.", on_key(group.key))))
 }
 
-/// Returns the client that calls a lock.
-pub(super) fn lock_client(op: &OpView<'_>) -> Result<Option<u64>, Unknown> {
+/// Returns the names of the clients of a lock, sorted. There are none unless each operation was
+/// invoked with one: otherwise a text may be a status, or a handle that an acquire returned.
+pub(super) fn holder_names<'a>(group: &KeyGroup<'a>) -> Vec<&'a str> {
+    let name = |op: OpView<'a>| op.input().as_str().filter(|_| !has_flag(op.invoke, "synthetic"));
+    let names: Option<BTreeSet<&str>> = group.ops().map(name).collect();
+    names.into_iter().flatten().collect()
+}
+
+/// Returns the client that calls a lock. A name stands for its position in `names`.
+pub(super) fn lock_client(op: &OpView<'_>, names: &[&str]) -> Result<Option<u64>, Unknown> {
+    if let Some(at) = op.input().as_str().and_then(|name| names.binary_search(&name).ok()) {
+        return Ok(Some(at as u64));
+    }
     match (op.input(), op.process()) {
         (Value::Int(client), _) => Ok(Some(*client as u64)),
         (Value::Null, Process::Client(number)) => Ok(Some(number)),

@@ -141,6 +141,8 @@ fn decide<const N: usize>(
 const EVENTS_FREE: u64 = 64;
 /// The steps of the exhaustive search in one turn.
 const TURN_STEPS: u64 = 256;
+/// With more configurations, each completion checks whether the time is up.
+const FRONTIER_LARGE: usize = 16;
 
 /// How far a search has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -226,6 +228,10 @@ impl<'a, const N: usize> Search<'a, N> {
                     return Ok(Progress::DeadEnd);
                 }
                 self.collapse();
+                // A completion that all configurations survive takes no step, but it takes time.
+                if self.frontier.len() > FRONTIER_LARGE && meter.is_stopped() {
+                    return Err(Unknown::Stopped);
+                }
             }
             self.at += 1;
         }

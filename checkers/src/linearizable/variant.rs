@@ -19,6 +19,7 @@
 //! processes, in which case no client continued. So a history is reported as invalid only if it
 //! violates plain linearizability, and others can be undecided.
 
+use super::minimize::ORIGINAL;
 use crate::history::{EventType, History, OpView, Process};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -69,19 +70,24 @@ impl Deadlines {
     }
 
     /// Returns the deadlines of durable linearizability. A process that began before a crash does
-    /// not continue the crashed one.
+    /// not continue the crashed one. A part of a history may lack some processes of a client.
     pub(crate) fn durable(history: &History, clients: u64) -> Deadlines {
-        let first = first_events(history);
+        let client = |process: u64| process.checked_rem(clients).unwrap_or(process);
+        let by_client = |(process, begin): (u64, u32)| ((client(process), process), begin);
+        let first: BTreeMap<_, _> = first_events(history).into_iter().map(by_client).collect();
         Deadlines::of(history, |process, crash| {
-            let begin = *first.get(&process.checked_add(clients)?)?;
-            (begin > crash).then(|| begin - 1)
+            let own = client(process);
+            let (_, begin) = first.range((own, process)..=(own, u64::MAX)).nth(1)?;
+            (*begin > crash).then(|| *begin - 1)
         })
     }
 
     /// Returns the earliest deadlines of durable linearizability for any number of clients that
     /// fits the process numbers, and the numbers from which they follow. With n clients, each
     /// process from number n on must continue the crashed process whose number is smaller by n.
+    /// A part of a history may lack that crash, so any number fits it.
     pub(crate) fn earliest(history: &History) -> (Deadlines, Vec<u64>) {
+        let is_part = history.events().last().is_some_and(|it| it.field(ORIGINAL).is_some());
         let first = first_events(history);
         let crashes: BTreeMap<u64, u32> = history.ops().filter_map(crash).collect();
         let fits = |clients: &u64| {
@@ -96,7 +102,7 @@ impl Deadlines {
         while open.first().is_some_and(|clients| !fits(clients)) {
             open.pop_first();
         }
-        if open.is_empty() {
+        if open.is_empty() && !is_part {
             return (Deadlines(Vec::new()), Vec::new());
         }
         // Thousands of numbers can fit, and each takes linear time to confirm. So only those that
@@ -107,7 +113,8 @@ impl Deadlines {
         let deadlines = Deadlines::of(history, |process, crash| {
             for (begin, next) in by_begin.range(crash..) {
                 let clients = next.saturating_sub(process);
-                if confirmed.contains(&clients) || open.remove(&clients) && fits(&clients) {
+                let is_possible = is_part && clients > 0 || confirmed.contains(&clients);
+                if is_possible || open.remove(&clients) && fits(&clients) {
                     confirmed.insert(clients);
                     return Some(begin - 1);
                 }

@@ -3,6 +3,7 @@
 
 use super::Violation;
 use super::history::{Order, OrderHistory, Stage};
+use crate::history::{EventType, OpView};
 use crate::value::Value;
 use std::cmp::Ordering::{Equal, Greater};
 use std::collections::BTreeMap;
@@ -53,7 +54,10 @@ fn partial(
     {
         // A delayed message may have created the order after the book was read.
         let read = i64::try_from(book.invoke.time().0).unwrap_or(i64::MAX) - CLOCK_TOLERANCE;
-        if order.effects.iter().all(|effect| effect.at > read) {
+        let is_sent = |op: &OpView<'_>| op.f().as_str() == "place" && op.outcome != EventType::Fail;
+        if (facts.is_excerpt || order.ops.iter().any(is_sent))
+            && order.effects.iter().all(|effect| effect.at > read)
+        {
             return None;
         }
         let (step, undo) = COMPENSATIONS.iter().find(|(step, undo)| count(step) != count(undo))?;

@@ -134,14 +134,17 @@ pub(super) struct OrderHistory<'h> {
     pub(super) audits: BTreeMap<&'h str, Audit<'h>>,
     /// Reads of balances and stocks: the account, the amount, and the number of entries so far.
     pub(super) reads: Vec<(OpView<'h>, &'h str, i64, i64)>,
-    /// The first operation that reported that no order was in progress, if there was one.
+    /// The first operation since the last `place` that reported that no order was in progress.
     pub(super) drained: Option<OpView<'h>>,
+    /// Whether orders may have been placed by operations that the history lacks.
+    pub(super) is_excerpt: bool,
 }
 
 impl<'h> OrderHistory<'h> {
     /// Collects the facts. An error describes a result that the workload does not write.
     pub(super) fn of(history: &'h History) -> Result<OrderHistory<'h>, String> {
-        let mut facts = OrderHistory::default();
+        let is_excerpt = history.lacks_beginning() || history.has_gaps();
+        let mut facts = OrderHistory { is_excerpt, ..OrderHistory::default() };
         // Each audit returns the whole ledger, so only the last one of each service counts.
         let mut audits: BTreeMap<Option<&str>, OpView<'_>> = BTreeMap::new();
         for op in history.ops() {
@@ -181,6 +184,7 @@ impl<'h> OrderHistory<'h> {
         order.ops.push(op);
         if op.f().as_str() == "place" {
             order.details = Some(op.input());
+            self.drained = None;
         }
         let (Some(output), Some(complete)) = (op.output(), op.complete) else { return Ok(()) };
         let stage = output.as_str().and_then(Stage::parse);
@@ -208,7 +212,9 @@ impl<'h> OrderHistory<'h> {
             }
             let order = self.orders.entry(id).or_default();
             order.details = Some(details);
-            order.last = Some(stage);
+            if order.last.replace(stage).is_some_and(|other| other != stage) {
+                return Err(malformed(op, "one stage for each order"));
+            }
         }
         for item in items(op, book, "moves")? {
             let Some(id) = text(item, "order") else {

@@ -2,6 +2,7 @@
 
 use super::sessions::{Sessions, Step, Version};
 use crate::history::OpIndex;
+use crate::linearizable::{Options, Unknown};
 use crate::models::Model;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -59,22 +60,27 @@ impl Demand {
 /// Versions are numbered by the invocations of their writes, and most demands agree with this
 /// order. A cycle contains a demand against it, and lies within a range of versions that such
 /// demands cover without a gap. So only demands within these ranges are kept: a few out of
-/// millions.
-pub(super) fn all(sessions: &Sessions<'_>) -> Vec<Demand> {
+/// millions. Fails at the limit of time or memory.
+pub(super) fn all(sessions: &Sessions<'_>, options: &Options<'_>) -> Result<Vec<Demand>, Unknown> {
     let mut disorder = OutOfOrderRanges::default();
-    each(sessions, &mut |demand| disorder.note(sessions, &demand));
+    each(sessions, options, &mut |demand| disorder.note(sessions, &demand))?;
     disorder.merge();
     if disorder.ranges.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     let mut demands = Vec::new();
+    // The graph of the demands needs as much memory again.
+    let most = options.bytes / 2 / size_of::<Demand>();
     let mut take = |demand: Demand| {
-        if disorder.holds(sessions, &demand) {
+        if demands.len() <= most && disorder.holds(sessions, &demand) {
             demands.push(demand);
         }
     };
-    each(sessions, &mut take);
+    each(sessions, options, &mut take)?;
     horizons(sessions, &mut take);
+    if demands.len() > most {
+        return Err(Unknown::Bytes(options.bytes));
+    }
     // The initial value is older than every other version. These demands are added only for keys
     // with a demand that contradicts them, because no other cycle passes through the initial
     // value.
@@ -93,7 +99,7 @@ pub(super) fn all(sessions: &Sessions<'_>) -> Vec<Demand> {
             demands.push(Demand { older, newer, reason, causes: [None; 4] });
         }
     }
-    demands
+    Ok(demands)
 }
 
 /// Returns for each read of a session's own later write the demand that it is older than itself.
@@ -112,7 +118,11 @@ pub(super) fn reads_of_own_future(sessions: &Sessions<'_>) -> Vec<Demand> {
 
 /// Passes every demand between two versions to `take`. [`horizons`] adds those that define the
 /// horizons.
-fn each(sessions: &Sessions<'_>, take: &mut impl FnMut(Demand)) {
+fn each(
+    sessions: &Sessions<'_>,
+    options: &Options<'_>,
+    take: &mut impl FnMut(Demand),
+) -> Result<(), Unknown> {
     let mut take = |demand: Demand| {
         if demand.older != demand.newer {
             take(demand);
@@ -121,7 +131,7 @@ fn each(sessions: &Sessions<'_>, take: &mut impl FnMut(Demand)) {
     for steps in sessions.steps() {
         within(sessions, steps, &mut take);
     }
-    across(sessions, &mut take);
+    across(sessions, options, &mut take)
 }
 
 /// The number of new ranges after which they are merged.
@@ -237,16 +247,24 @@ fn timeline(sessions: &Sessions<'_>, steps: &[Step]) -> Timeline {
 }
 
 /// Derives the demands from reads of other sessions' writes.
-fn across(sessions: &Sessions<'_>, take: &mut impl FnMut(Demand)) {
+fn across(
+    sessions: &Sessions<'_>,
+    options: &Options<'_>,
+    take: &mut impl FnMut(Demand),
+) -> Result<(), Unknown> {
     let timelines: Vec<Timeline> =
         sessions.steps().iter().map(|steps| timeline(sessions, steps)).collect();
     for steps in sessions.steps() {
         let mut reader = Reader { sessions, timelines: &timelines, seen: BTreeMap::new() };
         for step in steps.iter().filter(|step| !step.writes) {
+            if options.is_stopped() {
+                return Err(Unknown::Stopped);
+            }
             reader.demand(step, take);
             reader.sees(step);
         }
     }
+    Ok(())
 }
 
 /// The writes of all sessions that one session has read so far.

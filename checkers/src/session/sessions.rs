@@ -13,6 +13,9 @@ type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 /// one of its reads, and is no older than any of these versions.
 pub(super) type Version = u32;
 
+/// The version of each written value of a key; `None` if the key may have had it several times.
+type Values<'a> = FxMap<(u32, &'a Value), Option<Version>>;
+
 /// A read or write of a session.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Step {
@@ -41,13 +44,15 @@ pub(super) struct Sessions<'a> {
     steps: Vec<Vec<Step>>,
     /// For each read, the key of its horizon and the highest version number in it.
     horizons: Vec<(u32, Version)>,
+    /// The first reason why reads are omitted. The others can still prove a violation.
+    pub(super) unclear: Option<String>,
 }
 
 impl<'a> Sessions<'a> {
     /// Collects the sessions of a history. An error explains which assumption does not hold.
     pub(super) fn of(history: &'a History) -> Result<Sessions<'a>, String> {
-        let (keys, origins, steps) = (Vec::new(), Vec::new(), Vec::new());
-        let mut sessions = Sessions { history, keys, origins, steps, horizons: Vec::new() };
+        let (keys, origins, steps, horizons, unclear) = Default::default();
+        let mut sessions = Sessions { history, keys, origins, steps, horizons, unclear };
         let mut key_numbers: FxMap<Option<&Value>, u32> = FxMap::default();
         for op in history.ops() {
             let next = sessions.keys.len() as u32;
@@ -65,24 +70,38 @@ impl<'a> Sessions<'a> {
     fn versions_of_writes(
         &mut self,
         keys: &FxMap<Option<&Value>, u32>,
-    ) -> Result<FxMap<(u32, &'a Value), Version>, String> {
-        let mut values: FxMap<(u32, &Value), Version> = FxMap::default();
+    ) -> Result<Values<'a>, String> {
+        let mut values = Values::default();
         for op in self.history.ops() {
+            if (op.verb(), op.outcome) == ("cas", EventType::Fail)
+                && matches!(op.complete.and_then(refusal), Some(None))
+            {
+                self.unclear.get_or_insert_with(|| {
+                    format!(
+                        "the cas at index {} was refused without the value that it found",
+                        op.invoke.index
+                    )
+                });
+            }
             let Some(value) = accesses(&op)?.written else { continue };
             let (key, version) = (keys[&op.key()], self.origins.len() as Version);
-            if value == self.history.initial() {
-                return Err(format!(
+            let is_initial = value == self.history.initial();
+            let is_repeated = values.contains_key(&(key, value));
+            if is_initial {
+                self.unclear.get_or_insert_with(|| format!(
                     "event {} writes {value}, which reads cannot distinguish from a register that was \
                      never written",
                     op.invoke.index
                 ));
+            } else if is_repeated {
+                self.unclear.get_or_insert_with(|| {
+                    format!(
+                        "{value} was written twice{}, so it is unclear which write a read saw",
+                        crate::final_phase::of_key(op.key())
+                    )
+                });
             }
-            if values.insert((key, value), version).is_some() {
-                return Err(format!(
-                    "{value} was written twice{}, so it is unclear which write a read saw",
-                    crate::final_phase::of_key(op.key())
-                ));
-            }
+            values.insert((key, value), (!is_initial && !is_repeated).then_some(version));
             self.origins.push(Origin { key, write: None });
         }
         Ok(values)
@@ -92,24 +111,25 @@ impl<'a> Sessions<'a> {
     fn record_steps(
         &mut self,
         keys: &FxMap<Option<&Value>, u32>,
-        values: &FxMap<(u32, &Value), Version>,
+        values: &Values<'_>,
     ) -> Result<(), String> {
         let mut numbers: FxMap<u64, usize> = FxMap::default();
         let mut newest: FxMap<(usize, u32), Version> = FxMap::default();
-        let found = found_by_crashed(self.history)?;
+        let found = found_by_crashed(self.history, keys, values)?;
+        let mut versions = self.keys.len() as Version..self.origins.len() as Version;
         for op in self.history.ops() {
             let Process::Client(process) = op.process() else { continue };
             let key = keys[&op.key()];
             let Accesses { read, written } = accesses(&op)?;
             let read = match read.or_else(|| found.get(&op.position).copied()) {
-                Some(value) if value == self.history.initial() => Some(key),
                 Some(value) => {
-                    let known = values.get(&(key, value)).copied();
-                    Some(known.ok_or_else(|| unknown_write(&op, value))?)
+                    let initial = (value == self.history.initial()).then_some(Some(key));
+                    let known = values.get(&(key, value)).copied().or(initial);
+                    known.ok_or_else(|| unknown_write(&op, value))?
                 }
                 None => None,
             };
-            let written = written.map(|value| values[&(key, value)]);
+            let written = written.and_then(|_| versions.next());
             let steps = read.map(|version| (version, false)).into_iter();
             for (version, writes) in steps.chain(written.map(|version| (version, true))) {
                 let session = *numbers.entry(process).or_insert_with(|| {
@@ -225,12 +245,6 @@ fn accesses<'a>(op: &OpView<'a>) -> Result<Accesses<'a>, String> {
                 return Err(format!("the cas at index {} is not [old, new]", op.invoke.index));
             };
             match op.complete.and_then(refusal).filter(|_| failed) {
-                Some(None) => {
-                    return Err(format!(
-                        "the cas at index {} was refused without the value that it found",
-                        op.invoke.index
-                    ));
-                }
                 Some(Some(seen)) if seen == old => {
                     return Err(format!(
                         "the cas at index {} was refused although it found the expected value",
@@ -249,11 +263,18 @@ fn accesses<'a>(op: &OpView<'a>) -> Result<Accesses<'a>, String> {
 }
 
 /// Returns the values that crashed compare-and-sets must have found, by position. One whose value
-/// was read took effect, which may show that the writer of the expected value did too.
-fn found_by_crashed(history: &History) -> Result<FxMap<usize, &Value>, String> {
+/// was read took effect if no other wrote it, which may show that the writer of the expected value
+/// did too.
+fn found_by_crashed<'a>(
+    history: &'a History,
+    keys: &FxMap<Option<&Value>, u32>,
+    values: &Values<'_>,
+) -> Result<FxMap<usize, &'a Value>, String> {
     let (mut crashed, mut found) = (FxMap::default(), FxMap::default());
     for op in history.ops().filter(|op| op.outcome == EventType::Info && op.verb() == "cas") {
-        if let (Some(new), Some([old, _])) = (accesses(&op)?.written, op.input().as_list()) {
+        if let (Some(new), Some([old, _])) = (accesses(&op)?.written, op.input().as_list())
+            && values[&(keys[&op.key()], new)].is_some()
+        {
             crashed.insert((op.key(), new), (op.position, old));
         }
     }

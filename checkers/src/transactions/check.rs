@@ -6,7 +6,7 @@ use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload
 use super::registers::ReadsFrom;
 use super::report::{Inference, UnknownOrder, conclude};
 use super::stop::Stop;
-use super::table::{Action, MicroOp, Outcome, Table, ValueId};
+use super::table::{Action, MicroOp, Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
 use crate::history::{EventType, History, OpIndex, OpView};
 use crate::linearizable::same_initial;
@@ -14,6 +14,7 @@ use crate::models::Model;
 use crate::value::{Number, Value};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
@@ -71,9 +72,6 @@ fn try_check(
                    operation `init` instead.";
         return Err(why.into());
     }
-    if workload == Workload::Append {
-        lists_start_empty(history)?;
-    }
     let table = table_of(history, workload)?;
     if table.is_empty() && !history.operations().is_empty() {
         return Err("The history contains no transactions.".into());
@@ -97,7 +95,7 @@ fn try_check(
         if workload == Workload::ClosedPredicate {
             expect_clean_reads(&report, table, &options, stop)?;
         }
-        if workload == Workload::Append && may_rest_on_dirty_reads(&report, &options) {
+        if workload == Workload::Append && may_rest_on_order(&report, &options) {
             expect_agreed_order(&table.with_unknown_as_aborted(), stop, &|it| check(it, &options))?;
         }
     }
@@ -178,7 +176,7 @@ fn expect_clean_reads(
     Ok(())
 }
 
-/// Fails if dirty writes show only in lists whose reads disagree on the order of committed appends.
+/// Fails if cycles show only in lists whose reads disagree on the order of committed appends.
 fn expect_agreed_order(
     table: &Table,
     stop: &Stop<'_>,
@@ -188,15 +186,22 @@ fn expect_agreed_order(
     if disputed.is_empty() || check(&table.without_reads_of(&disputed)).valid == Valid::False {
         return Ok(());
     }
-    let why = "Some reads of a list show dirty writes (G0), but others show another order of the \
-               same appends. Either may have been dirty reads.";
+    let why = "Some reads of a list show a cycle, but others show another order of the same \
+               appends. Either may have been dirty reads.";
     Err(why.into())
 }
 
 /// Returns whether the only violations are dirty writes while dirty reads are allowed. A read then
-/// shows neither that a writer of unknown outcome committed, nor the final order of a list.
+/// does not show that a writer of unknown outcome committed.
 fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
     report.anomalies.iter().all(|anomaly| anomaly.kind.starts_with("G0"))
+        && !options.forbidden().contains(AnomalyKind::G1a)
+}
+
+/// Returns whether the only violations are cycles while dirty reads are allowed. A read then does
+/// not show the final order of a list.
+fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
+    report.anomalies.iter().all(|it| AnomalyKind::of(it) >= Some(AnomalyKind::G0))
         && !options.forbidden().contains(AnomalyKind::G1a)
 }
 
@@ -213,9 +218,6 @@ fn may_rest_on_retries(report: &CheckerReport, workload: Workload, options: &Opt
 
 /// Checks lists for causal consistency: first which elements each read returned, then their order.
 pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
-    if let Err(why) = lists_start_empty(history) {
-        return CheckerReport::unknown(why);
-    }
     let limits = serial::Options { stop: Some(stop), ..serial::Options::default() };
     let elements = isolation::check(history, &[Model::SessionCausal], &limits);
     if elements.valid == Valid::False {
@@ -240,12 +242,20 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     if order.valid == Valid::True { elements } else { order }
 }
 
-/// Fails if the history declares initial elements, which would look like garbage.
-fn lists_start_empty(history: &History) -> Result<(), String> {
-    match history.initial().as_list() {
-        Some([_, ..]) => Err("Transactions can be checked only on lists that start empty.".into()),
-        _ => Ok(()),
+/// Fails if an initial element of the lists repeats, so that reads do not show where it came from.
+fn distinct_initial_elements(table: &Table) -> Result<(), String> {
+    let initial: BTreeSet<&Value> = table.initial_list().iter().collect();
+    let repeats = |op: &MicroOp| match op.action {
+        Action::Append(element) => initial.contains(table.value(element)),
+        _ => false,
+    };
+    if initial.len() < table.initial_list().len()
+        || !initial.is_empty() && table.all_ops().iter().any(repeats)
+    {
+        let why = "An initial element is listed twice or appended again, so reads are ambiguous.";
+        return Err(why.into());
     }
+    Ok(())
 }
 
 fn shows(report: &CheckerReport, kind: AnomalyKind) -> bool {
@@ -281,7 +291,7 @@ pub(super) fn infer<T>(
             let inference = Inference {
                 committed: &lists.committed,
                 findings: &lists.findings,
-                explain: &|a, b, why| list_append::explain(table, &lists, a, b, why),
+                explain: &|a, b, why| list_append::explain(table, &lists, a, b, why, stop),
                 unknown_order: if lists.has_unknown_order {
                     UnknownOrder::Writes
                 } else {
@@ -298,7 +308,7 @@ pub(super) fn infer<T>(
             let inference = Inference {
                 committed: &registers.committed,
                 findings: &registers.findings,
-                explain: &|a, b, why| rw_register::explain(table, &registers, a, b, why),
+                explain: &|a, b, why| rw_register::explain(table, &registers, a, b, why, stop),
                 unknown_order: UnknownOrder::Nothing,
                 facts: &|| facts.get_or_init(|| ReadsFrom::new(table).facts(&registers.assumed)),
             };
@@ -334,6 +344,8 @@ pub(super) fn table_of(history: &History, workload: Workload) -> Result<Table, S
     }
     if workload == Workload::ClosedPredicate {
         one_initial_state(&table)?;
+    } else if workload == Workload::Append {
+        distinct_initial_elements(&table)?;
     }
     Ok(table)
 }
@@ -364,13 +376,10 @@ fn one_initial_state(table: &Table) -> Result<(), String> {
 /// Checks that every micro-operation belongs to the workload.
 pub(super) fn fits(table: &Table, workload: Workload) -> Result<(), String> {
     let fits = |op: &MicroOp| match workload {
-        Workload::Append => matches!(
-            op.action,
-            Action::Read(ValueId::NIL)
-                | Action::ReadList(_)
-                | Action::Append(_)
-                | Action::ReadUnknown
-        ),
+        Workload::Append => {
+            matches!(op.action, Action::Append(_) | Action::ReadUnknown)
+                || table.list_read(op.action).is_some()
+        }
         Workload::Register => {
             matches!(op.action, Action::Read(_) | Action::Write(_) | Action::ReadUnknown)
         }

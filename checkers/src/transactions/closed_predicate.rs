@@ -152,7 +152,7 @@ pub(super) fn infer(table: &Table, options: &Options, stop: &Stop<'_>) -> Univer
         updates: BTreeMap::new(),
     };
     universe.read_rows(table);
-    universe.read_predicates(table);
+    universe.read_predicates(table, stop);
     universe.add_observations(table, stop);
     universe.facts = universe.facts.arrange(table);
     universe.find_updates(table, options.keys.reads_before_writes);
@@ -186,11 +186,14 @@ impl Universe {
         }
     }
 
-    /// Finds for each predicate the rows that have a matching version.
-    fn read_predicates(&mut self, table: &Table) {
+    /// Finds for each predicate the rows that have a matching version, until `stop`.
+    fn read_predicates(&mut self, table: &Table, stop: &Stop<'_>) {
         for op in table.all_ops() {
             if !matches!(op.action, Action::ReadWhere(_)) || self.matching.contains_key(&op.key) {
                 continue;
+            }
+            if stop.after(self.rows.len()) {
+                return;
             }
             let Some(predicate) = Predicate::of(predicate_of(table.key(op.key))) else { continue };
             let matches =

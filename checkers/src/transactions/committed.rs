@@ -6,25 +6,37 @@
 //! reads count as well.
 
 use super::access::{Access, Accesses};
-use super::scratch::Scratch;
-use super::table::{Action, KeyId, Outcome, Table, TxnId};
+use super::scratch::{NONE, Scratch};
+use super::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
+use std::collections::BTreeMap;
 
 /// The set of transactions that count as committed.
 #[derive(Clone, Debug)]
 pub(super) struct Committed(Vec<bool>);
 
 impl Committed {
-    /// Finds the transactions that count. Takes linear time, unless the reads of transactions of
-    /// unknown outcome are recorded: then it takes one more pass for each link of a chain of
-    /// them.
+    /// Finds the transactions that count, in near-linear time.
     pub(super) fn of(table: &Table, accesses: &Accesses, scratch: &mut Scratch) -> Committed {
         let mut committed = Committed::certain(table);
-        let mut again = table.txns().iter().any(|txn| txn.outcome == Outcome::Info);
-        while again {
-            again = false;
-            for at in 0..table.keys() as u32 {
-                scratch.next_key();
-                again |= committed.observe(table, accesses.of_key(KeyId(at)), scratch);
+        if table.txns().iter().all(|txn| txn.outcome != Outcome::Info) {
+            return committed;
+        }
+        let (mut unsure, mut shown) = (BTreeMap::new(), Vec::new());
+        for key in (0..table.keys() as u32).map(KeyId) {
+            scratch.next_key();
+            for (value, txn, is_read) in unsure_writes(table, accesses.of_key(key), scratch) {
+                unsure.insert((key, value), txn);
+                shown.extend(is_read.then_some(txn));
+            }
+        }
+        while let Some(txn) = shown.pop() {
+            if committed.contains(txn) {
+                continue;
+            }
+            committed.add(txn);
+            for op in table.ops(TxnId(txn)) {
+                let values = table.values_read(&op.action).iter();
+                shown.extend(values.filter_map(|value| unsure.remove(&(op.key, *value))));
             }
         }
         committed
@@ -42,52 +54,38 @@ impl Committed {
     pub(super) fn contains(&self, txn: u32) -> bool {
         self.0[txn as usize]
     }
-
-    /// Adds the transactions whose writes the reads of one key show. Returns whether their own
-    /// reads may add more.
-    fn observe(&mut self, table: &Table, accesses: &[Access], scratch: &mut Scratch) -> bool {
-        let is_unsure = |txn: u32| table.txn(TxnId(txn)).outcome == Outcome::Info;
-        // A value that was written twice does not show which of its writers committed.
-        if !accesses.iter().any(|access| !self.contains(access.txn) && is_unsure(access.txn))
-            || Accesses::find_writers(table, accesses, scratch).is_err()
-        {
-            return false;
-        }
-        let (mut more, mut longest) = (false, &[][..]);
-        for access in accesses {
-            if !self.contains(access.txn) {
-                continue;
-            }
-            let one;
-            let seen = match access.action {
-                // Most lists repeat elements that were looked up already.
-                Action::ReadList(list) if longest.starts_with(table.list(list)) => continue,
-                Action::ReadList(list) => {
-                    let before = std::mem::replace(&mut longest, table.list(list));
-                    longest.strip_prefix(before).unwrap_or(longest)
-                }
-                Action::Read(value) => {
-                    one = [value];
-                    &one
-                }
-                _ => continue,
-            };
-            for value in seen {
-                if let Some(write) = accesses.get(scratch.entry(*value).writer as usize)
-                    && !self.contains(write.txn)
-                    && is_unsure(write.txn)
-                {
-                    self.add(write.txn);
-                    more |= has_known_reads(table, write.txn);
-                }
-            }
-        }
-        more
-    }
 }
 
-/// Returns whether the values that a transaction read are recorded.
-fn has_known_reads(table: &Table, txn: u32) -> bool {
-    let shows_value = |action| matches!(action, Action::ReadList(_) | Action::Read(_));
-    table.ops(TxnId(txn)).iter().any(|op| shows_value(op.action))
+/// Returns the values that transactions of unknown outcome wrote to a key, each with its writer and
+/// whether a transaction that certainly committed read it.
+fn unsure_writes(
+    table: &Table,
+    accesses: &[Access],
+    scratch: &mut Scratch,
+) -> Vec<(ValueId, u32, bool)> {
+    let having = |outcome: Outcome| {
+        accesses.iter().filter(move |access| table.txn(TxnId(access.txn)).outcome == outcome)
+    };
+    // A value that was written twice does not show which of its writers committed.
+    if having(Outcome::Info).next().is_none()
+        || Accesses::find_writers(table, accesses, scratch).is_err()
+    {
+        return Vec::new();
+    }
+    let mut longest: &[ValueId] = &[];
+    for access in having(Outcome::Ok) {
+        let seen = table.values_read(&access.action);
+        // Most lists repeat elements that were marked already.
+        if !longest.starts_with(seen) {
+            for value in seen.strip_prefix(longest).unwrap_or(seen) {
+                scratch.entry(*value).place = 0;
+            }
+            longest = seen;
+        }
+    }
+    let write = |access: &Access| {
+        let (Action::Write(value) | Action::Append(value)) = access.action else { return None };
+        Some((value, access.txn, scratch.entry(value).place != NONE))
+    };
+    having(Outcome::Info).filter_map(write).collect()
 }

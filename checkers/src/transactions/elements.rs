@@ -19,12 +19,21 @@ pub(super) fn as_registers(lists: &Table) -> Option<Table> {
         let all = &mut elements[op.key.0 as usize];
         match op.action {
             Action::Append(element) => all.extend([element]),
-            Action::ReadList(list) => all.extend(lists.list(list)),
-            Action::Read(ValueId::NIL) | Action::ReadUnknown => {}
-            _ => return None,
+            Action::ReadUnknown => {}
+            read => all.extend(lists.list_read(read)?),
         }
     }
+    // Initial elements have no writer. The check of the order finds reads that lack them.
+    let initial: BTreeSet<&Value> = lists.initial_list().iter().collect();
+    for all in &mut elements {
+        all.retain(|element| !initial.contains(lists.value(*element)));
+    }
     let mut registers = Table::default();
+    // Each register is named only once, because there may be millions of reads of them.
+    let mut named: Vec<Vec<(KeyId, ValueId)>> = Vec::new();
+    for (key, all) in (0..).map(KeyId).zip(&elements) {
+        named.push(all.iter().map(|it| register(&mut registers, lists, key, *it)).collect());
+    }
     let mut reads = 0;
     for id in lists.ids() {
         registers.begin_like(lists, id);
@@ -40,8 +49,7 @@ pub(super) fn as_registers(lists: &Table) -> Option<Table> {
             if reads > READS_MAX {
                 return None;
             }
-            for element in all {
-                let (key, value) = register(&mut registers, lists, op.key, *element);
+            for (element, &(key, value)) in all.iter().zip(&named[op.key.0 as usize]) {
                 let value = if seen.contains(element) { value } else { ValueId::NIL };
                 registers.push(key, Action::Read(value));
             }

@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// At most this many anomalies of each kind are reported, but all are counted.
-const REPORTED_MAX: u64 = 16;
+pub(super) const REPORTED_MAX: u64 = 16;
 
 /// One anomaly.
 #[derive(Clone, Debug, PartialEq)]

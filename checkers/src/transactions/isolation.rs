@@ -126,7 +126,8 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         };
         return CheckerReport::unknown(why.into());
     };
-    let registers = ReadsFrom::new(&table);
+    let lists = is_lists(history, models).then(|| Table::from_history(history).ok()).flatten();
+    let registers = ReadsFrom::with_lists(&table, lists.as_ref());
     let mut report = CheckerReport::new(Valid::True, None);
     report.details.insert("transactions".into(), json!(registers.len() - 1));
     report.details.insert("sessions".into(), json!(registers.sessions() - 1));

@@ -143,7 +143,7 @@ struct Key<'a> {
     intermediate: Vec<bool>,
     /// The position of the first element in `order` whose writer aborted.
     aborted: usize,
-    /// The position of the first element in `order` that nobody appended.
+    /// The position of the first element in `order` that nobody appended, after initial ones.
     garbage: Option<usize>,
 }
 

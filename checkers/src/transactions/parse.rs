@@ -59,7 +59,7 @@ const REPLY: &str = "the micro-operations of the invocation, with the values tha
 const NAME: &str = "the micro-operation \"r\", \"w\" or \"append\"";
 const ROW_NAME: &str = "the micro-operation \"insert\", \"w\", \"delete\", \"r\" or \"rp\"";
 const ELEMENT: &str = "a value other than that of a key that was never written";
-const PREDICATE: &str = "a predicate: true, [\"=\", value] or [\"mod\", divisor, remainder]";
+const PREDICATE: &str = "a predicate: true, [\"=\", value] or [\"mod\", n, r] with 0 <= r < n";
 const ROWS: &str = "a map of keys to values, none of them null";
 const NO_KEY: &str = "no key outside the micro-operations";
 const SPACE: &str = "fewer than 2^32 micro-operations, list elements and rows in total";

@@ -25,7 +25,9 @@ impl Predicate {
             ("=", [expected]) => Some(Predicate::Equals(expected.clone())),
             ("mod", [divisor, rest]) => {
                 let divisor = divisor.as_int().filter(|divisor| *divisor > 0)?;
-                Some(Predicate::Modulo(divisor, rest.as_int()?))
+                // SQL has negative remainders, which would match no row here.
+                let rest = rest.as_int().filter(|rest| (0..divisor).contains(rest))?;
+                Some(Predicate::Modulo(divisor, rest))
             }
             _ => None,
         }
@@ -69,7 +71,15 @@ mod tests {
         }
         assert!(Predicate::Modulo(7, 3).matches(&Value::Float(1e19)));
         assert!(!Predicate::Modulo(1, 0).matches(&Value::Float(1.5)));
-        for nonsense in [r#""false""#, r#"["="]"#, r#"["mod",0,0]"#, r#"["mod",2]"#, "[]", "7"] {
+        for nonsense in [
+            r#""false""#,
+            r#"["="]"#,
+            r#"["mod",0,0]"#,
+            r#"["mod",2]"#,
+            r#"["mod",2,-1]"#,
+            "[]",
+            "7",
+        ] {
             let value = serde_json::from_str::<serde_json::Value>(nonsense).unwrap();
             assert_eq!(Predicate::of(&Value::from(value)), None, "{nonsense}");
         }

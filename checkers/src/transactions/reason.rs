@@ -1,6 +1,7 @@
 //! The evidence for a data dependency between two transactions.
 
 use super::finding::Findings;
+use super::stop::Stop;
 use super::table::{Action, KeyId, Table, TxnId};
 use serde_json::Value as Json;
 
@@ -8,6 +9,9 @@ use serde_json::Value as Json;
 pub(super) const A: &str = "\u{1}";
 /// The placeholder for the second transaction.
 pub(super) const B: &str = "\u{2}";
+
+/// The number of pairs of micro-operations that are tried even after the time limit.
+const PAIRS_MIN: usize = 256;
 
 /// The reason why a transaction [`A`] precedes a transaction [`B`].
 pub(super) struct Reason {
@@ -28,12 +32,17 @@ pub(super) struct Reason {
 pub(super) fn pairs(
     table: &Table,
     findings: &Findings,
-    a: u32,
-    b: u32,
+    (a, b): (u32, u32),
+    stop: &Stop<'_>,
 ) -> impl Iterator<Item = (KeyId, (usize, usize), (Action, Action))> {
     let first = table.ops(TxnId(a)).iter().enumerate();
-    first.filter(|(_, from)| !findings.ambiguous.contains(&from.key)).flat_map(move |(i, from)| {
-        let same = table.ops(TxnId(b)).iter().enumerate().filter(|(_, to)| to.key == from.key);
-        same.map(move |(j, to)| (from.key, (i, j), (from.action, to.action)))
-    })
+    let first = first.filter(move |(_, from)| !findings.ambiguous.contains(&from.key));
+    let mut second: Vec<_> = table.ops(TxnId(b)).iter().copied().enumerate().collect();
+    second.sort_by_key(|(_, to)| to.key);
+    let all = first.flat_map(move |(i, from)| {
+        let start = second.partition_point(|(_, to)| to.key < from.key);
+        let same = second[start..].iter().take_while(|(_, to)| to.key == from.key);
+        same.map(|(j, to)| (from.key, (i, *j), (from.action, to.action))).collect::<Vec<_>>()
+    });
+    all.enumerate().take_while(move |(at, _)| *at < PAIRS_MIN || !stop.now()).map(|(_, pair)| pair)
 }

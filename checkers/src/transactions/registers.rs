@@ -81,6 +81,8 @@ pub struct Flaw {
 #[derive(Debug)]
 pub struct ReadsFrom<'t> {
     table: &'t Table,
+    /// The lists, if `table` has a register for each of their elements. Texts speak of the lists.
+    lists: Option<&'t Table>,
     /// The table row of each node, grouped by session. Session 0 is node 0, which has no row.
     rows: Grouped<TxnId>,
     /// All nodes except the first, in the order of their rows.

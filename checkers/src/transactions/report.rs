@@ -6,7 +6,7 @@
 use super::closed_predicate;
 use super::committed::Committed;
 use super::cycles::{self, Cycle, FoundCycles, Level};
-use super::finding::Findings;
+use super::finding::{Findings, REPORTED_MAX};
 use super::graph::{DependencyKind, Edges};
 use super::kind::{AnomalyKind, KindSet};
 use super::options::{CHECKER, IfOrderUnknown, Options, Workload};
@@ -191,7 +191,10 @@ impl Report<'_, '_> {
                 || is_skew && named.contains(AnomalyKind::WriteSkew)
                 || weaker.iter().any(|weaker| requested.iter().any(|model| model.implies(*weaker)))
         };
-        anomalies.extend(self.found.cycles.iter().filter(breaks).map(|cycle| self.cycle(cycle)));
+        // An explanation may take a pass over the accesses to a key, and there may be many cycles.
+        let cycles = self.found.cycles.iter().filter(breaks).enumerate();
+        let cycles = cycles.take_while(|(at, _)| (*at as u64) < REPORTED_MAX || !self.stop.now());
+        anomalies.extend(cycles.map(|(_, cycle)| self.cycle(cycle)));
         for kind in self.found.unshown.and(forbidden).iter() {
             let text = format!("There is {}.", kind.about());
             anomalies.push(self.anomaly(kind, text, &[], Evidence::default()));
@@ -250,7 +253,8 @@ impl Report<'_, '_> {
     /// Returns the models that a cycle violates by their definition, beyond those that forbid its
     /// kind.
     fn broken_by(&self, cycle: &Cycle) -> Vec<Model> {
-        verdicts::broken_by(cycle, |at| Some(self.reason(cycle, at)?.ops))
+        let ops = |at| if self.stop.now() { None } else { Some(self.reason(cycle, at)?.ops) };
+        verdicts::broken_by(cycle, ops)
     }
 
     /// Decides what reads leave open. Returns violations of the requested models.

@@ -194,9 +194,22 @@ impl Table {
     pub(super) fn list_read(&self, action: Action) -> Option<&[ValueId]> {
         match action {
             Action::ReadList(list) => Some(self.list(list)),
-            Action::Read(ValueId::NIL) => Some(&[]),
+            Action::Read(id) if id == ValueId::NIL || self.value(id).is_null() => Some(&[]),
             _ => None,
         }
+    }
+
+    /// Returns the value that a read of a register returned, or the elements of a list.
+    pub(super) fn values_read<'a>(&'a self, action: &'a Action) -> &'a [ValueId] {
+        match action {
+            Action::Read(value) => std::slice::from_ref(value),
+            other => self.list_read(*other).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the elements that each list had at first.
+    pub(super) fn initial_list(&self) -> &[Value] {
+        self.value(ValueId::NIL).as_list().unwrap_or_default()
     }
 
     /// Returns the rows that a read by predicate returned.
@@ -390,10 +403,7 @@ impl Table {
         let retried = &writes(true) & &writes(false);
         let mut table = (!retried.is_empty()).then(|| self.clone())?;
         for op in &mut table.ops {
-            let seen = match &op.action {
-                Action::Read(value) => std::slice::from_ref(value),
-                other => self.list_read(*other).unwrap_or_default(),
-            };
+            let seen = self.values_read(&op.action);
             if seen.iter().any(|value| retried.contains(&(op.key, *value))) {
                 op.action = Action::ReadUnknown;
             }

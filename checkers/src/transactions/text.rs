@@ -14,7 +14,7 @@ const ENDING: usize = 3;
 const OPS_MAX: usize = 12;
 
 /// Formats a value, such as `x` or `7`. Strings are quoted only if necessary.
-fn value(value: &Value) -> String {
+pub(super) fn value(value: &Value) -> String {
     match value.as_str() {
         Some(text) if text.len() <= 40 && !text.is_empty() && text.chars().all(plain) => {
             text.to_owned()

@@ -32,7 +32,7 @@ pub const START: &str = "start-ts";
 /// The field with the timestamp of a transaction's commit.
 pub const COMMIT: &str = "commit-ts";
 
-/// The number of anomalies that are reported; all are counted.
+/// The number of anomalies of each kind that are reported; all are counted.
 const REPORTED_MAX: usize = 32;
 
 /// A timestamp, the kind of event, and the transaction. At the same timestamp, commits come
@@ -296,7 +296,7 @@ impl<'t> Replay<'t> {
 
     fn anomaly(&mut self, kind: &str, explanation: String, ids: &[TxnId]) {
         self.count += 1;
-        if self.anomalies.len() < REPORTED_MAX {
+        if self.anomalies.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
             let ops = self.table.events(ids.iter().map(|id| id.0));
             self.anomalies.push(Anomaly::of(CHECKER, kind, explanation, ops));
         }

@@ -343,3 +343,14 @@ fn impossible_reads_are_counted_in_the_right_unit() {
     let report = session::check(&record(&early), &Options::default());
     assert_eq!(report.figures.violating_keys[&Model::WritesFollowReads], 2);
 }
+
+#[test]
+fn evidence_omits_the_middle_of_a_long_session() {
+    let mut steps = vec![(0, false, 0, 1)];
+    steps.extend((2..500).map(|value| (0, false, 1, value)));
+    steps.push((0, true, 0, 0));
+    let ops = written(&steps);
+    for model in [Model::Causal, Model::CausalConvergence, Model::CausalMemory, Model::Pram] {
+        assert_eq!(named(&ops, &checked(&ops, model)).len(), 2, "{model}");
+    }
+}

@@ -238,6 +238,22 @@ fn durable_verdict_is_unknown_without_the_number_of_clients() {
     assert_eq!(durable(&early, None).valid, Valid::True);
 }
 
+#[test]
+fn a_client_may_continue_under_a_later_process() {
+    let text = LATE.replace("2 invoke", "4 invoke").replace("2 ok", "4 ok");
+    assert_eq!(durable(&text, Some(2)).valid, Valid::False);
+}
+
+#[test]
+fn a_crashed_write_that_nobody_read_is_not_blamed() {
+    let text = sequence(&[("write", "1")])
+        + "1 invoke write 2\n1 info write 2\n"
+        + &sequence(&[("read", "1"), ("read", "9")]);
+    let options = Options { variant: Variant::Strict, ..Options::default() };
+    let report = check(&history(&text), ModelKind::Register, &options);
+    assert_eq!(report.anomalies[0].kind, "thin-air-read");
+}
+
 fn object(kind: ModelKind, text: &str) -> CheckerReport {
     check(&history(text), kind, &Options::default())
 }
@@ -299,7 +315,7 @@ fn malformed_values_are_reported_with_the_expected_type() {
     let cases = [
         (ModelKind::Register, "0 invoke cas [1]\n0 ok cas [1]", "cas at index 0", "[old, new]"),
         (ModelKind::Set, "0 invoke contains 1\n0 ok contains 7", "index 1", "true, false"),
-        (ModelKind::OwnedLock, "0 invoke acquire \"a\"\n0 ok acquire", "index 0", "a client"),
+        (ModelKind::OwnedLock, "0 invoke acquire [1]\n0 ok acquire", "index 0", "a client"),
         (ModelKind::AppendList, "0 invoke read\n0 ok read 1", "index 1", "a list"),
         (ModelKind::Register, "0 invoke write 1\n0 ok write 2", "index 0", "event 1"),
         (ModelKind::Register, "0 invoke cas [0,1]\n0 ok cas [0,2]", "index 0", "event 1"),
@@ -423,6 +439,14 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 enqueue 5 1; 0 enqueue 6 0; 0 dequeue null 5; 0 dequeue null null
     lock null True 0 acquire 101 101; 0 release 101 101; 1 acquire 102 102
     - null Unknown 0 acquire 101 101; 0 release 101 101; 1 acquire 102 102
+    - null True 0 acquire "a" "a"; 0 release "a" "a"; 1 acquire "b" "b"
+    - null nonlinearizable 0 acquire "a" "a"; 1 acquire "b" "b"
+    - null falling-token 0 acquire "a" 5; 0 release "a" "a"; 1 acquire "b" 3
+    lock null nonlinearizable 0 acquire "a" "a"; 1 release "b" "b"
+    lock null Unknown 0 acquire null "a"; 0 release "a" "a"
+    - null True 0 acquire null 5; 1 acquire null false; 0 release null null; 1 acquire null 7
+    - null falling-token 0 acquire null 5; 0 release null true; 1 acquire null 3
+    - null Unknown 0 acquire null ?; 1 release null true; 1 release null true
     - null True 0 acquire 101 7; 0 release 101 101; 1 acquire 102 8
     - null Unknown 0 acquire 2 true; 0 release 2 2; 1 acquire 1 false
     - null Unknown 0 acquire 2 true; 0 release 1 1; 1 acquire 3 true
@@ -464,6 +488,14 @@ fn initial_values_and_unusual_results_count() {
             assert!(named.all(|at| (at.0 as usize) < history.events().len()), "{case}");
         }
     }
+}
+
+#[test]
+fn a_minimal_history_does_not_blame_an_initial_item_that_was_taken() {
+    let mut history = successive("0 dequeue null 1; 0 enqueue 5 5; 0 dequeue null null");
+    history.set_initial(json("[1]"));
+    let small = minimize(&history, ModelKind::Queue, &Options::default()).unwrap();
+    assert_eq!(small.operations().len(), 3);
 }
 
 #[test]

@@ -116,6 +116,7 @@ fn the_right_operation_is_blamed() {
         (ModelKind::Counter, "inc null 0; inc null 1; inc null 1", "explains inc 1"),
         (ModelKind::Register, "cas [1,2]; read null 2; write 1; write 1", "read 2"),
         (ModelKind::Register, "cas [9,2]; read null 2; write 1; write 1", "never written"),
+        (ModelKind::Register, "write 1; read null 5; write 5; read null 9", "returned 9"),
     ] {
         let mut text = String::new();
         for (process, op) in ops.split("; ").enumerate() {

@@ -416,6 +416,27 @@ fn a_second_read_must_see_the_own_write_too() {
 }
 
 #[test]
+fn missed_writes_are_explained_in_the_terms_of_the_history() {
+    for (lines, expected) in [
+        (r#"0 ok ["w",7,1];0 ok ["w",8,1];0 ok ["r",7,null]"#, "'s write of 7: it read 7 = null"),
+        (r#"0 ok ["append","x",1];0 ok ["r","x",[]]"#, "'s append of 1 to x"),
+        (r#"0 ok ["append","x",1],["r","x",[]]"#, "then reads x without the element 1"),
+    ] {
+        let (history, limits) = (history(&lines.replace(';', "\n")), serial::Options::default());
+        let why = isolation::check(&history, &[Model::SessionCausal], &limits).why.unwrap();
+        assert!(why.contains(expected) && !why.contains("before the initial state"), "{why}");
+    }
+}
+
+#[test]
+fn frequent_flaws_do_not_crowd_out_others() {
+    let lines = [r#"0 ok ["w",1,1],["r",1,null]"#, r#"0 ok ["r",2,9]"#].map(|line| [line; 40]);
+    let (history, limits) = (history(&lines.concat().join("\n")), serial::Options::default());
+    let found = isolation::check(&history, &[Model::SessionCausal], &limits).anomalies;
+    assert!(found.iter().filter(|anomaly| anomaly.kind == "garbage-read").count() > 4);
+}
+
+#[test]
 fn causal_lists_have_an_order() {
     let valid = |list: &str| {
         let text = format!("0 ok [\"append\",1,1]\n0 ok [\"append\",1,2]\n1 ok [\"r\",1,{list}]");
@@ -717,6 +738,26 @@ fn a_dirty_read_in_another_order_shows_no_dirty_write() {
 }
 
 #[test]
+fn a_dirty_read_in_another_order_shows_no_other_cycle() {
+    let text = r#"(
+        1 ok ["append",1,1],["r",2,[1]]
+        2 ok ["append",1,2],["append",2,1]
+        3 ok ["r",1,[1,2]]
+        )
+        4 ok ["r",1,[2,1]]"#;
+    check_undecided(Kind::G1c, text);
+}
+
+#[test]
+fn a_long_chain_of_unknown_outcomes_is_followed_in_one_pass() {
+    let link = |at: u32| format!("{at} info [\"r\",{at},1],[\"w\",{},1]\n", at + 1);
+    let chain: Vec<String> = (0..20_000).map(link).collect();
+    let text = chain.concat() + r#"20000 ok ["r",20000,1]"#;
+    let options = Options { everything: false, ..Options::default() };
+    assert_eq!(check(&history(&text), &options).anomalies[0].kind, "garbage-read");
+}
+
+#[test]
 fn a_dirty_read_does_not_show_that_its_writer_committed() {
     let text = r#"0 info ["append",1,1],["append",2,1]
         1 ok ["r",1,[1]]
@@ -787,10 +828,18 @@ fn causal_consistency_of_many_sessions_can_be_stopped() {
 
 #[test]
 fn initial_elements_are_no_garbage() {
-    let mut lists = history(r#"0 ok ["r",1,[1]],["append",1,2]"#);
-    lists.set_initial(Value::list([Value::Int(1)]));
-    assert_eq!(check(&lists, &Options::default()).valid, Valid::Unknown);
-    assert_eq!(check_causal_lists(&lists, &|| false).valid, Valid::Unknown);
+    for (ops, valid) in [
+        (r#"["r",1,[1,2]],["append",1,3],["r",1,[1,2,3]]"#, Valid::True),
+        (r#"["r",1,[1]],["append",1,3]"#, Valid::False),
+        (r#"["r",1,null],["append",1,3]"#, Valid::False),
+        (r#"["r",1,[1,2,4]],["append",1,3]"#, Valid::False),
+        (r#"["append",1,2],["r",1,[1,2,2]]"#, Valid::Unknown),
+    ] {
+        let mut lists = history(&format!("0 ok {ops}"));
+        lists.set_initial(Value::list([Value::Int(1), Value::Int(2)]));
+        assert_eq!(check(&lists, &Options::default()).valid, valid, "{ops}");
+        assert_eq!(check_causal_lists(&lists, &|| false).valid, valid, "{ops}");
+    }
 }
 
 #[test]

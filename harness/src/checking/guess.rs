@@ -1,5 +1,6 @@
 //! Guesses from the operations of a history what it should be checked against.
 
+use super::doubts::is_excerpt;
 use super::{ModelOptions, Request};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
@@ -108,7 +109,7 @@ static OWN_CHECKERS: [(&str, &[&str], &Checker); 9] = [
 ];
 
 /// Returns the checker for operations that no consistency model covers, by their names.
-fn own_checker(history: &History) -> Option<&'static Checker> {
+pub(super) fn own_checker(history: &History) -> Option<&'static Checker> {
     let names = history.names();
     let fits = |(sign, known, _): &&(&str, &[&str], _)| {
         names.contains(sign) && names.iter().all(|name| known.contains(name))
@@ -126,14 +127,18 @@ fn own_checker(history: &History) -> Option<&'static Checker> {
     }
 }
 
-/// Checks whether each read returns distinct values that were written or there at first. Otherwise
-/// its list may be something else than the rows of a table, such as a value and its version.
+/// Checks whether each read returns distinct values that may have been written or there at first.
+/// Otherwise its list may be something else than the rows of a table, such as a value and its version.
 fn reads_whole_rows(history: &History) -> bool {
     let (reads, writes): (Vec<_>, Vec<_>) = history.ops().partition(|op| op.verb() == "read");
     let initial = history.initial().as_items().unwrap_or_default();
-    let known: BTreeSet<_> = writes.iter().map(OpView::input).chain(initial).collect();
+    let first = reads.iter().filter(|read| writes.first().is_none_or(|it| !it.precedes(read)));
+    let first = first.filter_map(|op| op.output()?.as_items()).flatten();
+    let known: BTreeSet<_> = writes.iter().map(OpView::input).chain(initial).chain(first).collect();
+    let lacks_writes = is_excerpt(history);
     reads.iter().filter_map(|op| op.output()?.as_items()).all(|rows| {
-        BTreeSet::from_iter(rows).len() == rows.len() && rows.iter().all(|row| known.contains(row))
+        BTreeSet::from_iter(rows).len() == rows.len()
+            && (lacks_writes || rows.iter().all(|row| known.contains(row)))
     })
 }
 

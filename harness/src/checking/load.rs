@@ -46,9 +46,23 @@ impl LoadedHistory {
     pub fn check(&self, request: &Request) -> Verdict {
         let interrupted = remarks::of(&self.history, self.plan.as_ref());
         let restarts = self.run().and_then(|(plan, folder)| remarks::restarts(plan, folder));
-        let mut verdict = super::check(&self.history, request);
+        let undecided = self.unclear().map(super::undecided);
+        let mut verdict = undecided.unwrap_or_else(|| super::check(&self.history, request));
         verdict.notes.extend(self.missing.iter().cloned().chain(interrupted).chain(restarts));
         verdict
+    }
+
+    /// Returns why no model can be decided, if the argument of an operation is missing.
+    pub fn unclear(&self) -> Option<String> {
+        // The reader marks such a history, so others need no pass over their operations.
+        self.history.events().first()?.field("excerpt")?;
+        let op = without_argument(&self.history)?;
+        Some(format!(
+            "The {} of client {} lacks its invocation, so its argument is unknown. Check the \
+             history with its invocations",
+            op.f(),
+            op.process()
+        ))
     }
 
     /// Returns the plan and the folder, if this is a whole run.
@@ -137,7 +151,7 @@ fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
 }
 
 /// Returns the history file in a folder that Jepsen stored, if it is one.
-fn jepsen_history(folder: &Path) -> Option<PathBuf> {
+pub fn jepsen_history(folder: &Path) -> Option<PathBuf> {
     // After a crash, the log has events that the binary file lacks.
     let names = ["history.edn", "history.txt", "jepsen.log", "test.jepsen"];
     names.into_iter().map(|name| folder.join(name)).find(|path| path.is_file())
@@ -464,25 +478,28 @@ fn leniently(
     let format = if format == Format::Jsonl { Format::ElleJson } else { format };
     let options = format::Options { synthesise: lacks_invocations, ..format::Options::default() };
     let Ok(input) = source.open_as(format) else { return Err(error) };
-    let loaded = match format::read(input, origin, format, options) {
+    let mut loaded = match format::read(input, origin, format, options) {
         Ok(loaded) => loaded,
         Err(next) if !lacks_invocations => return leniently(source, origin, format, next),
         Err(_) => return Err(error),
     };
-    let is_feed = feed::is_feed(&loaded.history);
-    let is_plain_lock =
-        loaded.history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
-    // Without its invocation, the argument of an operation is known only from its completion.
-    let is_known = |op: OpView<'_>| {
-        let is_synthetic = op.invoke.field("synthetic").is_some();
+    if without_argument(&loaded.history).is_some() {
+        loaded.history.set_excerpt();
+    }
+    Ok(loaded)
+}
+
+/// Returns an operation that lacks its invocation, and whose completion does not show its argument.
+fn without_argument(history: &History) -> Option<OpView<'_>> {
+    let is_feed = feed::is_feed(history);
+    let is_plain_lock = history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
+    history.ops().find(|op| {
         let needs_none = match op.verb() {
             "add" => op.output().is_some_and(|sum| !sum.is_null()),
             "acquire" | "release" => is_plain_lock,
             "poll" => !is_feed,
             verb => matches!(verb, "read" | "dequeue" | "pop" | "peek" | "drain" | "generate"),
         };
-        !is_synthetic || !op.input().is_null() || needs_none
-    };
-    let all_known = loaded.history.ops().all(is_known);
-    if all_known { Ok(loaded) } else { Err(error) }
+        op.invoke.field("synthetic").is_some() && op.input().is_null() && !needs_none
+    })
 }

@@ -1,6 +1,7 @@
 //! Shrinks a history that fails its check.
 
 use super::doubts::{Remaining, UNCAUSED, is_excerpt};
+use super::guess::own_checker;
 use super::{Request, run_checkers, stop_after, with_likely_initial};
 use quorate_checkers::checker::{BANK, ORDERS};
 use quorate_checkers::history::{History, OpIndex};
@@ -30,8 +31,10 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
         stop: Some(&stop),
         ..linearizable::Options::default()
     };
-    let object = claims.objects.first();
-    let linearizable = object.and_then(|kind| linearizable::minimize(history, *kind, &options));
+    let linearizable = claims.objects.first().and_then(|kind| {
+        let certain = (!request.starts_empty).then(|| certain_reading(history));
+        linearizable::minimize(certain.as_ref().unwrap_or(history), *kind, &options)
+    });
     let mut smallest = linearizable.unwrap_or_else(|| {
         // Removing a write while keeping a read of its value also makes a history invalid, but by
         // new types of anomaly. So only those of the whole history count.
@@ -42,11 +45,16 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
             it.checker != ORDERS.name && claims.guarantees.iter().any(|of| of.name == it.checker)
         };
         let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
+        // Likewise, any element of a list is garbage without its append.
+        let needs_identity = |it: &&Anomaly| is_of_workload(it) || it.kind == "garbage-read";
+        // A bank without a transfer would be taken for a register when the part is checked again.
+        let guessed = request.source.as_ref().and_then(|_| own_checker(history));
         let fails = |part: &History| {
             let smaller = Verdict::merge(run_checkers(part, request, &stop));
             let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
-            let mut findings = smaller.anomalies.iter().filter(is_of_workload);
+            let mut findings = smaller.anomalies.iter().filter(needs_identity);
             smaller.valid == Valid::False
+                && (guessed.is_none() || own_checker(part) == guessed)
                 && smaller.anomaly_types.iter().all(is_known)
                 && totals(&smaller).all(|total| totals(verdict).any(|whole| whole == total))
                 && findings.all(|it| known.contains(&identity(part, it)))
@@ -61,6 +69,15 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     // In a part, any read can be the first. It still proves what it proves in the whole history.
     smallest.set_initial(smallest.initial().clone());
     Some(smallest)
+}
+
+/// Returns the history without the refusals and the order that its reader has only assumed.
+/// Otherwise it may shrink to a violation that is due to these assumptions.
+fn certain_reading(history: &History) -> History {
+    let unrefused = history.without_assumed_refusals();
+    let marked = linearizable::original(unrefused.as_ref().unwrap_or(history));
+    let reordered = marked.with_ties_overlapping().or_else(|| marked.in_order_of_times());
+    reordered.unwrap_or(marked)
 }
 
 /// Returns the total of each bank. It may be that of most reads, and so depend on the part.

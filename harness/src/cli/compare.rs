@@ -100,6 +100,9 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
 /// Checks a recorded history.
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
     let loaded = load::to_check(&args.options.output.results, path, None)?;
+    if let Some(why) = loaded.unclear() {
+        return Err(usage_error(format!("{}: {why}", path.display())));
+    }
     if !args.options.output.quiet {
         loaded.print_notes();
     }

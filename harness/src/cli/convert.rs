@@ -22,7 +22,7 @@ use std::process::ExitCode;
     after_help = "Formats: jsonl, edn, elle-json, jepsen-log, kv-log\nRead only: intervals, dbcop, cobra, plume, awdit, jepsen-store\nFiles whose names end in .gz are compressed.\n\nExamples:\n  quorate convert results/latest/history.jsonl history.edn\n  quorate convert etcd_007.log history.jsonl\n  quorate convert jepsen.txt - --from edn --to jsonl | head"
 )]
 pub struct Args {
-    /// The history to read, or a folder of etcd or Cobra; `-` is stdin
+    /// The history to read, or a folder of Jepsen, etcd or Cobra; `-` is stdin
     #[arg(value_name = "IN")]
     input: PathBuf,
     /// The file to write; `-` is stdout
@@ -48,11 +48,12 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let Some(to) = args.to.or(Format::of_name(name.strip_suffix(".gz").unwrap_or(&name))) else {
         return Err(usage_error("cannot infer the format of OUT from its name; set it with --to"));
     };
-    if output::is_same(&args.input, &args.output) {
+    let input = load::jepsen_history(&args.input).unwrap_or_else(|| args.input.clone());
+    if output::is_same(&input, &args.output) {
         let file = args.output.display();
         return Err(usage_error(format!("IN and OUT are the same file, {file}; name another OUT")));
     }
-    let (history, notes) = load::read(&args.input, args.from, false)?;
+    let (history, notes) = load::read(&input, args.from, false)?;
     for note in notes {
         errln!("{note}");
     }

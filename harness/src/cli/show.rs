@@ -55,13 +55,14 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             "--process {process:?} is neither a number nor `nemesis`"
         )));
     }
-    let loaded = load::load(&args.results, args.run.as_deref(), None)?;
+    let mut loaded = load::load(&args.results, args.run.as_deref(), None)?;
     loaded.print_notes();
     let filters = [&args.key, &args.process, &args.f, &args.kind];
     if args.around.is_some() || filters.into_iter().any(Option::is_some) {
         let events = pick(args, kind, &loaded.history)?;
         print_events(args, &loaded.history, &events)?;
     } else {
+        loaded.history.apply_setup();
         print_verdict(args, &loaded)?;
     }
     Ok(ExitCode::SUCCESS)

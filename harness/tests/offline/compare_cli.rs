@@ -478,3 +478,36 @@ fn the_gaps_of_a_run_may_contain_its_last_reads() {
         expect(&quorate(bench.path(), &["check", "h.jsonl", "-w", "g-set"]), code);
     }
 }
+
+#[test]
+fn the_smallest_history_has_the_same_finding() {
+    let folder = tempfile::tempdir().unwrap();
+    let op = |f, value| (0, f, "x", value);
+    let step = |f: &str, value: Value| op("txn", json!([[f, "x", value]]));
+    let read = |value| op("read", value);
+    let rows = [1, 2, 3].map(|row| op("write", json!(row)));
+    let transfer = op("transfer", json!({"from": 0, "to": 1, "amount": 1}));
+    let balances = [51, 51, 50].map(|last| read(json!({"0": 49, "1": last})));
+    for (steps, finding) in [
+        (vec![step("append", json!(1)), step("r", json!([1])), step("r", json!([1, 9]))], "read 9"),
+        (vec![op("add", json!(1)), read(json!([1])), read(json!([1, 9]))], "contains 9"),
+        ([&rows[..], &[read(json!([1, 3])), read(json!([1, 2, 3]))]].concat(), "not row 2"),
+        ([&[transfer][..], &balances].concat(), "add up to 99"),
+    ] {
+        write(&folder.path().join("h.jsonl"), &steps);
+        let args = ["check", "h.jsonl", "--initial", "null", "--minimal", "small.jsonl"];
+        expect(&quorate(folder.path(), &args), 1);
+        let printed = expect(&quorate(folder.path(), &["check", "small.jsonl"]), 1);
+        assert!(printed.contains(finding), "{printed}");
+    }
+}
+
+#[test]
+fn an_undecided_model_is_not_explained_by_the_violation_of_another() {
+    let folder = tempfile::tempdir().unwrap();
+    let writes = (0, "txn", "k", json!([["w", "x", 1], ["w", "y", 1]]));
+    let reads = (1, "txn", "k", json!([["r", "x", 1], ["r", "y", null]]));
+    write(&folder.path().join("h.jsonl"), &[writes, reads]);
+    let printed = expect(&quorate(folder.path(), &["compare", "h.jsonl"]), 0);
+    assert!(printed.contains("no anomaly rules out monotonic-snapshot-read"), "{printed}");
+}

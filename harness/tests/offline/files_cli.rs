@@ -125,6 +125,29 @@ fn the_output_of_grep_is_read_and_its_line_numbers_show_gaps() {
 }
 
 #[test]
+fn completions_that_hide_their_arguments_are_undecided() {
+    let bench = bench();
+    let text = "0 :ok :acquire 2\n0 :ok :release nil\n0 :ok :acquire 1\n";
+    let converted =
+        expect(&with_stdin(bench.path(), &["convert", "-", "-", "--to", "edn"], text), 0);
+    for text in [text, &converted] {
+        let printed = expect(&with_stdin(bench.path(), &["check", "-"], text), 2);
+        assert!(printed.contains("lacks its invocation"), "{printed}");
+    }
+}
+
+#[test]
+fn a_folder_of_jepsen_is_converted_but_not_overwritten() {
+    let bench = bench();
+    fs::create_dir(bench.path().join("store")).unwrap();
+    expect(&quorate(bench.path(), &["convert", "bad.jsonl", "store/history.edn"]), 0);
+    expect(&quorate(bench.path(), &["convert", "store", "again.jsonl"]), 0);
+    expect(&quorate(bench.path(), &["check", "again.jsonl"]), 1);
+    let same = quorate(bench.path(), &["convert", "store", "store/history.edn"]);
+    assert!(complaint(&same, 254).contains("the same file"));
+}
+
+#[test]
 fn endless_input_does_not_exhaust_the_memory() {
     let bench = bench();
     symlink("/dev/zero", bench.path().join("endless.edn")).unwrap();

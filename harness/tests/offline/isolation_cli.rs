@@ -869,6 +869,8 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         ("-q", 1, "INVALID", "write 1 1; read nil [1]; write 2 2; read nil [2]; read nil [1,2]"),
         ("-q", 254, "cannot infer", "write 1 1; write 2 2; read nil [2,2]"),
         ("-q", 254, "cannot infer", "write 10 10; write 20 20; read nil [20,2]"),
+        ("-q", 2, "--initial", "read nil [7]; write 1 1; read nil [7,1]"),
+        ("--initial [7]", 0, "valid", "read nil [7]; write 1 1; read nil [7,1]"),
         ("-m causal", 2, "returned a list", "append 1 [1]; append 2 [2]"),
         ("-m causal", 1, "INVALID", "write 1 1; write 2 2; cas [1,1] [1,1]"),
         ("-m pram --wfr-keys", 254, "do not apply", "write 1 1; read nil 1"),

@@ -10,27 +10,29 @@ use crate::history::{EventType, OpIndex, OpView};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-/// Checks a feed. `final_phase` is the beginning of the final phase, if that is complete.
-/// `is_left_out` finds out whether a poll came before the final polls of its own feed.
+/// Checks a feed. Each of the `rounds` of a complete final phase has the event after which polls
+/// count as reading the feed, and the one after which the feed no longer lags.
 pub(super) fn check(
     feed: &Feed<'_>,
-    final_phase: Option<OpIndex>,
-    is_left_out: impl FnOnce(Option<OpView<'_>>) -> bool,
+    rounds: impl Iterator<Item = (OpIndex, OpIndex)>,
     findings: &mut Findings,
 ) {
     let missed = check_passed(feed, findings);
     check_origins(feed, findings);
-    let end = final_phase.and_then(|begin| end_of_feed(feed, begin));
-    let is_left_out = LazyCell::new(|| is_left_out(end.map(|poll| poll.op)));
+    let ends = rounds.filter_map(|(begin, settled)| {
+        let end = end_of_feed(feed, begin).filter(|poll| poll.op.invoke.index > settled)?;
+        Some((Some(begin), Some(settled), end))
+    });
+    let ends: Vec<_> = ends.collect();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
     for Append { op, event, last_poll, .. } in feed.appends.iter().filter(is_due) {
-        let last_seen = op.complete.map(|event| event.index).max(*last_poll);
-        match end.filter(|_| last_seen <= final_phase && !*is_left_out) {
+        let acknowledged = op.complete.map(|event| event.index);
+        match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
+        {
             None if last_poll.is_some() => {}
-            Some(poll) => findings.add("lost", [*op, poll.op], || {
+            Some((.., poll)) => findings.add("lost", [*op, poll.op], || {
                 format!(
                     "Event {event} was acknowledged, but the feed ends without it.{} In the final \
                      phase, the feed was read from its beginning to its end at position {}.",

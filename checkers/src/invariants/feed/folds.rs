@@ -143,7 +143,10 @@ fn check_views(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
             });
             continue;
         }
-        findings.add("wrong-fold", last.map(|(seen, ..)| seen.op).into_iter().chain([*op]), || {
+        // With the right sum, a smaller history cannot fail only because it lacks events.
+        let subject = Value::list([Value::Int(*position), Value::integer(expected)]);
+        let ops = last.map(|(seen, ..)| seen.op).into_iter().chain([*op]);
+        findings.add_about("wrong-fold", (feed.key, &subject), ops, || {
             format!(
                 "The view at position {position} is {sum}, but the events up to there add up to \
                  {expected}."

@@ -125,7 +125,15 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                 consumers.sends(client, txn, &op, findings);
                 txn += 1;
             }
-            "assign" if op.outcome != EventType::Fail => consumers.assign(client, &op),
+            "assign" if op.outcome != EventType::Fail => {
+                let keys = op.input();
+                if !keys.is_null() && keys.as_items().is_none() && keys.as_map().is_none() {
+                    let index = op.invoke.index;
+                    findings
+                        .undecided(|| format!("the assign at event {index} needs a list of logs"));
+                }
+                consumers.assign(client, &op);
+            }
             "subscribe" if op.outcome != EventType::Fail => {
                 consumers.end_readings(client);
                 client.positions.clear();

@@ -21,11 +21,11 @@ pub(super) fn settle<'a>(
         return None;
     }
     let mut found = Clusters::new(calls, register.values.len())?;
-    // After a conflict, all calls are kept, so that zones report the same one.
+    // After a conflict, all calls stay as they are, so that zones report the same one.
     let has_conflict = found.settle_who_took_effect().is_err();
-    let took_effect = |value: ValueId| has_conflict || found.clusters[value as usize].took_effect;
+    let took_effect = |value: ValueId| found.clusters[value as usize].took_effect;
     let settled = |call: &RegisterCall| {
-        if call.complete != OPEN {
+        if has_conflict || call.complete != OPEN {
             return Some(*call);
         }
         // Positions are event indices plus one.

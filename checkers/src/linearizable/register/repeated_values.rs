@@ -249,7 +249,7 @@ fn span(context: &KeyContext<'_, '_>, register: &RegisterCalls<'_>, segment: &Se
         first: u64::from(first),
         last: u64::from(last),
         calls: segment.calls.len(),
-        times: time(first).zip(time(last)),
+        times: time(first).zip(time(last)).filter(|_| context.history.has_times()),
     }
 }
 

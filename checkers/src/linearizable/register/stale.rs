@@ -14,6 +14,7 @@ pub(super) fn first(register: &RegisterCalls<'_>) -> Option<(u32, u32)> {
     let mut reads: Vec<usize> = Vec::new();
     for (at, call) in calls.iter().enumerate() {
         match call.action {
+            Action::Cas(old, new) if old == new => {} // It writes nothing.
             Action::Write(value) | Action::Cas(_, value) => {
                 written[value as usize] = call.complete;
                 if call.complete != OPEN {

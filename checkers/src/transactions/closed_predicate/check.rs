@@ -6,7 +6,7 @@ use crate::transactions::finding::{Finding, Findings, WrongRead, evidence};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The state that a transaction must observe in each row, and whether it wrote that state itself.
 type Known = BTreeMap<KeyId, (State, bool)>;
@@ -34,10 +34,11 @@ impl Universe {
                         self.expect(table, txn, (*key, Some(*value)), &mut known);
                         self.check_match(table, txn, op.key, (*key, *value));
                     }
+                    let found: BTreeSet<KeyId> = rows.iter().map(|row| row.0).collect();
                     let own = known.iter().filter(|(_, (_, own))| *own);
                     let missed = own
                         .filter(|(_, (state, _))| !self.fits(table, Expected::Not(op.key), *state))
-                        .find(|(key, _)| rows.iter().all(|row| row.0 != **key));
+                        .find(|(key, _)| !found.contains(*key));
                     if let Some((key, (state, _))) = missed {
                         report_internal(&mut self.findings, table, txn, *key, (*state, None), true);
                     }

@@ -6,6 +6,7 @@ use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::collections::BTreeSet;
 
 /// The state of a row that explains an observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -30,7 +31,7 @@ impl Universe {
     /// Returns a transaction's observations of other transactions' writes. Rows that it had
     /// already written itself are omitted.
     pub(super) fn observations(&self, table: &Table, txn: u32) -> Vec<Observation> {
-        let (mut list, mut own) = (Vec::new(), Vec::new());
+        let (mut list, mut own) = (Vec::new(), BTreeSet::<KeyId>::new());
         for (op, step) in table.ops(TxnId(txn)).iter().enumerate() {
             let key = step.key;
             let kind = ObservationKind::Read;
@@ -47,18 +48,17 @@ impl Universe {
                     let Some((_, rows)) = self.matching.get(&key) else { continue };
                     let is_out = |row: &&KeyId| {
                         found.binary_search_by_key(row, |found| &found.0).is_err()
-                            && !own.contains(row)
+                            && !own.contains(*row)
                     };
                     let (expected, kind) = (Expected::Not(key), ObservationKind::Predicate);
                     let out = rows.iter().filter(is_out);
                     list.extend(out.map(|&key| Observation { op, key, expected, kind }));
                 }
                 action => {
-                    let new = written(action).is_some() && !own.contains(&key);
+                    let new = written(action).is_some() && own.insert(key);
                     if new && matches!(action, Action::Insert(_)) {
                         list.push(Observation { kind: ObservationKind::Insert, ..read(key, None) });
                     }
-                    own.extend(new.then_some(key));
                 }
             }
         }

@@ -4,7 +4,8 @@ use super::Lists;
 use super::open::order_of;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::reason::{A, B, Reason, pairs};
-use crate::transactions::table::{Action, KeyId, Table, TxnId, ValueId};
+use crate::transactions::stop::Stop;
+use crate::transactions::table::{Action, KeyId, Table, ValueId};
 
 /// Returns the evidence for a data dependency from `a` to `b`. If there is more than one, it
 /// chooses the pair that is closest in the version order.
@@ -14,8 +15,9 @@ pub(in crate::transactions) fn explain(
     a: u32,
     b: u32,
     why: DependencyKind,
+    stop: &Stop<'_>,
 ) -> Option<Reason> {
-    let ranked = pairs(table, &lists.findings, a, b).filter_map(|(key, ops, actions)| {
+    let ranked = pairs(table, &lists.findings, (a, b), stop).filter_map(|(key, ops, actions)| {
         let order = order_of(table, lists, key);
         // An element that no read shows comes after all others.
         let place =
@@ -31,12 +33,13 @@ pub(in crate::transactions) fn explain(
                 (distance, Some(before), Some(after), text)
             }
             (DependencyKind::Wr, (Action::Append(element), read)) => {
-                by_others(table, b, key, read)?.last().filter(|last| **last == element)?;
+                by_others(table, lists, b, key, read)?.last().filter(|last| **last == element)?;
                 let text = format!("{B} read {A}'s append of {}", append(element));
                 (0, Some(element), None, text)
             }
             (DependencyKind::Rw, (read, Action::Append(after))) => {
-                let seen = by_others(table, a, key, read).filter(|seen| order.starts_with(seen))?;
+                let seen =
+                    by_others(table, lists, a, key, read).filter(|seen| order.starts_with(seen))?;
                 let text = format!("{A} did not see {B}'s append of {}", append(after));
                 (place(after).checked_sub(seen.len())?, seen.last().copied(), Some(after), text)
             }
@@ -51,10 +54,18 @@ pub(in crate::transactions) fn explain(
 }
 
 /// Returns the elements of a read without the reader's own appends at the end.
-fn by_others(table: &Table, reader: u32, key: KeyId, read: Action) -> Option<&[ValueId]> {
+fn by_others<'t>(
+    table: &'t Table,
+    lists: &Lists,
+    reader: u32,
+    key: KeyId,
+    read: Action,
+) -> Option<&'t [ValueId]> {
+    let accesses = lists.accesses.of_key(key);
+    let later = &accesses[accesses.partition_point(|access| access.txn < reader)..];
     let is_own = |element: &&ValueId| {
-        let append = Action::Append(**element);
-        table.ops(TxnId(reader)).iter().any(|op| op.key == key && op.action == append)
+        let mut own = later.iter().take_while(|access| access.txn == reader);
+        own.any(|access| access.action == Action::Append(**element))
     };
     let elements = table.list_read(read)?;
     let own = elements.iter().rev().take_while(is_own).count();

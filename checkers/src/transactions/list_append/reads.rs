@@ -12,7 +12,8 @@ impl Key<'_> {
     /// Checks all reads. Returns the transaction that first read the whole order followed by its
     /// own appends.
     pub(super) fn check_reads(&mut self, lists: &mut Lists, scratch: &mut Scratch) -> Option<u32> {
-        self.garbage = self.writers.iter().position(|writer| *writer == NONE);
+        let initial = self.table.initial_list().len();
+        self.garbage = (initial..self.writers.len()).find(|at| self.writers[*at] == NONE);
         self.check_order(lists);
         let mut beyond = None;
         for run in Accesses::runs(self.accesses) {
@@ -140,12 +141,15 @@ impl Key<'_> {
                 break;
             }
         }
+        let initial = self.table.initial_list();
         let garbage = if prefix {
             self.garbage.filter(|at| *at < elements.len())
         } else {
-            elements.iter().position(|element| scratch.entry(*element).writer == NONE)
+            (initial.len()..elements.len()).find(|at| scratch.entry(elements[*at]).writer == NONE)
         };
-        if let Some(garbage) = garbage {
+        if !whole.iter().take(initial.len()).map(|id| self.table.value(*id)).eq(initial) {
+            self.report_beginning(access.txn, whole, lists);
+        } else if let Some(garbage) = garbage {
             let shown = self.shown(access.txn, elements[garbage]);
             let rest = || ", but no transaction appended it".to_owned();
             lists.findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
@@ -158,6 +162,22 @@ impl Key<'_> {
         {
             self.report_read(AnomalyKind::G1b, access, *last, writer, lists);
         }
+    }
+
+    /// Reports a read that does not begin with the initial elements. The list never had that value.
+    fn report_beginning(&self, reader: u32, elements: &[ValueId], lists: &mut Lists) {
+        let table = self.table;
+        lists.findings.add(AnomalyKind::GarbageRead, || Finding {
+            text: format!(
+                "{} read {} from {}, which does not begin with the initial elements {}.",
+                table.describe(reader),
+                table.elements_text(elements),
+                table.key_text(self.id),
+                table.value_text(ValueId::NIL),
+            ),
+            txns: vec![reader],
+            evidence: self.evidence(&[("expected", ValueId::NIL)]),
+        });
     }
 
     fn report_read(

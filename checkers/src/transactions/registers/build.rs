@@ -21,7 +21,16 @@ impl<'t> ReadsFrom<'t> {
     /// Finds out which transactions of a table read from which. Reads of lists and appends are
     /// ignored, because they do not concern registers.
     pub fn new(table: &'t Table) -> ReadsFrom<'t> {
+        ReadsFrom::with_lists(table, None)
+    }
+
+    /// Like [`ReadsFrom::new`], for a table that may represent the elements of `lists`.
+    pub(in crate::transactions) fn with_lists(
+        table: &'t Table,
+        lists: Option<&'t Table>,
+    ) -> ReadsFrom<'t> {
         let mut registers = ReadsFrom::numbered(table);
+        registers.lists = lists;
         let (mut reads, mut writes) = registers.walk();
         registers.resolve(&mut reads, &writes);
         // A transaction of unknown outcome keeps its writes only if a read can have seen one.
@@ -48,6 +57,7 @@ impl<'t> ReadsFrom<'t> {
         let mut nodes: Vec<_> = (0..rows.count() as u32).map(|of| rows.range(of)).collect();
         ReadsFrom {
             table,
+            lists: None,
             sessions: (0..)
                 .zip(&nodes)
                 .flat_map(|(of, nodes)| nodes.clone().map(move |_| of))

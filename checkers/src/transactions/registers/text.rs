@@ -3,11 +3,11 @@
 use super::{Flaw, INITIAL, Node, ReadsFrom};
 use crate::evidence::{self, Cycle, Evidence};
 use crate::history::OpIndex;
-use crate::transactions::{Action, KeyId, MicroOp, Outcome, TxnId, ValueId};
+use crate::transactions::{Action, KeyId, MicroOp, Outcome, TxnId, ValueId, text};
 use crate::verdict::Anomaly;
 use std::fmt::Write as _;
 
-/// The number of flaws that are reported individually; all are counted.
+/// The number of flaws of each kind that are reported individually; all are counted.
 const REPORTED_MAX: usize = 32;
 
 /// The maximum number of micro-operations that are shown for a transaction.
@@ -90,6 +90,9 @@ impl ReadsFrom<'_> {
         let id = self.row(node);
         let process = self.table.process(self.table.txn(id).session);
         let mut text = format!("{} of client {process}:", self.name(node));
+        if let Some(lists) = self.lists {
+            return format!("{text} {}", lists.txn_text(id.0).trim_matches(['(', ')']));
+        }
         let ops = self.table.ops(id);
         for (position, op) in ops.iter().take(SHOWN_MAX).enumerate() {
             let comma = if position == 0 { "" } else { "," };
@@ -101,7 +104,17 @@ impl ReadsFrom<'_> {
         text
     }
 
+    /// Returns the list and the element that a key represents, if it does.
+    fn element(&self, key: KeyId) -> Option<(String, String)> {
+        let [list, element] = self.lists.and(self.table.key(key).as_list())? else { return None };
+        Some((text::value(list), element.to_string()))
+    }
+
     fn op_text(&self, op: MicroOp) -> String {
+        if let Some((list, element)) = self.element(op.key) {
+            let has = if op.action == Action::Read(ValueId::NIL) { "without" } else { "with" };
+            return format!("{list} {has} the element {element}");
+        }
         let key = self.table.key(op.key);
         match op.action {
             Action::Read(value) => format!("r {key} {}", self.table.value(value)),
@@ -129,6 +142,9 @@ impl ReadsFrom<'_> {
         let read = self.reads(reader).iter().find(|read| read.key == key && read.source == writer);
         let value = read.map(|read| self.table.all_ops()[read.op as usize].action);
         match value {
+            Some(action) if self.lists.is_some() => {
+                self.op_text(MicroOp { key: KeyId(key), action })
+            }
             Some(Action::Read(value)) => {
                 format!("{} = {}", self.key_text(key), self.table.value(value))
             }
@@ -147,11 +163,25 @@ impl ReadsFrom<'_> {
         format!("{} read {saw} from {}", self.name(reader), self.name(writer))
     }
 
+    /// States that `reader` read a key from `writer`, and so missed the write of a `later` one.
+    pub(in crate::transactions) fn missed(
+        &self,
+        reader: Node,
+        writer: Node,
+        later: Node,
+        key: u32,
+    ) -> String {
+        let [a, b, source] = [reader, later, writer].map(|node| self.name(node));
+        if let Some((list, element)) = self.element(KeyId(key)) {
+            return format!("{a} did not see {b}'s append of {element} to {list}");
+        }
+        let (saw, key) = (self.saw(reader, writer, key), self.key_text(key));
+        format!("{a} did not see {b}'s write of {key}: it read {saw} from {source}")
+    }
+
     fn flaw(&mut self, kind: &str, explanation: String, rows: &[TxnId], weak: bool) {
         self.flawed += 1;
-        let room = self.flaws.len() < REPORTED_MAX;
-        let first_of_kind = || !self.flaws.iter().any(|flaw| flaw.anomaly.kind == kind);
-        if !room && !first_of_kind() {
+        if self.flaws.iter().filter(|flaw| flaw.anomaly.kind == kind).count() >= REPORTED_MAX {
             return;
         }
         let ops = self.table.events(rows.iter().map(|row| row.0));
@@ -163,24 +193,26 @@ impl ReadsFrom<'_> {
     pub(super) fn flaw_internal(&mut self, node: Node, op: usize, known: ValueId) {
         let micro = self.table.all_ops()[op];
         let (name, known) = (self.name(node), self.table.value(known));
-        let explanation = format!(
-            "{name} writes {known} to {} and then reads something else: {}",
-            self.table.key(micro.key),
-            self.op_text(micro)
-        );
+        let (key, saw) = (self.table.key(micro.key), self.op_text(micro));
+        let explanation = match self.element(micro.key) {
+            Some((list, element)) => {
+                format!("{name} appends {element} to {list} and then reads {saw}")
+            }
+            None => format!("{name} writes {known} to {key} and then reads something else: {saw}"),
+        };
         self.flaw("internal", explanation, &[self.row(node)], false);
     }
 
     /// Reports two reads of one key that differ.
     pub(super) fn flaw_not_repeatable(&mut self, node: Node, op: usize, known: ValueId) {
         let micro = self.table.all_ops()[op];
-        let explanation = format!(
-            "{} reads {} = {} and later, without writing it, something else: {}",
-            self.name(node),
-            self.table.key(micro.key),
-            self.table.value(known),
-            self.op_text(micro)
-        );
+        let first = match self.lists {
+            Some(_) => self.op_text(MicroOp { action: Action::Read(known), ..micro }),
+            None => format!("{} = {}", self.table.key(micro.key), self.table.value(known)),
+        };
+        let (name, saw) = (self.name(node), self.op_text(micro));
+        let explanation =
+            format!("{name} reads {first} and later, without writing it, something else: {saw}");
         self.flaw("non-repeatable-read", explanation, &[self.row(node)], true);
     }
 

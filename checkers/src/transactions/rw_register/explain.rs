@@ -4,6 +4,7 @@ use super::Registers;
 use crate::transactions::access::Accesses;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::reason::{A, B, Reason, pairs};
+use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, MicroOp, Table, TxnId, ValueId};
 
 /// Returns the evidence for a data dependency from `a` to `b`.
@@ -13,9 +14,10 @@ pub(in crate::transactions) fn explain(
     a: u32,
     b: u32,
     why: DependencyKind,
+    stop: &Stop<'_>,
 ) -> Option<Reason> {
     let (first, second) = (table.ops(TxnId(a)), table.ops(TxnId(b)));
-    pairs(table, &registers.findings, a, b).find_map(|(key, ops, actions)| {
+    pairs(table, &registers.findings, (a, b), stop).find_map(|(key, ops, actions)| {
         let (name, text) = (|| table.key_text(key), |value| table.value_text(value));
         let (did, u, v) = match (why, actions) {
             (DependencyKind::Wr, (Action::Write(u), Action::Read(v))) if u == v => {

@@ -226,11 +226,6 @@ fn step(problem: &Problem<'_, '_>, link: Link) -> String {
         Cause::Overlap { key } => {
             format!("{a} began before {b} ended and both wrote {}", registers.key_text(key))
         }
-        Cause::Anti { key, writer } => format!(
-            "{a} did not see {b}'s write of {}: it read {} from {}",
-            registers.key_text(key),
-            registers.saw(from, writer, key),
-            registers.name(writer)
-        ),
+        Cause::Anti { key, writer } => registers.missed(from, writer, to, key),
     }
 }

@@ -33,20 +33,46 @@ pub(super) fn explain(
         });
         CycleStep { from, kind, text }
     };
-    let steps: Vec<CycleStep> = pairs.map(step).collect();
+    // Nothing precedes the initial state, so the read that would need this is the contradiction.
+    let stale = inferred.values().flatten().copied().find(|edge| edge.to == INITIAL);
+    let steps: Vec<CycleStep> = match stale {
+        Some(edge) => missed_write(registers, level, edge),
+        None => pairs.map(step).collect(),
+    };
     let kind = match (inferred.is_empty(), steps.iter().any(|step| step.kind == "process")) {
         (false, _) => level.anomaly(),
         (true, false) => "G1c",
         (true, true) => "G1c-process",
     };
-    let readers = inferred.values().flatten().map(|edge| edge.reader);
-    let mut nodes: BTreeSet<Node> = cycle.iter().copied().chain(readers).collect();
+    let readers = inferred.values().flatten().filter(|_| stale.is_none()).map(|edge| edge.reader);
+    let mut nodes: BTreeSet<Node> = steps.iter().map(|step| step.from).chain(readers).collect();
     nodes.remove(&INITIAL);
     let who: Vec<String> = nodes.iter().map(|node| registers.describe(*node)).collect();
     let reasons = registers.reasons(&steps).join(", and ");
     let explanation = format!("{}. But {reasons}: a cycle.", who.join("; "));
     let evidence = registers.cycle_evidence(&steps);
     Anomaly { evidence, ..anomaly(kind, explanation, registers.events(nodes)) }
+}
+
+/// Explains an edge into the initial state: the reader saw a writer, but missed its write.
+fn missed_write(registers: &ReadsFrom<'_>, level: Level, edge: Edge) -> Vec<CycleStep> {
+    let Edge { from, to, reader, key } = edge;
+    let mut path = match known(registers, from, reader) {
+        Some(_) => vec![from],
+        None => Graph::new(registers, &[]).path(from, reader, registers.len()).unwrap_or_default(),
+    };
+    path.push(reader);
+    // One step is enough within a session.
+    let runs = path.chunk_by(|a, b| registers.session(*a) == registers.session(*b));
+    let mut nodes: Vec<Node> = runs.flat_map(|run| [run[0], run[run.len() - 1]]).collect();
+    nodes.dedup();
+    let saw = nodes.windows(2).filter_map(|pair| {
+        let (kind, text) = known(registers, pair[0], pair[1])?;
+        Some(CycleStep { from: pair[0], kind, text })
+    });
+    let when = if level == Level::ReadCommitted { " afterwards" } else { "" };
+    let text = format!("{}{when}", registers.missed(reader, to, from, key));
+    saw.chain([CycleStep { from: reader, kind: "rw", text }]).collect()
 }
 
 /// Returns the kind of dependency and the reason why `from` precedes `to`, or `None` if that was
@@ -56,7 +82,8 @@ fn known(registers: &ReadsFrom<'_>, from: Node, to: Node) -> Option<(&'static st
     match registers.reads(to).iter().find(|read| read.writer() == Some(from)) {
         _ if from == INITIAL => Some(in_session("initial")),
         Some(read) => Some(("wr", registers.read_from(to, from, read.key))),
-        None => (registers.before(to) == Some(from)).then(|| in_session("process")),
+        None if registers.session(from) != registers.session(to) => None,
+        None => (from < to).then(|| in_session("process")),
     }
 }
 

@@ -9,7 +9,9 @@ use quorate_checkers::models::Model;
 use quorate_checkers::transactions::{isolation, serial};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
-use quorate_checkers::{convergence, counter, linearizable, replicated_set, session, stats};
+use quorate_checkers::{
+    consistency, convergence, counter, linearizable, replicated_set, session, stats,
+};
 
 type Check = fn(&History) -> CheckerReport;
 
@@ -348,7 +350,9 @@ fn each_session_guarantee_can_be_violated() {
 #[test]
 fn violated_assumptions_make_the_verdict_unknown() {
     let twice = [(0, "w x 1"), (1, "w x 1"), (1, "r x 1"), (0, "r x null")];
-    expect(guarantees, Valid::Unknown, &[], &sessions(&twice));
+    expect(guarantees, Valid::False, &["read-your-writes"], &sessions(&twice));
+    let unclear = [(0, "w x 1"), (0, "w x 2"), (1, "w x 1"), (1, "r x 2"), (0, "r x 1")];
+    expect(guarantees, Valid::Unknown, &[], &sessions(&unclear));
     // This history is linearizable, which implies all guarantees.
     expect(guarantees, Valid::True, &[], &sessions(&twice[..3]));
     expect(guarantees, Valid::False, &["garbage-read"], &sessions(&[(0, "r x 5")]));
@@ -528,4 +532,18 @@ fn the_last_of_many_choices_of_last_reads_counts() {
 fn an_unexpected_element_does_not_change_the_choice_of_last_reads() {
     let text = overlapping(&[(1, "[]"), (1, "[1]"), (2, "[]"), (2, "[1,2]"), (2, "[7]")]);
     expect(replicated_set::check, Valid::False, &["unexpected-element"], &text);
+}
+
+#[test]
+fn unclear_values_hide_no_causal_violation() {
+    let retry = "1 invoke append y 1\n1 info append y 1\n2 invoke append y 1\n2 ok append y 1";
+    let lists = format!("{retry}\n0 invoke append x 1\n0 ok append x 1");
+    let cleared = sessions(&[(1, "w y 1"), (1, "w y null"), (1, "r y null"), (0, "w x 1")]);
+    for text in [lists, cleared] {
+        for (reader, valid) in [(0, Valid::False), (3, Valid::Unknown)] {
+            let text = format!("{text}\n{}", sessions(&[(reader, "r x null")]));
+            let report = consistency::check(&history(&text), &[Model::Causal], Options::default());
+            assert_eq!(report.valid, valid, "{text}");
+        }
+    }
 }

@@ -334,6 +334,29 @@ fn mutual_exclusion() {
                 !(begin < other && other < end)
             })
         });
-        verdict(holds, acquired.len())
+        // A process that never asked for the lock may be a holder that crashed.
+        let may_go_on = |op: OpView<'_>| {
+            let of = |by: &OpView<'_>| {
+                let same = |it: &OpView<'_>| it.key() == op.key() && it.process() == by.process();
+                history.ops().filter(same).collect::<Vec<_>>()
+            };
+            let is_left = |one: &&OpView<'_>| {
+                let ends = |it: &OpView<'_>| got(it) || it.f().as_str() == "release";
+                of(one).iter().rfind(|it| ends(it)).is_some_and(|it| it.position == one.position)
+                    && history
+                        .ops()
+                        .any(|it| it.process() == one.process() && it.outcome == EventType::Info)
+            };
+            let is_done = op.f().as_str() == "write" && op.outcome != EventType::Info;
+            let end = if is_done { interval(&op).1 } else { interval(&op).0 };
+            let before = |it: &&OpView<'_>| it.key() == op.key() && interval(it).1 < end;
+            let asked =
+                |it: &OpView<'_>| it.f().as_str() == "acquire" && it.position <= op.position;
+            !of(&op).iter().any(asked)
+                && acquired.iter().filter(before).filter(is_left).any(|one| {
+                    acquired.iter().filter(before).any(|it| interval(it).1 > interval(one).1)
+                })
+        };
+        verdict(holds, if history.ops().any(may_go_on) { 0 } else { acquired.len() })
     });
 }

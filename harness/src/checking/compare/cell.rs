@@ -53,9 +53,10 @@ impl Cell {
             (Valid::Unknown, _) => "unknown".into(),
             (Valid::False, Some(by)) => format!("no (by {by})"),
             (Valid::False, None) => match (self.violations, self.unit) {
-                (0, _) | (_, "") => "no".into(),
+                // Of many cycles that share transactions, only one is counted.
+                (0, _) | (_, "") | (1, "anomaly") => "no".into(),
                 (1, unit) => format!("no (1 {unit})"),
-                (many, "anomaly") => format!("no ({many} anomalies)"),
+                (many, "anomaly") => format!("no (at least {many} anomalies)"),
                 (many, unit) => format!("no ({many} {unit}s)"),
             },
         }

@@ -276,7 +276,7 @@ fn registers(history: &History, options: &linearizable::Options<'_>) -> Results 
             let why = match (valid, own.first()) {
                 (Valid::True, _) => None,
                 (Valid::False, Some(first)) => Some(first.explanation.clone()),
-                _ => report.why.clone(),
+                _ => report.figures.unclear.clone().or_else(|| report.why.clone()),
             };
             anomalies.extend(own.first().map(|first| (*model, (*first).clone())));
             let keys = report.figures.violating_keys.get(model).copied();

@@ -55,9 +55,11 @@ fn cell(report: &CheckerReport, model: Model, valid: Valid, by: Option<Model>) -
     let (kinds, counts): (Vec<&str>, Vec<u64>) = found.map(|(kind, n)| (*kind, *n)).unzip();
     let why = match valid {
         Valid::True => None,
-        Valid::Unknown => Some(report.why.clone().unwrap_or_else(|| {
-            "no anomaly rules it out, but it is not known to be satisfied".into()
-        })),
+        // The reason of an invalid report is the violation of another model.
+        Valid::Unknown => match &report.why {
+            Some(why) if report.valid != Valid::False => Some(why.clone()),
+            _ => Some(format!("no anomaly rules out {model}, but it is not known to be satisfied")),
+        },
         Valid::False if kinds.is_empty() => smallest(report, model).map(|a| a.explanation),
         Valid::False => Some(format!("it forbids {}", kinds.join(", "))),
     };
