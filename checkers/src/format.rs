@@ -89,6 +89,8 @@ pub struct Options {
     /// Whether to create an invocation for each completion that has none, for histories that
     /// contain only completions. These invocations have an extra field `synthetic`.
     pub synthesise: bool,
+    /// Whether events are known to be missing, although no indices show it.
+    pub has_gaps: bool,
 }
 
 /// The error of writing a history.

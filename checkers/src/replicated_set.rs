@@ -287,7 +287,10 @@ impl<'a> Set<'a> {
             } else if let Some(change) = self.late_change(element, fate.fate, &last) {
                 fate.fate = Fate::Undecided;
                 findings.undecided(|| final_phase::late_change(self.key, change));
-            } else if let Some(index) = self.idle_remove(element, fate.fate) {
+            } else if let Some(index) = element.removes.last
+                && fate.fate == Fate::Resurrected
+                && element.may_outlast(element.sure_remove)
+            {
                 fate.fate = Fate::Undecided;
                 findings.undecided(|| format!(
                     "the remove at event {index} returned 0; if it found nothing, record `false`"
@@ -311,13 +314,6 @@ impl<'a> Set<'a> {
                 )
             });
         }
-    }
-
-    /// Returns the last remove of a resurrected element, if its result may count what it removed.
-    fn idle_remove(&self, element: &Element<'_>, fate: Fate) -> Option<OpIndex> {
-        let op = self.history.op_at(element.removes.last.filter(|_| fate == Fate::Resurrected)?)?;
-        let result = op.output().filter(|result| *result != op.input())?;
-        (result.as_int() == Some(0)).then_some(op.invoke.index)
     }
 
     /// Returns a crashed change of a missing or lost element that may have taken effect after all

@@ -26,10 +26,11 @@
 //! guarantee do not.
 //!
 //! *Assumptions*: the values of a key are unique. If a value was written twice, or the initial
-//! value was written (as `delete` does), its reads are ignored. What the others do not violate is
-//! then "unknown", unless the history is sequentially consistent. A read of a value that nobody
-//! wrote violates all guarantees. A crashed write counts as soon as a session has read it. A
-//! compare-and-set reads one version and writes the next.
+//! value was written (as `delete` does), its reads are ignored. If there are any, what the others
+//! do not violate is "unknown", unless the history is shown to be sequentially consistent. A read
+//! of a value that nobody wrote violates all guarantees. A crashed write counts as soon as a
+//! session has read it. A compare-and-set reads one version and writes the next; one that replaces
+//! a value by itself only reads.
 //!
 //! *Cost*: O(n) for the first two guarantees and O(n · sessions) for the others, in two passes.
 //! Memory is needed only for demands on versions that were not written in the order of their
@@ -82,7 +83,9 @@ pub fn check_only(history: &History, guarantees: &[Model], options: &Options<'_>
         let broken: Vec<&str> = broken.map(|(name, _)| name.as_str()).collect();
         format!("not {}: {}", broken.join(", not "), anomaly.explanation)
     });
-    report.why = report.why.or_else(|| report.figures.unclear.clone());
+    if report.valid == Valid::Unknown {
+        report.why.clone_from(&report.figures.unclear);
+    }
     report
 }
 

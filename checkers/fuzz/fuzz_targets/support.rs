@@ -8,7 +8,8 @@ use quorate_checkers::history::History;
 pub(crate) fn check(bytes: &[u8], format: Format) {
     for tuples in [Tuples::Detect, Tuples::Always, Tuples::Never] {
         for flag in [false, true] {
-            let options = Options { allow_torn_tail: flag, tuples, synthesise: flag };
+            let options =
+                Options { allow_torn_tail: flag, tuples, synthesise: flag, has_gaps: flag };
             let Ok(parsed) = read(bytes, "fuzz", format, options) else { continue };
             let history = parsed.history;
             History::from_events(history.events().to_vec()).expect("well-formed");

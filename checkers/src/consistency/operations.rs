@@ -31,9 +31,10 @@ pub struct Operations {
     /// The position of the first compare-and-set that was refused although it reported the
     /// expected value.
     pub contradiction: Option<usize>,
-    /// Names the first write of the initial value, such as a delete. The table lacks the reads and
-    /// writes of this value on the keys to which it was written.
+    /// Names the first write of the initial value, such as a delete.
     pub(super) cleared: Option<String>,
+    /// Whether the table lacks reads of the initial value, because they may have seen such a write.
+    pub(super) omits_reads: bool,
 }
 
 /// An operation before it is decided whether it counts.
@@ -64,12 +65,13 @@ impl Operations {
             crashed_cas: 0,
             contradiction: None,
             cleared: None,
+            omits_reads: false,
         };
         let mut rows: Vec<Row> = Vec::with_capacity(history.operations().len());
         for op in history.ops() {
             operations.read(&op, &mut rows)?;
         }
-        remove_cleared(&mut rows);
+        operations.omits_reads = remove_cleared(&mut rows);
         remove_impossible(&mut rows);
         promote(&mut rows);
         let is_open = |row: &&Row| row.outcome == Outcome::Info && row.seen && row.read.is_some();
@@ -83,7 +85,7 @@ impl Operations {
     pub(crate) fn has_omissions(&self) -> bool {
         self.refusals_without_value + self.crashed_cas > 0
             || self.contradiction.is_some()
-            || self.cleared.is_some()
+            || self.omits_reads
     }
 
     fn read(&mut self, op: &OpView<'_>, rows: &mut Vec<Row>) -> Result<(), String> {
@@ -202,14 +204,17 @@ pub(crate) fn rewrite(history: &History, events: &[OpIndex]) -> Option<String> {
     ))
 }
 
-/// Removes the reads and writes of the initial value of keys to which it was written again.
-fn remove_cleared(rows: &mut [Row]) {
+/// Removes the reads of the initial value of keys to which it was written again. Returns whether
+/// there were any.
+fn remove_cleared(rows: &mut [Row]) -> bool {
     let clears = rows.iter().filter(|row| row.write == Some(ValueId::NIL));
     let keys: BTreeSet<KeyId> = clears.map(|row| row.key).collect();
+    let mut any = false;
     for row in rows.iter_mut().filter(|row| keys.contains(&row.key)) {
-        row.read = row.read.filter(|value| *value != ValueId::NIL);
-        row.write = row.write.filter(|value| *value != ValueId::NIL);
+        let read = row.read.take_if(|value| *value == ValueId::NIL);
+        any |= read.is_some() && row.outcome != Outcome::Fail;
     }
+    any
 }
 
 /// Removes the writes of crashed compare-and-sets that expect a value that nobody can have written.

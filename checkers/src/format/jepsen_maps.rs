@@ -31,8 +31,8 @@ pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 use super::Options;
 use crate::history::fields::{self, F, NODE, PROCESS, TYPE};
 use crate::history::{
-    Builder, EXCERPT, Event, EventType, INITIAL, Names, Nanos, ORIGINAL_TIME, ParsedHistory,
-    Process, REAL_TIME, ReadErrorKind, TIES,
+    Builder, EXCERPT, Event, EventType, INITIAL, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_TIME,
+    ParsedHistory, Process, REAL_TIME, ReadErrorKind, TIES,
 };
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -180,11 +180,7 @@ pub(super) fn assemble(
     options: Options,
     mut notes: Notes,
 ) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
-    for draft in drafts.iter_mut().filter(|draft| draft.process == Some(Process::Nemesis)) {
-        if std::mem::replace(&mut draft.kind, EventType::Info) != EventType::Info {
-            notes.count("of the nemesis got the type `info`");
-        }
-    }
+    unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
     tuples::split(&mut drafts, options.tuples, &mut notes)?;
     // What the first event says about the whole history also holds if another becomes the first.
@@ -208,7 +204,7 @@ pub(super) fn assemble(
             declared.push((REAL_TIME.into(), Value::Bool(false)));
         }
     }
-    detach_unfinished(&mut drafts, &mut notes);
+    detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
     if options.synthesise {
         drafts = synthesis::complete(drafts, &mut notes);
     }
@@ -247,7 +243,14 @@ pub(super) fn assemble(
     Ok(ParsedHistory { history: builder.finish(), notes: notes.sentences() })
 }
 
-const ORIGINAL_INDEX: &str = "original-index";
+/// Gives all events of the nemesis the type `info`.
+fn unpair_nemesis(drafts: &mut [Draft], notes: &mut Notes) {
+    for draft in drafts.iter_mut().filter(|draft| draft.process == Some(Process::Nemesis)) {
+        if std::mem::replace(&mut draft.kind, EventType::Info) != EventType::Info {
+            notes.count("of the nemesis got the type `info`");
+        }
+    }
+}
 
 /// Keeps the index of an event that gets a `new` one. Of two old indices the greater one stays,
 /// because those of the parts of a merged file would hide that events are missing.
@@ -382,17 +385,21 @@ fn unused_processes(drafts: &[Draft]) -> impl Iterator<Item = u64> + use<> {
 
 /// Gives a process of its own to each invocation whose client goes on after a gap in the indices,
 /// as `grep -v fail` leaves it. Its completion was in the gap, so its outcome is unknown.
-fn detach_unfinished(drafts: &mut [Draft], notes: &mut Notes) {
+fn detach_unfinished(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
     let mut fresh = unused_processes(drafts);
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     for at in 0..drafts.len() {
         let Some(Process::Client(client)) = drafts[at].process else { continue };
         let begins = drafts[at].kind == EventType::Invoke;
         let begin = if begins { open.insert(client, at) } else { open.remove(&client) };
+        let key = drafts[at].key.as_ref().filter(|key| !key.is_null());
+        let is_other = |it: &Draft| it.f != drafts[at].f || key.is_some() && key != it.key.as_ref();
         if let Some(begin) = begin
-            && (begins || drafts[begin].f != drafts[at].f)
-            && let Some((from, to)) = drafts[begin].index.zip(drafts[at].index)
-            && to.saturating_sub(from) as usize > at - begin
+            && (begins || is_other(&drafts[begin]))
+            && drafts[begin]
+                .index
+                .zip(drafts[at].index)
+                .map_or(has_gaps, |(from, to)| to.saturating_sub(from) as usize > at - begin)
             && let Some(number) = fresh.next()
         {
             notes.count("had no completion and got a new process");

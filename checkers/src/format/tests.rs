@@ -353,6 +353,14 @@ fn a_completion_may_be_missing_only_in_a_gap() {
 }
 
 #[test]
+fn a_completion_after_a_gap_may_be_that_of_another_key() {
+    let text = "{:index 0 :type :invoke :f :read :key 1 :process 0}
+                {:index 3 :type :ok :f :read :key 2 :process 0}";
+    let options = Options { synthesise: true, ..Options::default() };
+    assert_eq!(read(text.as_bytes(), "h", Format::Edn, options).unwrap().history.ops().len(), 2);
+}
+
+#[test]
 fn the_end_of_a_merged_file_is_an_excerpt() {
     let text = "{:index 2 :original-index 0 :type :invoke :f :read :process 1}";
     assert!(load(text, Format::Edn).history.lacks_beginning());

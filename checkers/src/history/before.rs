@@ -22,7 +22,7 @@ impl History {
     pub fn lacks_beginning(&self) -> bool {
         let is_made_up = |event: EventView<'_>| has_flag(event, "synthetic");
         let first = self.events().iter().find(|event| !is_made_up(*event));
-        let index = first.and_then(|event| event.field("original-index")?.as_int());
+        let index = first.and_then(|event| event.field(super::ORIGINAL_INDEX)?.as_int());
         let made_up = self.ops().filter(|op| is_made_up(op.invoke)).count();
         let is_marked = self.declared(super::EXCERPT) == Some(&Value::Bool(true));
         let begins_late = (is_marked || index > Some(1)) && !self.is_marked_complete();

@@ -15,6 +15,8 @@ pub(crate) const EXCERPT: &str = "excerpt";
 /// The field that shows that a history is complete, although its indices begin late or have gaps.
 /// It holds the number of events, so that it does not apply to a part that `grep` leaves.
 const FROM_START: &str = "from-start";
+/// The field of any event that had another index in its file, or in a longer history.
+pub(crate) const ORIGINAL_INDEX: &str = "original-index";
 /// The field of any event whose recorded time did not fit its place in the file.
 pub(crate) const ORIGINAL_TIME: &str = "original-time";
 
@@ -80,7 +82,7 @@ impl History {
             return !self.is_marked_complete();
         }
         let events = self.events();
-        let index = |event: Option<EventView<'_>>| event?.field("original-index")?.as_int();
+        let index = |event: Option<EventView<'_>>| event?.field(ORIGINAL_INDEX)?.as_int();
         let Some(last) = index(events.last()) else { return false };
         let added = events.iter().take_while(|event| event.field("synthetic").is_some()).count();
         let first = index(events.get(added));

@@ -53,6 +53,14 @@ impl<'a> OpView<'a> {
         self.invoke.value()
     }
 
+    /// Returns the result if it makes sense only beside the argument, like that of `contains 1`.
+    pub fn short_result(&self) -> Option<&'a Value> {
+        let has_argument = !self.input().is_null() && self.verb() != "read";
+        let is_plain =
+            |it: &Value| !it.is_null() && it.as_items().is_none() && it.as_map().is_none();
+        self.output().filter(|result| has_argument && is_plain(result) && *result != self.input())
+    }
+
     /// Returns the result, if the operation is known to have happened.
     #[inline]
     pub fn output(&self) -> Option<&'a Value> {

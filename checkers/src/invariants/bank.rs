@@ -68,8 +68,8 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
 impl Bank {
     /// Determines the properties. Returns an error if `open` or the initial value is malformed.
     fn of(group: &KeyGroup<'_>, total: Option<i64>) -> Result<Bank, String> {
-        let opens = group.ops().filter(|op| op.f().as_str() == "open");
-        let Some(op) = opens.min_by_key(|op| (op.output().is_none(), op.outcome == Fail)) else {
+        let opens = group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
+        let Some(op) = opens.min_by_key(|op| op.output().is_none()) else {
             let (usual, opened) = usual_total(group);
             let initial = group.history().initial();
             let total = match (total, initial) {

@@ -34,18 +34,7 @@ struct Table<'a> {
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("causal-reverse").only(history, &["write", "insert", "read"]);
     findings.need_real_time(history);
-    let mut tables: BTreeMap<Option<&Value>, Table<'_>> = BTreeMap::new();
-    for op in history.ops().filter(|op| matches!(op.f().as_str(), "write" | "insert")) {
-        let op = crashed_if_false(op);
-        let table = tables.entry(op.key()).or_default();
-        let first = table.insertions.entry(op.input()).or_insert(op);
-        if first.outcome == EventType::Fail {
-            *first = op;
-        }
-        if let (EventType::Ok, Some(end)) = (op.outcome, op.complete) {
-            table.ended.insert(end.index, op);
-        }
-    }
+    let mut tables = tables(history);
     let mut reads = 0;
     for (read, rows) in results(history.ops(), "read") {
         reads += 1;
@@ -78,6 +67,9 @@ pub fn check(history: &History) -> CheckerReport {
                         describe(op)
                     )
                 }),
+                None if !history.initial().is_null() => findings.add("unexpected", [read], || {
+                    format!("{} saw row {row}, which nobody inserted.", reader(&read))
+                }),
                 None => findings.undecided(|| {
                     format!(
                         "the read at event {index} returned row {row}, which nobody inserted; list \
@@ -103,6 +95,23 @@ pub fn check(history: &History) -> CheckerReport {
         });
     }
     findings.report(reads, "no read succeeded")
+}
+
+/// Returns the table of each key.
+fn tables(history: &History) -> BTreeMap<Option<&Value>, Table<'_>> {
+    let mut tables: BTreeMap<Option<&Value>, Table<'_>> = BTreeMap::new();
+    for op in history.ops().filter(|op| matches!(op.f().as_str(), "write" | "insert")) {
+        let op = crashed_if_false(op);
+        let table = tables.entry(op.key()).or_default();
+        let first = table.insertions.entry(op.input()).or_insert(op);
+        if first.outcome == EventType::Fail {
+            *first = op;
+        }
+        if let (EventType::Ok, Some(end)) = (op.outcome, op.complete) {
+            table.ended.insert(end.index, op);
+        }
+    }
+    tables
 }
 
 /// Returns whether a read can show the row of an insertion.
@@ -171,7 +180,9 @@ mod tests {
 
     #[test]
     fn initial_rows_are_always_visible() {
-        for (rows, expected) in [("[7]", Valid::True), ("[]", Valid::False)] {
+        for (rows, expected) in
+            [("[7]", Valid::True), ("[]", Valid::False), ("[7,8]", Valid::False)]
+        {
             let read = format!("1 ok read 5 {rows}");
             let mut history = history(&["1 invoke read 5 null", &read, "0 invoke write 5 7"]);
             history.set_initial(Value::list([Value::Int(7)]));

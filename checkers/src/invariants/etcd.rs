@@ -189,6 +189,15 @@ impl<'a> Request<'a> {
 
 impl<'a> Step<'a> {
     fn parse(step: &'a Value) -> Option<Step<'a>> {
+        // Any other field, such as `prefix`, could change what the step does.
+        let fields = ["get", "end", "limit", "keys-only", "at", "put", "value", "lease", "delete"];
+        if !step
+            .as_map()?
+            .iter()
+            .all(|(name, _)| name.as_str().is_some_and(|it| fields.contains(&it)))
+        {
+            return None;
+        }
         let end = step.get("end").filter(|end| **end != EMPTY && !end.is_null());
         if let Some(key) = step.get("get") {
             let limit = positive(step, "limit").map_or(usize::MAX, |limit| limit as usize);

@@ -77,7 +77,7 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let by_last_elements = report.is_some();
     let mut report = report.map_or_else(|| search(context), Ok)?;
     if let Some(found) = report.anomaly.as_mut().filter(|_| by_last_elements) {
-        found.explanation.push_str(" Lists are named by their last element.");
+        found.explanation.push_str(" A single element means the list that ends with it.");
     }
     report.anomaly =
         report.anomaly.map(|found| wrong_element(context, &found.ops).unwrap_or(found));
@@ -85,8 +85,8 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
 }
 
 /// Returns the violation that is easiest to understand: a read with an element that nobody
-/// appended, or one of the operations `named` that lacks an element. Both show only if the list is
-/// never replaced.
+/// appended, or one of the operations `named` that lacks an element or has two in the wrong order.
+/// These show only if the list is never replaced.
 fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anomaly> {
     let mut appends: HashMap<&Value, OpView<'_>, FxBuildHasher> = HashMap::default();
     for op in context.group.ops().filter(|op| op.verb() != "read") {
@@ -125,9 +125,9 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
         if !named.contains(&read.invoke.index) {
             continue;
         }
-        let seen: HashSet<&Value, FxBuildHasher> = seen.iter().collect();
+        let found: HashSet<&Value, FxBuildHasher> = seen.iter().collect();
         let lacks =
-            appends.values().filter(earlier).filter(|append| !seen.contains(append.input()));
+            appends.values().filter(earlier).filter(|append| !found.contains(append.input()));
         if let Some(append) = lacks.min_by_key(|append| append.invoke.index) {
             let element = append.input();
             let text = format!(
@@ -137,8 +137,36 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
             );
             return Some(context.anomaly("stale-read", &[*append, read], &text));
         }
+        let in_order = seen.iter().filter_map(|element| appends.get(element).copied());
+        if let Some(anomaly) = wrong_order(context, read, in_order) {
+            return Some(anomaly);
+        }
     }
     None
+}
+
+/// Finds two of the `appends`, which are in the order that a read shows, that ran the other way.
+fn wrong_order<'a>(
+    context: &KeyContext<'_, '_>,
+    read: OpView<'a>,
+    mut appends: impl Iterator<Item = OpView<'a>>,
+) -> Option<Anomaly> {
+    let mut late = appends.next().filter(|_| is_unique(context))?;
+    let early = appends.find(|append| {
+        if append.invoke.index > late.invoke.index {
+            late = *append;
+        }
+        append.outcome == EventType::Ok && append.precedes(&late)
+    })?;
+    let text = format!(
+        "{} has {} before {}, although {} had ended before {} began.",
+        describe(&read),
+        late.input(),
+        early.input(),
+        describe(&early),
+        describe(&late)
+    );
+    Some(context.anomaly("nonlinearizable", &[early, late, read], &text))
 }
 
 /// Checks one list by the search, which also allows repeated elements.
@@ -270,11 +298,12 @@ impl<'a> Lists<'a> {
         Some(RegisterCalls { calls, values: self.numbers.values })
     }
 
+    /// Returns the number of the last element of a list. Explanations then show the list for it.
     fn last(&mut self, list: &'a Value) -> ValueId {
-        match items(list).and_then(<[Value]>::last) {
-            Some(element) => self.id(element),
-            None => INITIAL,
-        }
+        let last = items(list).and_then(<[Value]>::last);
+        let id = last.map_or(INITIAL, |element| self.id(element));
+        self.numbers.values[id as usize] = list;
+        id
     }
 }
 

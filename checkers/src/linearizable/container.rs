@@ -17,7 +17,7 @@ mod priority;
 mod queue;
 mod stack;
 
-use super::by_model::malformed_output;
+use super::by_model::{malformed_input, malformed_output};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::meter::Meter;
 use super::objects::{bit, name, numeric_functions};
@@ -34,7 +34,14 @@ pub(crate) fn check(
     context: &mut KeyContext<'_, '_>,
     kind: ModelKind,
 ) -> Result<KeyReport, Unknown> {
-    let report = by_algorithm(context, kind)?;
+    // Nothing says which field of a map is its priority, so only other violations can be found.
+    let group = context.group;
+    let needs_rank = kind == ModelKind::PriorityQueue;
+    let unranked = group.ops().find(|op| needs_rank && op.input().as_map().is_some());
+    let report = by_algorithm(context, unranked.map_or(kind, |_| ModelKind::UnorderedQueue))?;
+    if let Some(op) = unranked.filter(|_| report.outcome == Outcome::Linearizable) {
+        return Err(malformed_input(&op, "a number or a list that begins with the priority"));
+    }
     if report.outcome != Outcome::Violation {
         return Ok(report);
     }

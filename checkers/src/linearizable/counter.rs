@@ -23,7 +23,7 @@ mod rising;
 use super::by_model::{ModelCalls, malformed_output};
 use super::describe::{counted, describe};
 use super::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
-use super::objects::{INTEGER, counter_by_search, counter_calls};
+use super::objects::{INTEGER, counter_by_search, counter_calls, hides_number};
 use super::options::Unknown;
 use super::{Call, Outcome};
 use crate::history::OpView;
@@ -69,11 +69,11 @@ fn by_steps(
     )
 }
 
-/// Returns whether an operation returned what may be a sum, but as a fraction or as text.
+/// Returns whether an operation returned what may be a sum, but not as a plain integer.
 fn returns_other_number(op: &OpView<'_>) -> bool {
     op.output().is_some_and(|result| match result {
         Value::Float(_) | Value::BigInt(_) | Value::Decimal(_) | Value::Ratio(_) => true,
-        _ => result.as_str().is_some_and(|text| text.parse::<f64>().is_ok()),
+        _ => hides_number(op),
     })
 }
 

@@ -40,8 +40,8 @@ pub(crate) fn main_value<'a>(op: &OpView<'a>) -> &'a Value {
     }
 }
 
-/// Describes an operation: `read 7 (process 3, 1.204 ms to 2.710 ms)`, or `read 7 (process 3)` if
-/// the history has no times.
+/// Describes an operation: `read 7 (client 3, 1.204 ms to 2.710 ms)`, or
+/// `contains 7 → false (client 3)` if the history has no times.
 pub(crate) fn describe(op: &OpView<'_>) -> String {
     let begin = Millis(op.invoke.time());
     let is_unknown = op.outcome == EventType::Info;
@@ -54,7 +54,8 @@ pub(crate) fn describe(op: &OpView<'_>) -> String {
         None if is_timed => format!(", {begin}, never completed"),
         None => ", never completed".to_owned(),
     };
-    format!("{} {} (client {}{when})", op.f(), main_value(op), op.process())
+    let argument = op.short_result().map_or_else(String::new, |_| format!("{} → ", op.input()));
+    format!("{} {argument}{} (client {}{when})", op.f(), main_value(op), op.process())
 }
 
 /// Returns the events of operations, sorted and without duplicates.

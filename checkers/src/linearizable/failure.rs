@@ -79,6 +79,7 @@ fn pattern<'a, S>(
         }
         ("read" | "get", seen) => {
             let wrote = |op: OpView<'a>| match op.verb() {
+                _ if op.outcome == EventType::Fail => false,
                 "write" => Some(op.input()) == seen,
                 "cas" => op.input().as_list().and_then(|pair| pair.get(1)) == seen,
                 _ => false,
@@ -104,9 +105,10 @@ fn sentence(group: &KeyGroup<'_>, culprit: &OpView<'_>, states: &[Json], placed:
         1 => "after the one operation that can be ordered".to_owned(),
         many => format!("after the {many} operations that can be ordered"),
     };
+    let failed = if culprit.outcome == EventType::Fail { "the failure of " } else { "" };
     format!(
-        "No order of the operations{} explains {}: {after}, {state}, and this result is impossible \
-         in that state, even after any of the operations that were still open.",
+        "No order of the operations{} explains {failed}{}: {after}, {state}, and this result is \
+         impossible in that state, even after any of the operations that were still open.",
         of_key(group.key),
         describe(culprit),
     )

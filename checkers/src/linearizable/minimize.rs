@@ -26,7 +26,9 @@ use super::transactional::initial_value;
 use super::values::ValueGroups;
 use super::variant::Variant;
 use crate::ddmin::ddmin;
-use crate::history::{EventType, EventView, History, KeyGroup, OpIndex, OpView, Process};
+use crate::history::{
+    EventType, EventView, History, KeyGroup, ORIGINAL_INDEX, OpIndex, OpView, Process,
+};
 use crate::value::{Name, Value};
 use crate::verdict::{CheckerReport, Valid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,7 +60,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
         smaller.attempt(part);
     }
     // In a prefix, an earlier read from the future would look like this one.
-    let is_unwritten = smaller.anomaly.as_deref() == Some("thin-air-read");
+    let is_unwritten = matches!(smaller.anomaly.as_deref(), Some("thin-air-read" | "aborted-read"));
     let needed = named.last().filter(|_| is_unwritten && kind == ModelKind::Register);
     smaller.shortest_prefix(needed.copied());
     // If shorter prefixes were undecided, the part could fail for a reason that only follows.
@@ -111,15 +113,13 @@ pub(super) fn core(
     smaller.best.ops().map(place).collect()
 }
 
-pub(super) const ORIGINAL: &str = "original-index";
-
 /// Copies a history and stores the index of each event in a field, unless it has this field.
 pub fn original(history: &History) -> History {
     let mark = |event: EventView<'_>| {
         let mut event = event.to_event();
         let mut extra = event.extra.take().map(Vec::from).unwrap_or_default();
-        if extra.iter().all(|(name, _)| name.as_str() != ORIGINAL) {
-            extra.push((Name::from(ORIGINAL), Value::Int(i64::from(event.index.0))));
+        if extra.iter().all(|(name, _)| name.as_str() != ORIGINAL_INDEX) {
+            extra.push((Name::from(ORIGINAL_INDEX), Value::Int(i64::from(event.index.0))));
         }
         event.extra = Some(extra.into());
         event
@@ -310,7 +310,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
 }
 
 fn original_index(event: EventView<'_>) -> i64 {
-    event.field(ORIGINAL).and_then(Value::as_int).unwrap_or(-1)
+    event.field(ORIGINAL_INDEX).and_then(Value::as_int).unwrap_or(-1)
 }
 
 /// Groups operations by value.

@@ -143,6 +143,20 @@ pub(crate) fn unclear_tokens(
         return Some(why);
     }
     let acquires = || group.ops().filter(|op| op.verb() == "acquire");
+    let is_granted =
+        |op: &OpView<'_>| matches!((op.output(), lock_input(op)), (Some(_), Ok(Some(_))));
+    if !is_violation
+        && fall.is_none()
+        && acquires().filter(is_granted).count() > 1
+        && let Some(op) = acquires().find(hides_number)
+    {
+        return Some(format!(
+            "the result of the {} at index {} may contain a fencing token; record a token as a \
+             plain number, and a status as true or false",
+            op.f(),
+            op.invoke.index
+        ));
+    }
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
     let may_be_status = (numbers().all(|number| matches!(number, 0 | 1)) || has_codes(group))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
@@ -154,6 +168,21 @@ pub(crate) fn unclear_tokens(
     let why = "acquires return numbers that may be a status or a fencing token; record a status \
                as true or false";
     (may_be_status && matters()).then(|| why.to_owned())
+}
+
+/// Returns whether a result has a number as text, or in a list or a map, where nothing checks it.
+pub(super) fn hides_number(op: &OpView<'_>) -> bool {
+    fn hides(value: &Value) -> bool {
+        let values = value.as_map().unwrap_or_default().iter().map(|(_, value)| value);
+        let mut parts = values.chain(value.as_items().unwrap_or_default());
+        value.as_str().is_some_and(|text| text.parse::<f64>().is_ok())
+            || parts.any(|part| is_number(part) || hides(part))
+    }
+    op.output().is_some_and(|result| result != op.input() && success(op).is_none() && hides(result))
+}
+
+fn is_number(value: &Value) -> bool {
+    matches!(value.kind(), "an integer" | "a number")
 }
 
 /// Returns whether one number seems to mean success, and all others errors: each client that went
@@ -192,8 +221,9 @@ pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option
     let [(first, one), .., last] = done.as_slice() else { return None };
     let results = || done.iter().map(|(result, _)| *result);
     let distinct = results().collect::<BTreeSet<&Value>>().len();
-    // If nobody releases the lock, every acquire may have timed out.
+    // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
     let is_constant = distinct == 1
+        && first.as_str().is_none_or(|name| one.input().as_str() != Some(name))
         && (matches!(first, Value::Null | Value::Int(0))
             || group.ops().any(|op| op.verb() == "release"));
     let is_token = |(at, result): (usize, &Value)| {
@@ -233,7 +263,7 @@ pub(crate) type Fall<'a> = ([OpView<'a>; 2], String);
 /// Returns the fencing token of an acquire: the number that it returned.
 pub(super) fn token<'a>(op: &OpView<'a>) -> Option<&'a Value> {
     let is_acquire = matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
-    op.output().filter(|result| is_acquire && matches!(result.kind(), "an integer" | "a number"))
+    op.output().filter(|result| is_acquire && is_number(result))
 }
 
 /// Returns the acquires that have a fencing token, in the order of their ends.
@@ -283,7 +313,7 @@ pub(super) fn holder_names<'a>(group: &KeyGroup<'a>) -> Vec<&'a str> {
     names.into_iter().flatten().collect()
 }
 
-/// Returns the client that calls a lock. A name stands for its position in `names`.
+/// Returns the client that calls a lock. The number of a name is its position in `names`.
 pub(super) fn lock_client(op: &OpView<'_>, names: &[&str]) -> Result<Option<u64>, Unknown> {
     if let Some(at) = op.input().as_str().and_then(|name| names.binary_search(&name).ok()) {
         return Ok(Some(at as u64));

@@ -19,8 +19,7 @@
 //! processes, in which case no client continued. So a history is reported as invalid only if it
 //! violates plain linearizability, and others can be undecided.
 
-use super::minimize::ORIGINAL;
-use crate::history::{EventType, History, OpView, Process};
+use crate::history::{EventType, History, ORIGINAL_INDEX, OpView, Process};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -87,7 +86,10 @@ impl Deadlines {
     /// process from number n on must continue the crashed process whose number is smaller by n.
     /// A part of a history may lack that crash, so any number fits it.
     pub(crate) fn earliest(history: &History) -> (Deadlines, Vec<u64>) {
-        let is_part = history.events().last().is_some_and(|it| it.field(ORIGINAL).is_some());
+        // Indices that merely count from 1 end at the number of events.
+        let end = history.events().last().and_then(|it| it.field(ORIGINAL_INDEX)?.as_int());
+        let end = end.and_then(|index| usize::try_from(index).ok());
+        let is_part = end > Some(history.events().len()) || history.has_gaps();
         let first = first_events(history);
         let crashes: BTreeMap<u64, u32> = history.ops().filter_map(crash).collect();
         let fits = |clients: &u64| {

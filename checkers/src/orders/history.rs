@@ -134,8 +134,8 @@ pub(super) struct OrderHistory<'h> {
     pub(super) audits: BTreeMap<&'h str, Audit<'h>>,
     /// Reads of balances and stocks: the account, the amount, and the number of entries so far.
     pub(super) reads: Vec<(OpView<'h>, &'h str, i64, i64)>,
-    /// The first operation since the last `place` that reported that no order was in progress.
-    pub(super) drained: Option<OpView<'h>>,
+    /// The invocations of the operations that reported that no order was in progress.
+    pub(super) drains: Vec<OpIndex>,
     /// Whether orders may have been placed by operations that the history lacks.
     pub(super) is_excerpt: bool,
 }
@@ -160,7 +160,7 @@ impl<'h> OrderHistory<'h> {
                     facts.reads.push((op, key()?, amount, version));
                 }
                 "drain" if op.output() == Some(&Value::Int(0)) => {
-                    facts.drained.get_or_insert(op);
+                    facts.drains.push(op.invoke.index);
                 }
                 "book" if op.outcome == EventType::Ok => facts.book = Some(op),
                 "audit" => {
@@ -184,7 +184,6 @@ impl<'h> OrderHistory<'h> {
         order.ops.push(op);
         if op.f().as_str() == "place" {
             order.details = Some(op.input());
-            self.drained = None;
         }
         let (Some(output), Some(complete)) = (op.output(), op.complete) else { return Ok(()) };
         let stage = output.as_str().and_then(Stage::parse);

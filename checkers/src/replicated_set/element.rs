@@ -11,6 +11,8 @@ pub(super) struct Element<'a> {
     pub(super) is_initial: bool,
     pub(super) adds: Changes,
     pub(super) removes: Changes,
+    /// The last acknowledged remove to begin that did not return 0, which may mean "not found".
+    pub(super) sure_remove: Option<OpIndex>,
     /// The first event that shows that the element was present.
     pub(super) known: Option<EventView<'a>>,
     /// The earliest end of a read that returned the element, with that read.
@@ -75,7 +77,7 @@ impl Changes {
 impl<'a> Element<'a> {
     pub(super) fn new(value: &'a Value) -> Element<'a> {
         let (is_initial, adds, removes, known, first_read, read_by) = Default::default();
-        Element { value, is_initial, adds, removes, known, first_read, read_by }
+        Element { value, is_initial, adds, removes, sure_remove: None, known, first_read, read_by }
     }
 
     pub(super) fn added(&mut self, op: OpView<'a>) {
@@ -87,6 +89,10 @@ impl<'a> Element<'a> {
 
     pub(super) fn removed(&mut self, op: OpView<'a>) {
         self.removes.take(&op);
+        let result = op.output().filter(|result| *result != op.input());
+        if is_acknowledged(&op) && result.and_then(Value::as_int) != Some(0) {
+            self.sure_remove = Some(op.invoke.index);
+        }
     }
 
     pub(super) fn seen(&mut self, read: usize, op: OpView<'a>) {
@@ -133,7 +139,12 @@ impl<'a> Element<'a> {
     /// change. If a read returned the element before the last remove began, one add had already
     /// taken effect, so another one must follow the remove.
     pub(super) fn may_stay(&self) -> bool {
-        let Some(begin) = self.removes.last else { return self.may_exist() };
+        self.may_outlast(self.removes.last)
+    }
+
+    /// Like [`Element::may_stay`], if this was the last remove.
+    pub(super) fn may_outlast(&self, remove: Option<OpIndex>) -> bool {
+        let Some(begin) = remove else { return self.may_exist() };
         let first_read = self.first_evidence().filter(|end| *end < begin);
         let two = first_read.is_none_or(|end| self.adds.second.is_some_and(|second| second < end));
         self.adds.others_last_effect > begin || self.adds.last_effect > begin && two

@@ -145,7 +145,7 @@ pub(super) fn evidence<'a>(
 ) -> Vec<OpView<'a>> {
     let reads = fate.shown.iter().chain(&fate.missed).map(|number| reads[*number].op);
     let add = element.adds.last.or(element.adds.first).or(element.adds.failed);
-    let changes = add.into_iter().chain(element.removes.last);
+    let changes = add.into_iter().chain(element.sure_remove.or(element.removes.last));
     let mut ops: Vec<OpView<'a>> =
         changes.filter_map(|index| history.op_at(index)).chain(reads).collect();
     ops.sort_by_key(|op| op.invoke.index);
@@ -168,7 +168,7 @@ pub(super) fn explain(
         nodes => format!("the last reads at {}", nodes.join(", ")),
     };
     let op = |index: Option<OpIndex>| history.op_at(index?);
-    let removed = op(element.removes.last).and_then(|remove| remove.complete);
+    let removed = op(element.sure_remove).and_then(|remove| remove.complete);
     let removed = removed.map(moment).unwrap_or_default();
     let added = match op(element.adds.last.or(element.adds.first)) {
         _ if element.is_initial && element.adds.last.is_none() => "It was there at first".into(),

@@ -85,23 +85,8 @@ impl<'a> Sessions<'a> {
             }
             let Some(value) = accesses(&op)?.written else { continue };
             let (key, version) = (keys[&op.key()], self.origins.len() as Version);
-            let is_initial = value == self.history.initial();
-            let is_repeated = values.contains_key(&(key, value));
-            if is_initial {
-                self.unclear.get_or_insert_with(|| format!(
-                    "event {} writes {value}, which reads cannot distinguish from a register that was \
-                     never written",
-                    op.invoke.index
-                ));
-            } else if is_repeated {
-                self.unclear.get_or_insert_with(|| {
-                    format!(
-                        "{value} was written twice{}, so it is unclear which write a read saw",
-                        crate::final_phase::of_key(op.key())
-                    )
-                });
-            }
-            values.insert((key, value), (!is_initial && !is_repeated).then_some(version));
+            let is_new = value != self.history.initial() && !values.contains_key(&(key, value));
+            values.insert((key, value), is_new.then_some(version));
             self.origins.push(Origin { key, write: None });
         }
         Ok(values)
@@ -125,7 +110,11 @@ impl<'a> Sessions<'a> {
                 Some(value) => {
                     let initial = (value == self.history.initial()).then_some(Some(key));
                     let known = values.get(&(key, value)).copied().or(initial);
-                    known.ok_or_else(|| unknown_write(&op, value))?
+                    let version = known.ok_or_else(|| unknown_write(&op, value))?;
+                    if version.is_none() && self.unclear.is_none() {
+                        self.unclear = Some(unclear_write(&op, value, initial.is_some()));
+                    }
+                    version
                 }
                 None => None,
             };
@@ -289,6 +278,12 @@ fn found_by_crashed<'a>(
         }
     }
     Ok(found)
+}
+
+fn unclear_write(op: &OpView<'_>, value: &Value, is_initial: bool) -> String {
+    let how = if is_initial { "is the initial value and was written" } else { "was written twice" };
+    let key = crate::final_phase::of_key(op.key());
+    format!("the value {value}{key} {how}, so it is unclear which write a read saw")
 }
 
 fn unknown_write(op: &OpView<'_>, value: &Value) -> String {

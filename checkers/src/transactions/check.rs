@@ -131,11 +131,11 @@ fn expect_certain(
 ) -> Result<(), String> {
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
     if (workload != Workload::Register || is_searched)
-        && may_rest_on_dirty_reads(report, options)
+        && may_rest_on_dirty_reads(report, table, options)
         && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
         && check(&table.with_unknown_as_aborted()).valid != Valid::False
     {
-        let why = "There are dirty writes (G0) only if transactions of unknown outcome committed. \
+        let why = "There is a violation only if transactions of unknown outcome committed. \
                    Their writes were read, but these may have been dirty reads.";
         return Err(why.into());
     }
@@ -191,10 +191,17 @@ fn expect_agreed_order(
     Err(why.into())
 }
 
-/// Returns whether the only violations are dirty writes while dirty reads are allowed. A read then
-/// does not show that a writer of unknown outcome committed.
-fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
-    report.anomalies.iter().all(|anomaly| anomaly.kind.starts_with("G0"))
+/// Returns whether all violations may need a writer of unknown outcome while dirty reads are
+/// allowed. A read then does not show that it committed. Elle makes no such exception for cycles.
+fn may_rest_on_dirty_reads(report: &CheckerReport, table: &Table, options: &Options) -> bool {
+    let unsure = table.ids().filter(|id| table.txn(*id).outcome == Outcome::Info);
+    let unsure: BTreeSet<u32> = unsure.filter_map(|id| table.event(id.0)).collect();
+    let needs_commit = |anomaly: &Anomaly| {
+        options.if_order_unknown == IfOrderUnknown::Search
+            && AnomalyKind::of(anomaly) >= Some(AnomalyKind::LostUpdate)
+            && anomaly.ops.iter().any(|op| unsure.contains(&op.0))
+    };
+    report.anomalies.iter().all(|it| it.kind.starts_with("G0") || needs_commit(it))
         && !options.forbidden().contains(AnomalyKind::G1a)
 }
 
@@ -225,11 +232,15 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     }
     let models = vec![Model::StrongSessionReadCommitted];
     let options = Options { models, everything: false, ..Options::default() };
-    let order = check_until(history, &options, stop);
+    let mut order = check_until(history, &options, stop);
     if shows(&order, AnomalyKind::IncompatibleOrder) {
-        let why = "Some reads of a list are not prefixes of each other. Whether that is causal \
-                   depends on how replicas merge lists; the model causal-cerone forbids it.";
-        return CheckerReport::unknown(why.into());
+        order.anomalies.retain(no_merge_explains);
+        let Some(first) = order.anomalies.first() else {
+            let why = "Some reads of a list are not prefixes of each other. Whether that is causal \
+                       depends on how replicas merge lists; the model causal-cerone forbids it.";
+            return CheckerReport::unknown(why.into());
+        };
+        order.why = Some(first.explanation.clone());
     }
     let rests_on_unread = |anomaly: &Anomaly| {
         anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps).any(|step| step.is_unread)
@@ -240,6 +251,18 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
         return CheckerReport::unknown(why.into());
     }
     if order.valid == Valid::True { elements } else { order }
+}
+
+/// Returns whether an anomaly remains however replicas order concurrent appends.
+fn no_merge_explains(anomaly: &Anomaly) -> bool {
+    match (AnomalyKind::of(anomaly), &anomaly.evidence.cycle) {
+        // A list shows an append before one that causally precedes it.
+        (_, Some(cycle)) => cycle.steps.iter().filter(|step| step.kind == "ww").count() < 2,
+        (Some(AnomalyKind::GarbageRead | AnomalyKind::DuplicateElements), _) => true,
+        // It names two elements only if one transaction appended them in the other order.
+        (Some(AnomalyKind::IncompatibleOrder), _) => anomaly.evidence.more.contains_key("value'"),
+        _ => false,
+    }
 }
 
 /// Fails if an initial element of the lists repeats, so that reads do not show where it came from.

@@ -5,6 +5,7 @@
 //! ones by a search within a budget. They work on registers only; for lists, nothing is left to
 //! decide.
 
+use super::check::table_of;
 use super::registers::ReadsFrom;
 use super::serial::{self, Effort, Goal};
 use super::weak::{self, Conclusion, Level};
@@ -120,11 +121,12 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
     }
     let Some((table, has_omissions)) = table(history) else {
         let why = if is_lists(history, models) {
-            "the lists are too large, or not all operations are appends and reads of lists"
+            "the lists are too large, or not all operations are appends and reads of lists".into()
         } else {
-            "not all operations are transactions, reads or writes of registers"
+            let mixed = "not all operations are transactions, reads or writes of registers";
+            table_of(history, Workload::Register).err().unwrap_or_else(|| mixed.into())
         };
-        return CheckerReport::unknown(why.into());
+        return CheckerReport::unknown(why);
     };
     let lists = is_lists(history, models).then(|| Table::from_history(history).ok()).flatten();
     let registers = ReadsFrom::with_lists(&table, lists.as_ref());

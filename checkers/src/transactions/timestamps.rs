@@ -44,10 +44,13 @@ const STEP: u8 = 1;
 const STARTS: u8 = 2;
 
 /// The timestamps of a history's transactions.
+#[derive(Default)]
 struct Times {
     of: Vec<Option<(i128, Option<i128>)>>,
     /// The number of committed transactions without timestamps.
     missing: usize,
+    /// One of them that has something else than an integer as a timestamp.
+    unreadable: Option<TxnId>,
     /// Writes of transactions without timestamps that may have committed. Reading them is not an
     /// anomaly.
     doubtful: BTreeSet<(KeyId, ValueId)>,
@@ -56,7 +59,7 @@ struct Times {
 /// Returns whether any committed transaction has the timestamp of its snapshot.
 pub fn has_timestamps(history: &History) -> bool {
     let mut committed = history.ops().filter(|op| op.outcome == EventType::Ok);
-    committed.any(|op| op.complete.is_some_and(|end| field(end, START).is_some()))
+    committed.any(|op| op.complete.is_some_and(|end| has(end, START)))
 }
 
 /// Checks a history by its timestamps; with `sessions`, snapshots must also include the earlier
@@ -83,6 +86,10 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
     replay.report(&times, sessions)
 }
 
+fn has(event: EventView<'_>, name: &str) -> bool {
+    event.field(name).is_some_and(|value| !value.is_null())
+}
+
 /// Returns a timestamp of an event.
 fn field(event: EventView<'_>, name: &str) -> Option<i128> {
     let value = event.field(name)?;
@@ -90,7 +97,7 @@ fn field(event: EventView<'_>, name: &str) -> Option<i128> {
 }
 
 fn times(history: &History, table: &Table) -> Times {
-    let mut times = Times { of: vec![None; table.len()], missing: 0, doubtful: BTreeSet::new() };
+    let mut times = Times { of: vec![None; table.len()], ..Times::default() };
     for id in table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail) {
         let event = table.txn(id).complete.map(|at| history.event(at));
         let field = |name: &str| field(event?, name);
@@ -105,6 +112,11 @@ fn times(history: &History, table: &Table) -> Times {
         if times.of[id.0 as usize].is_none() {
             times.missing += usize::from(committed);
             times.doubtful.extend(writes);
+            let is_odd =
+                |name: &str| event.is_some_and(|end| has(end, name)) && field(name).is_none();
+            if committed && (is_odd(START) || is_odd(COMMIT)) {
+                times.unreadable.get_or_insert(id);
+            }
         }
     }
     times
@@ -303,6 +315,13 @@ impl<'t> Replay<'t> {
     }
 
     fn report(self, times: &Times, sessions: bool) -> CheckerReport {
+        if let Some(id) = times.unreadable.filter(|_| self.count == 0) {
+            return CheckerReport::unknown(format!(
+                "The `{START}` or `{COMMIT}` of {} is not an integer of up to 38 digits. Convert \
+                 the timestamps, or leave them out.",
+                self.table.name(id)
+            ));
+        }
         let stamped = || times.of.iter().flatten();
         let is_serial = stamped().all(|(start, commit)| commit.is_none_or(|at| at == *start));
         let mut details = Map::new();

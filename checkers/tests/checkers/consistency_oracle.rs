@@ -330,7 +330,11 @@ fn linearizable_histories_with_repeated_values_satisfy_all_models() {
         let found = checked(&written(&steps), model);
         assert_eq!(found.valid, Valid::True, "{found:?}");
     }
-    let open = checked(&written(&[&steps[..], &[(1, true, 0, 2)]].concat()), Model::Causal);
+    let stale = [&steps[..], &[(1, true, 0, 2)]].concat();
+    assert_eq!(checked(&written(&stale), Model::Causal).implied_by, Some(Model::Sequential));
+    // Two clients miss each other's writes, which no sequential order allows.
+    let missed = [(3, false, 1, 1), (3, true, 2, 0), (4, false, 2, 1), (4, true, 1, 0)];
+    let open = checked(&written(&[&stale[..], &missed].concat()), Model::Causal);
     assert_eq!(open.valid, Valid::Unknown, "{open:?}");
 }
 

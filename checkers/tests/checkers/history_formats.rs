@@ -105,7 +105,8 @@ fn read_in_every_way(bytes: &[u8], formats: &[Format]) {
     for &format in formats {
         for tuples in [Tuples::Detect, Tuples::Always, Tuples::Never] {
             for flag in [false, true] {
-                let options = Options { allow_torn_tail: flag, tuples, synthesise: flag };
+                let options =
+                    Options { allow_torn_tail: flag, tuples, synthesise: flag, has_gaps: flag };
                 if let Ok(loaded) = read(bytes, "test", format, options) {
                     // The history must be well-formed and writable.
                     let history = loaded.history;

@@ -119,6 +119,15 @@ fn transactions_without_timestamps_prove_nothing() {
 }
 
 #[test]
+fn timestamps_that_are_no_integers_are_not_ignored() {
+    for stamps in [r#","start-ts":"3""#, r#","start-ts":3,"commit-ts":3.5"#] {
+        let txn = (0, r#"[["w","x",1]]"#, stamps);
+        assert!(timestamps::has_timestamps(&history(&[txn])));
+        check(&[txn], Valid::Unknown, &[]);
+    }
+}
+
+#[test]
 fn only_writers_need_a_commit_timestamp() {
     let reads = (0, r#"[["r","x",1]]"#, r#","start-ts":7,"commit-ts":0"#);
     check(&[(1, r#"[["w","x",1]]"#, FIRST), reads], Valid::True, &[]);

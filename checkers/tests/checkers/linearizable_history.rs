@@ -245,6 +245,40 @@ fn a_client_may_continue_under_a_later_process() {
 }
 
 #[test]
+fn indices_from_one_do_not_make_a_history_a_part() {
+    let text = "2 read null null; 0 write 1 ?; 1 write 2 2; 1 read null 1";
+    let mut events = successive(text).events().to_vec();
+    for (event, index) in events.iter_mut().zip(1..) {
+        event.extra = Some(Box::new([("original-index".into(), Value::Int(index))]));
+    }
+    let options = Options { variant: Variant::Durable, ..Options::default() };
+    let report = check(&History::from_events(events).unwrap(), ModelKind::Register, &options);
+    assert_eq!(report.valid, Valid::True);
+}
+
+#[test]
+fn a_value_of_another_segment_is_not_from_thin_air() {
+    let text = sequence(&[("write", "5")])
+        + "3 invoke cas [5,2]\n3 info cas [5,2]\n"
+        + &sequence(&[("write", "1")])
+        + "1 invoke write 1\n2 invoke write 1\n1 ok write 1\n2 ok write 1\n"
+        + &sequence(&[("read", "1"), ("read", "2")]);
+    assert_eq!(outcome(&register(&text)), "nonlinearizable");
+}
+
+#[test]
+fn a_minimal_history_does_not_turn_a_future_read_into_an_aborted_one() {
+    let failed = |value: u8| format!("0 invoke write {value}\n0 fail write {value}\n");
+    let text = sequence(&[("write", "1")])
+        + &failed(5)
+        + &sequence(&[("read", "5"), ("write", "5")])
+        + &failed(9)
+        + &sequence(&[("read", "9")]);
+    let small = minimize(&history(&text), ModelKind::Register, &Options::default()).unwrap();
+    assert_eq!(small.ops().last().unwrap().output(), Some(&Value::Int(9)));
+}
+
+#[test]
 fn a_crashed_write_that_nobody_read_is_not_blamed() {
     let text = sequence(&[("write", "1")])
         + "1 invoke write 2\n1 info write 2\n"
@@ -472,6 +506,13 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 lock null 200; 1 lock null 409; 0 unlock null 200; 1 lock null 200
     - null Unknown 0 lock null 9; 0 unlock null 9; 0 lock null 9; 0 unlock null 9; 0 lock null 9
     - null nonlinearizable 0 lock null 0; 1 lock null 16; 0 unlock null 0; 1 unlock null 0
+    - null Unknown 0 lock null "5"; 0 unlock null null; 1 lock null "3"
+    - null Unknown 0 lock null {"token":5}; 0 unlock null null; 1 lock null {"token":3}
+    - null True 0 lock null "x7"; 0 unlock null null; 1 lock null "a3"
+    - null Unknown 0 lock "a" "a"; 1 lock "b" "a"; 0 unlock "a" "a"
+    - null Unknown 0 inc null {"sum":1}; 0 inc null {"sum":1}
+    - null nonlinearizable 0 append 1 1; 0 append 2 2; 0 read null [2,1]
+    - null Unknown 0 insert {"a":1} null; 0 insert {"b":1} null; 0 poll null {"a":1}
     queue [1,2,3] reordered 1 deq null ?; 0 deq null 3; 0 deq null 2"#;
 
 #[test]

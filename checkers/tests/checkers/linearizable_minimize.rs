@@ -114,6 +114,7 @@ fn the_right_operation_is_blamed() {
     for (kind, ops, words) in [
         (ModelKind::Stack, "push 1 true; push 2 true; pop null 2; pop null", "at first 1"),
         (ModelKind::Counter, "inc null 0; inc null 1; inc null 1", "explains inc 1"),
+        (ModelKind::Set, "add 1 true; contains 1 false", "explains contains 1 → false"),
         (ModelKind::Register, "cas [1,2]; read null 2; write 1; write 1", "read 2"),
         (ModelKind::Register, "cas [9,2]; read null 2; write 1; write 1", "never written"),
         (ModelKind::Register, "write 1; read null 5; write 5; read null 9", "returned 9"),

@@ -451,6 +451,20 @@ fn causal_lists_have_an_order() {
 }
 
 #[test]
+fn reads_in_different_orders_hide_no_certain_violation_of_causality() {
+    let fork = r#"5 ok ["append",9,1];6 ok ["append",9,2];7 ok ["r",9,[1,2]];8 ok ["r",9,[2,1]]"#;
+    for (lines, valid) in [
+        (r#"0 ok ["append",1,1];1 ok ["r",1,[1]]"#, Valid::Unknown),
+        (r#"0 ok ["append",1,1];1 ok ["r",1,[1,1]]"#, Valid::False),
+        (r#"0 ok ["append",1,1],["append",1,2];1 ok ["r",1,[2,1]]"#, Valid::False),
+        (r#"0 ok ["append",1,1];0 ok ["append",1,2];1 ok ["r",1,[2,1]]"#, Valid::False),
+    ] {
+        let lists = history(&format!("{lines};{fork}").replace(';', "\n"));
+        assert_eq!(check_causal_lists(&lists, &|| false).valid, valid, "{lines}");
+    }
+}
+
+#[test]
 fn a_list_shows_all_its_writers() {
     let text = r#"0 ok ["append",1,1],["append",2,1]
         1 ok ["append",1,2]
@@ -769,6 +783,9 @@ fn a_dirty_read_does_not_show_that_its_writer_committed() {
     assert_eq!(valid(Model::ReadUncommitted, text), Valid::Unknown);
     assert_eq!(valid(Model::ReadCommitted, text), Valid::False);
     assert_eq!(valid(Model::ReadUncommitted, &text.replace("info", "ok")), Valid::False);
+    let skew = r#"0 info ["append",1,1],["append",2,1]
+        1 ok ["r",1,[]],["r",2,[1]]"#;
+    check_undecided(Kind::GSingle, skew);
 }
 
 #[test]

@@ -201,7 +201,12 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
         return Some(Claims { registers, ..Claims::default() }.into());
     }
     let isolation = requested.isolation_levels()?;
-    if !isolation::is_lists(history, &isolation) && !isolation::is_registers(history) {
+    // No other checker knows `causal`, so this one must say what is wrong with the transactions.
+    let is_causal = isolation.contains(&Model::SessionCausal)
+        && is_transactional(history)
+        && matches!(Workload::guess(history), Ok(Workload::Register));
+    if !(is_causal || isolation::is_lists(history, &isolation) || isolation::is_registers(history))
+    {
         return None;
     }
     let method = |model: &Model| match model.decided_by() {

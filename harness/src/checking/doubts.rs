@@ -14,6 +14,7 @@ use quorate_checkers::transactions::{Workload, is_transactional};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 
 const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
                     verdict may depend on the order of these events. Record times with a finer clock";
@@ -39,10 +40,13 @@ const STATUSES: &str = "An operation lacks its invocation, and its result may be
 const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
                        not contain. Check the whole history, or say with --initial what the \
                        database held (`null` for nothing)";
+const PAIRS: &str = "The history has gaps, and a completion has another value than its invocation, \
+                     so it may be that of a later operation. Check the whole history";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
+const REMAINS: &str = "The violation that remains";
 
 /// The operations that add an item to an object.
 const GIVES: [&str; 6] = ["add", "append", "broadcast", "enqueue", "insert", "push"];
@@ -116,7 +120,7 @@ pub(super) fn doubt(
     verdict: &mut Verdict,
     recheck: impl Fn(&History) -> Verdict,
 ) -> Option<String> {
-    let mut kinds = verdict.anomaly_types.clone();
+    let (mut kinds, mut remains) = (verdict.anomaly_types.clone(), None);
     for (reading, why) in readings(history, claims) {
         let is_violated = |model: Model| verdict.models.get(model.name()) == Some(&Valid::False);
         if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
@@ -127,6 +131,7 @@ pub(super) fn doubt(
             return Some(why);
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
+        remains = remains.or_else(|| without_positions(&reading, &certain));
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in &mut verdict.anomalies {
             anomaly.evidence.doubted |= !remaining.has(history, anomaly);
@@ -146,8 +151,11 @@ pub(super) fn doubt(
         doubted.extend(evidence.doubted.then(|| kind.clone()));
     }
     verdict.anomalies.sort_by_key(|anomaly| anomaly.evidence.doubted);
+    verdict.notes.extend(doubted.iter().map(|kind| format!("an anomaly {kind} {PARTLY}")));
     if let Some(first) = verdict.anomalies.first().filter(|_| !doubted.is_empty()) {
-        verdict.why = Some(first.explanation.clone());
+        let remains = remains.filter(|_| first.evidence.doubted);
+        verdict.why = Some(remains.clone().unwrap_or_else(|| first.explanation.clone()));
+        verdict.notes.extend(remains);
     }
     for report in verdict.checkers.values_mut() {
         let mut violated = report.figures.boundary.weakest_violated.iter();
@@ -158,10 +166,20 @@ pub(super) fn doubt(
                 .retain(|name, _| !["not", "also_not", "strongest"].contains(&name.as_str()));
         }
     }
-    verdict.notes.extend(doubted.iter().map(|kind| format!("an anomaly {kind} {PARTLY}")));
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
+}
+
+/// Describes the violation that remains in a reading. A reading has other indices than the file, so
+/// a finding that names an event or a transaction is replaced by its type.
+fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
+    let first = certain.anomalies.first()?;
+    let finding = super::finding::finding(first);
+    let names_event =
+        is_transactional(reading) || ["index ", "event "].iter().any(|it| finding.contains(it));
+    let what = if names_event { format!("{}.", first.kind) } else { finding };
+    Some(format!("{REMAINS}: {what}"))
 }
 
 /// Returns why the guess of these `objects` may be too narrow in any reading.
@@ -200,6 +218,9 @@ pub(super) fn of_excerpt(
     if counts {
         return Some(NUMBER.to_owned());
     }
+    if history.has_gaps() && history.ops().any(|op| changes_argument(&op)) {
+        return Some(PAIRS.to_owned());
+    }
     let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
     if has(FINAL_PHASE) && !has(RUN_ENDED) {
         return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
@@ -224,6 +245,14 @@ pub(super) fn is_excerpt(history: &History) -> bool {
     let hides =
         |op: OpView<'_>| op.outcome == EventType::Info && op.verb() != "read" && is_cut(&op);
     history.lacks_beginning() || history.has_gaps() || history.ops().any(hides)
+}
+
+/// Checks whether a completion that usually repeats the argument has another value of its type. A
+/// gap may have hidden the end of one operation and the beginning of the next.
+fn changes_argument(op: &OpView<'_>) -> bool {
+    let repeats = op.outcome == EventType::Fail || GIVES.contains(&op.verb());
+    let differs = |it: &Value| it != op.input() && discriminant(it) == discriminant(op.input());
+    repeats && op.complete.is_some_and(|end| differs(end.value()))
 }
 
 /// Checks whether the reader added the invocation of an operation.
@@ -433,7 +462,9 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
             "Then list its rows in an operation `init`, or check the whole history".to_owned()
         }
         Value::List(_) if is_transactional(history) && has_appends(history) => {
-            "Then begin with a transaction that appends them, or check the whole history".to_owned()
+            "Then name them in --initial if all lists had the same, begin with a transaction that \
+             appends them, or check the whole history"
+                .to_owned()
         }
         Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
             "Then list all of them in --initial, or check the whole history".to_owned()

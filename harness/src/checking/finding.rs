@@ -77,6 +77,10 @@ fn with_noun(text: String) -> String {
 fn of_transaction(anomaly: &Anomaly) -> Option<String> {
     let (_, phrase) = TRANSACTIONS.iter().find(|(kind, _)| *kind == anomaly.kind)?;
     let (key, value) = anomaly.evidence.subject.as_ref()?;
+    // Some wrong reads are about no single value, such as those that miss a row.
+    if value.is_null() && phrase.contains("{value}") {
+        return None;
+    }
     let key = match key {
         Json::String(name) => name.clone(),
         number => format!("key {number}"),

@@ -16,8 +16,13 @@ pub(super) struct Selection {
 pub(super) fn selection(text: &str) -> Option<Selection> {
     let lines = || text.lines().filter(|line| *line != SEPARATOR && !line.is_empty());
     // The dates in a log begin like the numbers of context lines, but some line must have matched.
-    let has_marks =
-        lines().all(|line| !mark(line).is_empty()) && lines().any(|line| mark(line).ends_with(':'));
+    let marks = || lines().map(mark);
+    // Hours look like the numbers of matches, but they repeat.
+    let is_hour =
+        |it: &str| it.trim_end_matches(':').parse::<u8>().is_ok() && marks().nth(1) == Some(it);
+    let has_marks = marks().all(|it| !it.is_empty())
+        && marks().any(|it| it.ends_with(':'))
+        && !marks().take(1).any(is_hour);
     let (mut rest, mut has_gaps, mut next) = (String::new(), false, 1);
     for line in text.split_inclusive('\n') {
         if line.trim_end() == SEPARATOR {
@@ -37,13 +42,22 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
 }
 
 /// Returns the beginning of a line that `grep` may have added. It ends with `:` if the line
-/// matched, and with `-` if it is context. The name of a file is recognized only before a map.
+/// matched, and with `-` if it is context. The name of a file is recognized before a map, or by the
+/// extension of a log.
 fn mark(line: &str) -> &str {
     let before_map = line.find('{').map(|at| &line[..at]);
-    let number = line.find(|c: char| !c.is_ascii_digit()).filter(|digits| *digits > 0);
+    // Returns the line up to the character after the number at this place.
+    let numbered = |at: usize| {
+        let digits = line[at..].find(|c: char| !c.is_ascii_digit()).filter(|digits| *digits > 0)?;
+        line.get(..=at + digits)
+    };
+    let ends = [".txt:", ".txt-", ".log:", ".log-"].into_iter();
+    let name = ends.filter_map(|end| Some(line.find(end)? + end.len())).min().map(|at| {
+        // A date after the name of a file that matched is followed by `-`, not by `:`.
+        numbered(at).filter(|it| it.ends_with(&line[at - 1..at])).unwrap_or(&line[..at])
+    });
     let is_mark = |mark: &&str| mark.ends_with([':', '-']) && !mark.contains(char::is_whitespace);
-    let marks = [before_map, number.and_then(|digits| line.get(..=digits))];
-    marks.into_iter().flatten().find(is_mark).unwrap_or_default()
+    [before_map, name, numbered(0)].into_iter().flatten().find(is_mark).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -57,6 +71,9 @@ mod tests {
             ("c-1.edn:{a}\nc-2.edn:{b}\n", Some(("{a}\n{b}\n", false))),
             ("a:1:{a}\na-2-{b}\nb:1:{c}\n", Some(("{a}\n{b}\n{c}\n", false))),
             ("7:0\t:ok\t:read\t{:a 1}\n", Some(("0\t:ok\t:read\t{:a 1}\n", true))),
+            ("h.txt:0 :ok\nh.txt:1 :ok\n", Some(("0 :ok\n1 :ok\n", false))),
+            ("j.log:7:INFO\nj.log-8-INFO\n", Some(("INFO\nINFO\n", true))),
+            ("12:00:00 INFO\n12:00:01 INFO\n", None),
             ("2019-05-01 12:00:00 INFO\n", None),
             ("1:{a}\n{b}\n", None),
             ("", None),

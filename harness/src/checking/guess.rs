@@ -8,14 +8,15 @@ use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, ETCD, EXACTLY_ONCE, FEED, LOG, ORDERS, SET,
     TOTAL_QUEUE, UNIQUE_IDS, WATCH,
 };
-use quorate_checkers::history::{History, KeyGroup, OpView};
+use quorate_checkers::history::{EventType, History, KeyGroup, OpView};
 use quorate_checkers::invariants;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::orders;
 use quorate_checkers::transactions::{self, IfOrderUnknown, Options, Table, Workload, isolation};
+use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Verdict;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const SIBLINGS: &str = "Reads return lists of written values, and values vanish from them. If \
                         these are the siblings of a register, no model applies. If they are the \
@@ -122,17 +123,29 @@ pub(super) fn own_checker(history: &History) -> Option<&'static Checker> {
         Some(&LOG)
     } else if linearizable::has_rows(history) && reads_whole_rows(history) {
         Some(&CAUSAL_REVERSE)
+    } else if names.contains("remove") && !names.contains("read") && reports_changes(history) {
+        None
     } else {
         OWN_CHECKERS.iter().find(fits).map(|(.., checker)| *checker)
     }
 }
 
+/// Checks whether operations say if they changed a set, which can be checked without any read.
+fn reports_changes(history: &History) -> bool {
+    let results = history.ops().filter_map(|op| op.output().filter(|it| *it != op.input()));
+    results
+        .map(|result| result.as_list().and_then(<[Value]>::last).unwrap_or(result))
+        .any(|status| matches!(status, Value::Bool(_) | Value::Int(0 | 1)))
+}
+
 /// Checks whether each read returns distinct values that may have been written or there at first.
-/// Otherwise its list may be something else than the rows of a table, such as a value and its version.
+/// Otherwise its list may not be the rows of a table, but a value and its version.
 fn reads_whole_rows(history: &History) -> bool {
     let (reads, writes): (Vec<_>, Vec<_>) = history.ops().partition(|op| op.verb() == "read");
     let initial = history.initial().as_items().unwrap_or_default();
-    let first = reads.iter().filter(|read| writes.first().is_none_or(|it| !it.precedes(read)));
+    let done = writes.iter().rev().filter(|op| op.outcome == EventType::Ok);
+    let earliest: BTreeMap<_, _> = done.map(|op| (op.key(), op)).collect();
+    let first = reads.iter().filter(|op| earliest.get(&op.key()).is_none_or(|it| !it.precedes(op)));
     let first = first.filter_map(|op| op.output()?.as_items()).flatten();
     let known: BTreeSet<_> = writes.iter().map(OpView::input).chain(initial).chain(first).collect();
     let lacks_writes = is_excerpt(history);

@@ -410,17 +410,23 @@ pub fn read(
         return Ok((history, notes));
     }
     let (mut source, origin) = Source::of(path)?;
-    let mut loaded = parse(&mut source, &origin, format, torn_allowed).or_else(|error| {
-        let selection = source.as_text().filter(|_| !torn_allowed);
-        let selection = selection.and_then(|text| grep::selection(&text)).ok_or(error)?;
+    let options = format::Options { allow_torn_tail: torn_allowed, ..format::Options::default() };
+    let parsed = parse(&mut source, &origin, format, options);
+    // The reader of logs may take the marks of grep for parts of its lines.
+    let is_plain = torn_allowed || parsed.as_ref().is_ok_and(|(_, it)| *it != Format::JepsenLog);
+    let text = if is_plain { None } else { source.as_text() };
+    let mut loaded = if let Some(selection) = text.and_then(|text| grep::selection(&text)) {
         let mut source = Source::Stream(Replay::new(io::Cursor::new(selection.text)));
-        let mut loaded = parse(&mut source, &origin, format, false)?;
+        let options = format::Options { has_gaps: selection.has_gaps, ..options };
+        let (mut loaded, _) = parse(&mut source, &origin, format, options)?;
         loaded.notes.push("the marks of grep were removed from the lines".to_owned());
         if selection.has_gaps {
             loaded.history.set_excerpt();
         }
-        anyhow::Ok(loaded)
-    })?;
+        loaded
+    } else {
+        parsed?.0
+    };
     if is_whole_key(path) {
         loaded.history.set_from_start();
     }
@@ -431,8 +437,8 @@ fn parse(
     source: &mut Source<'_>,
     origin: &str,
     format: Option<Format>,
-    torn_allowed: bool,
-) -> Result<ParsedHistory> {
+    options: format::Options,
+) -> Result<(ParsedHistory, Format)> {
     let cannot = |error| usage_error(format!("{origin}: cannot be read: {error}"));
     let (file, packed) = source.open().map_err(cannot)?;
     let mut head = Vec::new();
@@ -441,14 +447,16 @@ fn parse(
     let format = format.or_else(|| Format::detect(name, &head)).ok_or_else(|| {
         usage_error(format!("{origin}: unknown history format; set it with --from"))
     })?;
-    let options = format::Options { allow_torn_tail: torn_allowed, ..format::Options::default() };
+    // Our own format allows no gaps.
+    let format =
+        if options.has_gaps && format == Format::Jsonl { Format::ElleJson } else { format };
     let read = source.open_as(format).map_err(cannot)?;
     let loaded = match format::read(read, origin, format, options) {
         // A run has all of its events.
-        Err(error) if !torn_allowed => leniently(source, origin, format, error),
+        Err(error) if !options.allow_torn_tail => leniently(source, origin, format, options, error),
         loaded => loaded,
     };
-    loaded.map_err(usage_error_from)
+    Ok((loaded.map_err(usage_error_from)?, format))
 }
 
 /// Checks whether a file is Jepsen's `independent/<key>/history.edn`. It has all operations of one
@@ -464,6 +472,7 @@ fn leniently(
     source: &mut Source<'_>,
     origin: &str,
     format: Format,
+    options: format::Options,
     error: ReadError,
 ) -> Result<ParsedHistory, ReadError> {
     let (field, lacks_invocations) = match &error.kind {
@@ -476,11 +485,11 @@ fn leniently(
         return Err(error);
     }
     let format = if format == Format::Jsonl { Format::ElleJson } else { format };
-    let options = format::Options { synthesise: lacks_invocations, ..format::Options::default() };
+    let options = format::Options { synthesise: lacks_invocations, ..options };
     let Ok(input) = source.open_as(format) else { return Err(error) };
     let mut loaded = match format::read(input, origin, format, options) {
         Ok(loaded) => loaded,
-        Err(next) if !lacks_invocations => return leniently(source, origin, format, next),
+        Err(next) if !lacks_invocations => return leniently(source, origin, format, options, next),
         Err(_) => return Err(error),
     };
     if without_argument(&loaded.history).is_some() {

@@ -3,7 +3,7 @@
 use super::doubts::{Remaining, UNCAUSED, is_excerpt};
 use super::guess::own_checker;
 use super::{Request, run_checkers, stop_after, with_likely_initial};
-use quorate_checkers::checker::{BANK, ORDERS};
+use quorate_checkers::checker::{BANK, Checker, ORDERS};
 use quorate_checkers::history::{History, OpIndex};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -35,40 +35,74 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
         let certain = (!request.starts_empty).then(|| certain_reading(history));
         linearizable::minimize(certain.as_ref().unwrap_or(history), *kind, &options)
     });
-    let mut smallest = linearizable.unwrap_or_else(|| {
-        // Removing a write while keeping a read of its value also makes a history invalid, but by
-        // new types of anomaly. So only those of the whole history count.
-        // For the guarantees of workloads, the type is not enough: without its delivery, any
-        // message seems lost, and without one request, etcd's later answers seem wrong.
-        // Orders often have more anomalies than are listed, so removing one reveals a new one.
-        let is_of_workload = |it: &&Anomaly| {
-            it.checker != ORDERS.name && claims.guarantees.iter().any(|of| of.name == it.checker)
-        };
-        let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
-        // Likewise, any element of a list is garbage without its append.
-        let needs_identity = |it: &&Anomaly| is_of_workload(it) || it.kind == "garbage-read";
-        // A bank without a transfer would be taken for a register when the part is checked again.
-        let guessed = request.source.as_ref().and_then(|_| own_checker(history));
-        let fails = |part: &History| {
-            let smaller = Verdict::merge(run_checkers(part, request, &stop));
-            let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
-            let mut findings = smaller.anomalies.iter().filter(needs_identity);
-            smaller.valid == Valid::False
-                && (guessed.is_none() || own_checker(part) == guessed)
-                && smaller.anomaly_types.iter().all(is_known)
-                && totals(&smaller).all(|total| totals(verdict).any(|whole| whole == total))
-                && findings.all(|it| known.contains(&identity(part, it)))
-        };
-        let first = verdict.anomalies.first();
-        let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
-        if first.is_some_and(|it| is_of_workload(&it)) {
-            evidence.extend(sources(history, &evidence));
-        }
-        reduce::reduce(history, &evidence, &stop, fails)
-    });
+    // Reads of initial items alone show no violation, although they stay in a part that does.
+    let is_initial = |it: &&Anomaly| it.evidence.doubted && UNCAUSED.contains(&it.kind.as_str());
+    let initial = verdict.anomalies.iter().filter(is_initial).map(|it| identity(history, it));
+    let initial: Vec<_> = initial.filter(|_| !claims.guarantees.is_empty()).collect();
+    let mut smallest =
+        linearizable.unwrap_or_else(|| by_checks(history, request, verdict, &initial, &stop));
     // In a part, any read can be the first. It still proves what it proves in the whole history.
-    smallest.set_initial(smallest.initial().clone());
+    let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
+    if initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused) {
+        smallest.set_initial(smallest.initial().clone());
+    }
+    smallest.set_from_start();
     Some(smallest)
+}
+
+/// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.
+fn by_checks(
+    history: &History,
+    request: &Request,
+    verdict: &Verdict,
+    initial: &[Identity],
+    stop: &(dyn Fn() -> bool + Sync),
+) -> History {
+    let claims = &request.claims;
+    // Removing a write while keeping a read of its value also makes a history invalid, but by
+    // new types of anomaly. So only those of the whole history count.
+    // For the guarantees of workloads, the type is not enough: without its delivery, any
+    // message seems lost, and without one request, etcd's later answers seem wrong.
+    // Orders often have more anomalies than are listed, so removing one reveals a new one.
+    let is_of_workload = |it: &&Anomaly| {
+        it.checker != ORDERS.name && claims.guarantees.iter().any(|of| of.name == it.checker)
+    };
+    let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
+    // Likewise, any element of a list is garbage without its append.
+    let needs_identity = |it: &&Anomaly| is_of_workload(it) || it.kind == "garbage-read";
+    // A bank without a transfer would be taken for a register when the part is checked again.
+    let guessed = request.source.as_ref().and_then(|_| guess_when_written(history));
+    let fails = |part: &History| {
+        let smaller = Verdict::merge(run_checkers(part, request, stop));
+        let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
+        let is_certain = |it: &Anomaly| !initial.contains(&identity(part, it));
+        let mut findings = smaller.anomalies.iter().filter(needs_identity);
+        // Each counts once: a read of one unsent message must not become a read of several.
+        let mut left: Vec<&Identity> = known.iter().collect();
+        smaller.valid == Valid::False
+            && (guessed.is_none() || guess_when_written(part) == guessed)
+            && (initial.is_empty() || smaller.anomalies.iter().any(is_certain))
+            && smaller.anomaly_types.iter().all(is_known)
+            && totals(&smaller).all(|total| totals(verdict).any(|whole| whole == total))
+            && findings.all(|it| {
+                let it = identity(part, it);
+                let at = left.iter().position(|other| **other == it);
+                at.map(|at| left.swap_remove(at)).is_some()
+            })
+    };
+    let first = verdict.anomalies.first();
+    let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
+    if first.is_some_and(|it| is_of_workload(&it)) {
+        evidence.extend(sources(history, &evidence));
+    }
+    reduce::reduce(history, &evidence, stop, fails)
+}
+
+/// Returns the checker that is guessed for a part in its file, where it is no excerpt.
+fn guess_when_written(part: &History) -> Option<&'static Checker> {
+    let mut written = part.clone();
+    written.set_initial(part.initial().clone());
+    own_checker(&written)
 }
 
 /// Returns the history without the refusals and the order that its reader has only assumed.

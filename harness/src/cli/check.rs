@@ -203,6 +203,9 @@ fn write_text(path: &Path, text: Option<String>) -> Result<()> {
 fn initial_value(text: &str) -> Result<Value> {
     match Value::from_json(text) {
         Some(value) => Ok(value),
+        None if text.parse::<f64>().is_ok() && text.contains(char::is_numeric) => {
+            Err(usage_error(format!("--initial {text} is not a JSON number, or is too large")))
+        }
         None if text == "nil" || text.contains(['[', '{']) => Err(usage_error(format!(
             "--initial {text} is not JSON; write it like null or '[\"a\",\"b\"]', with the quotes"
         ))),

@@ -172,6 +172,7 @@ impl Bar {
 /// Describes an operation and its result in a few characters.
 fn label(op: &OpView<'_>, with_key: bool) -> Vec<char> {
     let value = match op.output() {
+        Some(seen) if op.short_result().is_some() => format!(" {} → {seen}", op.input()),
         Some(seen) if !seen.is_null() || op.input().is_null() => format!(" {seen}"),
         _ if op.input().is_null() => String::new(),
         _ => format!(" {}", op.input()),

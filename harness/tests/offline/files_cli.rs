@@ -110,8 +110,12 @@ fn the_output_of_grep_is_read_and_its_line_numbers_show_gaps() {
     let write = lines(&STALE[..2]).replace(":1}", ":7}").replace("\"time\":1,", "\"time\":2,");
     fs::write(bench.path().join("good.jsonl"), lines(&STALE[..2]) + &write + &lines(&STALE[2..]))
         .unwrap();
+    expect(&quorate(bench.path(), &["convert", "good.jsonl", "good.log"]), 0);
     for (options, code) in [
+        ("-Hn . good.log", 0),
+        ("-n -e 1$ -e read good.log", 2),
         ("-n . bad.jsonl", 1),
+        ("-nv ok.*:1} good.jsonl", 0),
         ("-Hn . bad.edn", 1),
         ("-n . bad.log", 1),
         ("-n -A1 invoke good.jsonl", 0),
@@ -122,6 +126,15 @@ fn the_output_of_grep_is_read_and_its_line_numbers_show_gaps() {
         let text = String::from_utf8(grep.unwrap().stdout).unwrap();
         expect(&with_stdin(bench.path(), &["check", "-"], &text), code);
     }
+}
+
+#[test]
+fn a_completion_after_a_gap_may_belong_to_a_later_operation() {
+    let text = "{:index 0 :type :invoke :f :txn :value [[:append 0 1]] :process 0}
+                {:index 3 :type :fail :f :txn :value [[:append 0 2] [:r 0 nil]] :process 0}
+                {:index 4 :type :invoke :f :txn :value [[:r 0 nil]] :process 1}
+                {:index 5 :type :ok :f :txn :value [[:r 0 [1]]] :process 1}";
+    expect(&with_stdin(bench().path(), &["check", "-"], text), 2);
 }
 
 #[test]
@@ -491,6 +504,10 @@ fn a_minimal_history_has_the_explanation_of_the_whole() {
     check(&reads, &["-w", "bank"], "instead of 10");
     check(&reads, &["-w", "bank", "--workload-opt", "total=1e1"], "instead of 10");
     check(&[("init", "null"), ("append", "1"), ("read", "[1,1]")], &[], "duplicate-elements");
+    let rows = [("write", "1"), ("write", "2"), ("write", "3"), ("read", "[1,3]")];
+    check(&rows, &[], "but not row 2");
+    let set = [("read", "[9]"), ("add", "1"), ("add", "2"), ("read", "[9,2]")];
+    check(&set, &["-w", "set"], "lost-element");
     let stale = [("txn", r#"[["w",1,1]]"#), ("txn", r#"[["r",1,null]]"#)];
     check(&stale, &["-m", "strict-serializable"], "T3 did not see T1's write");
 }

@@ -555,6 +555,17 @@ fn events(op: &str) -> [String; 2] {
 }
 
 #[test]
+fn a_set_that_reports_its_changes_needs_no_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("changes.edn");
+    for (again, code) in [("remove 1 false", 0), ("remove 1 true", 1)] {
+        let ops = ["add 1 true", "remove 1 true", again];
+        fs::write(&path, ops.into_iter().flat_map(events).collect::<String>()).unwrap();
+        expect(&path, &[], code, "checked as set");
+    }
+}
+
+#[test]
 fn sets_queues_and_logs_may_have_initial_items() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("filled.edn");
@@ -871,6 +882,7 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         ("-q", 254, "cannot infer", "write 10 10; write 20 20; read nil [20,2]"),
         ("-q", 2, "--initial", "read nil [7]; write 1 1; read nil [7,1]"),
         ("--initial [7]", 0, "valid", "read nil [7]; write 1 1; read nil [7,1]"),
+        ("-q", 1, "The violation that remains: ", "append 1 1; read nil [1,2]"),
         ("-m causal", 2, "returned a list", "append 1 [1]; append 2 [2]"),
         ("-m causal", 1, "INVALID", "write 1 1; write 2 2; cas [1,1] [1,1]"),
         ("-m pram --wfr-keys", 254, "do not apply", "write 1 1; read nil 1"),
@@ -880,6 +892,7 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         ("-q", 1, "INVALID", "put {:key,1,:value,5} nil; get nil 5"),
         ("--initial a", 0, "valid", r#"read nil "a"; write "b" "b""#),
         ("--initial nil", 254, "not JSON", "read nil nil"),
+        ("--initial .5", 254, "not a JSON number", "read nil 0.5"),
         ("--initial [a]", 254, "not JSON", r#"read nil ["a"]"#),
         ("--variant strict", 254, "only to checks of", "txn [[:w,1,1]] [[:w,1,1]]"),
     ] {
@@ -950,6 +963,19 @@ fn a_gap_may_release_a_lock_or_remove_a_value() {
             fs::write(&path, lines.collect::<String>()).unwrap();
             expect(&path, &[], code, said);
         }
+    }
+}
+
+#[test]
+fn unusual_transactions_get_true_reasons() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("unusual.edn");
+    for (op, option, code, said) in [
+        ("txn [[:w,1,nil]] [[:w,1,nil]]", "--model=causal", 2, "malformed"),
+        ("txn [[:r,1,nil]] [[:r,1,[]]]", "--initial=[7]", 1, "INVALID: (r 1"),
+    ] {
+        fs::write(&path, events(op).concat()).unwrap();
+        expect(&path, &[option], code, said);
     }
 }
 

@@ -38,12 +38,21 @@ pub(super) struct Store<'a> {
 
 impl<'a> Store<'a> {
     /// Returns an empty store that knows the leases of these requests, or `None` if an id was
-    /// granted twice or may have been granted without an answer.
+    /// granted twice, or if a put uses one that may have been granted without an answer.
     pub(super) fn new(requests: &[Request<'_>]) -> Option<Store<'a>> {
+        let steps = requests.iter().flat_map(|request| match &request.action {
+            Action::Txn(txn) => txn.branches.as_slice(),
+            _ => &[],
+        });
+        let used: BTreeSet<i64> = steps
+            .flatten()
+            .filter_map(|step| if let Step::Put { lease, .. } = step { *lease } else { None })
+            .collect();
         let mut lives = BTreeMap::new();
         for request in requests {
             if let Action::Grant(lease) = request.action
                 && lease != 0
+                && (request.answer.is_some() || used.contains(&lease))
                 && lives.insert(lease, (request.answer?.revision, i64::MAX)).is_some()
             {
                 return None;

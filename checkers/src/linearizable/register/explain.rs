@@ -71,7 +71,9 @@ impl<'a> Explainer<'a, '_, '_> {
         let (reader, writer) = (self.op(read), self.op(write));
         let written = writer.complete.unwrap_or(writer.invoke).time();
         let earlier = Nanos(reader.invoke.time().0.saturating_sub(written.0));
-        let is_timed = reader.invoke.is_timed() && earlier >= Nanos(1000);
+        // A crashed write with a deadline has no time at which it finished.
+        let is_timed =
+            reader.invoke.is_timed() && earlier >= Nanos(1000) && writer.outcome == EventType::Ok;
         let earlier =
             if is_timed { format!("{} earlier", ShortDuration(earlier)) } else { "before".into() };
         let mut text = format!(
@@ -91,6 +93,12 @@ impl<'a> Explainer<'a, '_, '_> {
                 seconds(reader.invoke.time()),
             );
         }
+        if writer.outcome == EventType::Info {
+            text.push_str(" The write crashed but was seen, so it took effect by its deadline.");
+        }
+        if reader.outcome == EventType::Fail {
+            text.push_str(" The read is a cas that failed and reported the value that it found.");
+        }
         let mut anomaly = self.anomaly("stale-read", &[write, read], "");
         anomaly.explanation = text; // It names the key already.
         anomaly.evidence.operation = Some((&reader).into());
@@ -107,7 +115,9 @@ impl<'a> Explainer<'a, '_, '_> {
     fn thin_air(&self, call: u32) -> (&'static str, Vec<u32>, String) {
         let value = self.observed(call);
         let observed = match self.action(call) {
-            Action::Read(_) => format!("{} returned {value}", self.a_read()),
+            Action::Read(_) if self.op(call).outcome == EventType::Ok => {
+                format!("{} returned {value}", self.a_read())
+            }
             _ => format!("{} found {value}", self.words(call)),
         };
         let failed = self.context.group.ops().find(|op| {

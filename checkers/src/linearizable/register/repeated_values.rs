@@ -46,6 +46,12 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         let found = if cut { near_linear(context, &part) } else { None };
         match found {
             Some(Err(mut anomaly)) => {
+                // The value may have been written in another segment, so ask the search instead.
+                if matches!(anomaly.kind.as_str(), "thin-air-read" | "aborted-read")
+                    && let Some(better) = whole(context, &part).anomaly
+                {
+                    *anomaly = better;
+                }
                 mark(context, register, &segment, &mut anomaly);
                 return decided(Algorithm::Segments, Some(*anomaly));
             }

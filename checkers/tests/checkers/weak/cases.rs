@@ -547,3 +547,13 @@ fn unclear_values_hide_no_causal_violation() {
         }
     }
 }
+
+#[test]
+fn a_write_of_the_initial_value_overwrites() {
+    for (reader, valid) in [(0, Valid::False), (1, Valid::True)] {
+        let history = history(&sessions(&[(0, "w x 1"), (0, "w x null"), (reader, "r x 1")]));
+        for model in [Model::Causal, Model::Pram, Model::Sequential] {
+            assert_eq!(consistency::check(&history, &[model], Options::default()).valid, valid);
+        }
+    }
+}
