@@ -35,6 +35,7 @@ mod report;
 mod rw_register;
 mod scratch;
 pub mod serial;
+mod shape;
 mod solver;
 mod stop;
 mod table;

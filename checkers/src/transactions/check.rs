@@ -5,11 +5,11 @@ use super::kind::AnomalyKind;
 use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, UnknownOrder, conclude};
+use super::shape::{not_a_transaction, table_of};
 use super::stop::Stop;
-use super::table::{Action, MicroOp, Outcome, Table};
+use super::table::{Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
-use crate::history::{EventType, History, OpIndex, OpView};
-use crate::linearizable::same_initial;
+use crate::history::{History, OpIndex};
 use crate::models::Model;
 use crate::value::{Number, Value};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -265,22 +265,6 @@ fn no_merge_explains(anomaly: &Anomaly) -> bool {
     }
 }
 
-/// Fails if an initial element of the lists repeats, so that reads do not show where it came from.
-fn distinct_initial_elements(table: &Table) -> Result<(), String> {
-    let initial: BTreeSet<&Value> = table.initial_list().iter().collect();
-    let repeats = |op: &MicroOp| match op.action {
-        Action::Append(element) => initial.contains(table.value(element)),
-        _ => false,
-    };
-    if initial.len() < table.initial_list().len()
-        || !initial.is_empty() && table.all_ops().iter().any(repeats)
-    {
-        let why = "An initial element is listed twice or appended again, so reads are ambiguous.";
-        return Err(why.into());
-    }
-    Ok(())
-}
-
 fn shows(report: &CheckerReport, kind: AnomalyKind) -> bool {
     report.anomalies.iter().any(|anomaly| anomaly.kind == kind.name())
 }
@@ -350,70 +334,4 @@ pub(super) fn infer<T>(
             then(&inference, edges)
         }
     }
-}
-
-/// Returns the transactions of a history, or the reason why they are not those of the workload.
-pub(super) fn table_of(history: &History, workload: Workload) -> Result<Table, String> {
-    same_initial(history)?;
-    let table = Table::of_workload(history, workload)
-        .map_err(|error| format!("A transaction is malformed: {error}."))?;
-    fits(&table, workload)?;
-    // Even an operation without a key or a value may write, as `clear` does.
-    let may_write = |op: &OpView<'_>| op.verb() != "read" && op.outcome != EventType::Fail;
-    if let Some(op) = parse::skipped(history, workload).find(may_write)
-        && !table.is_empty()
-    {
-        return Err(not_a_transaction(&op));
-    }
-    if workload == Workload::ClosedPredicate {
-        one_initial_state(&table)?;
-    } else if workload == Workload::Append {
-        distinct_initial_elements(&table)?;
-    }
-    Ok(table)
-}
-
-fn not_a_transaction(op: &OpView<'_>) -> String {
-    format!(
-        "The operation `{}` at event {} is not a transaction, and the verdict may depend on it. \
-         Record it as a transaction, or leave it out.",
-        op.f(),
-        op.invoke.index
-    )
-}
-
-/// Fails if operations `init` disagree about a row, whose reads would then look like garbage.
-fn one_initial_state(table: &Table) -> Result<(), String> {
-    let mut initial = vec![None; table.keys()];
-    for op in table.all_ops() {
-        if let Action::Init(value) = op.action
-            && *initial[op.key.0 as usize].get_or_insert(value) != value
-        {
-            let row = table.key_text(op.key);
-            return Err(format!("Two operations `init` give the row {row} different values."));
-        }
-    }
-    Ok(())
-}
-
-/// Checks that every micro-operation belongs to the workload.
-pub(super) fn fits(table: &Table, workload: Workload) -> Result<(), String> {
-    let fits = |op: &MicroOp| match workload {
-        Workload::Append => {
-            matches!(op.action, Action::Append(_) | Action::ReadUnknown)
-                || table.list_read(op.action).is_some()
-        }
-        Workload::Register => {
-            matches!(op.action, Action::Read(_) | Action::Write(_) | Action::ReadUnknown)
-        }
-        Workload::ClosedPredicate => !matches!(op.action, Action::ReadList(_) | Action::Append(_)),
-    };
-    let Some(at) = table.all_ops().iter().position(|op| !fits(op)) else { return Ok(()) };
-    let (op, before) =
-        (table.all_ops()[at], table.ids().filter(|id| table.op_range(*id).end <= at));
-    Err(format!(
-        "The workload {workload} does not support the micro-operation ({}) of {}.",
-        table.op_text(op.key, op.action),
-        table.describe(before.count() as u32)
-    ))
 }

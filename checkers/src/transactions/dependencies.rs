@@ -1,11 +1,12 @@
 //! Exports the dependencies between transactions as a graph that any graph algorithm can use.
 
-use super::check::{fits, infer};
+use super::check::infer;
 use super::graph::{DependencyKind, DirectEdge};
 use super::options::{KeyRules, MixedWorkloads, Options, Workload};
 use super::order::{self, Intervals};
 use super::parse::Malformed;
 use super::report::Inference;
+use super::shape::fits;
 use super::stop::Stop;
 use super::table::{KeyId, Table};
 use crate::graph::{self, Graph};

@@ -5,9 +5,9 @@
 //! ones by a search within a budget. They work on registers only; for lists, nothing is left to
 //! decide.
 
-use super::check::table_of;
 use super::registers::ReadsFrom;
 use super::serial::{self, Effort, Goal};
+use super::shape::table_of;
 use super::weak::{self, Conclusion, Level};
 use super::{Action, AnomalyKind, KindSet, Table, ValueId, Workload, elements, parse};
 use crate::consistency::{self, ConsistencyChecker, Operations};

@@ -16,7 +16,7 @@
 //!
 //! The cost is that of sorting the timestamps, plus one step for each read and write.
 
-use super::check::table_of;
+use super::shape::table_of;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
 use crate::value::Number;
