@@ -31,7 +31,7 @@ pub mod statements;
 pub mod stopped;
 
 pub use claims::{claims_for, default_guarantee};
-pub use deadline::Deadline;
+pub use deadline::{Deadline, LATE};
 pub use longest_prefix::add_longest_prefixes;
 pub use minimize::minimize;
 pub use model_options::{ModelOptions, models};

@@ -9,6 +9,9 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+/// The beginning of the reason for "unknown" if a step was abandoned.
+pub const LATE: &str = "The check reached its time limit";
+
 /// How long after the limit the steps may still take, to report what a search has found.
 const GRACE: Duration = Duration::from_secs(3);
 

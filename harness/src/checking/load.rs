@@ -1,6 +1,6 @@
 //! Loads a history from a run folder or a history file.
 
-use super::{Request, grep};
+use super::{Deadline, Request, grep};
 use crate::errln;
 use crate::plan::Plan;
 use crate::run::remarks;
@@ -18,6 +18,7 @@ use std::fs;
 use std::io::{self, BufRead, Read};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use std::time::Duration;
 
 /// A history with its origin.
 #[derive(Debug)]
@@ -108,11 +109,27 @@ pub fn load(
     load_run(&folder)
 }
 
-/// Loads a history like [`load`], and applies its `init` operations, as a check needs it.
-pub fn to_check(results_dir: &Path, path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
-    let mut loaded = load(results_dir, Some(path), format)?;
-    loaded.history.apply_setup();
-    Ok(loaded)
+/// Loads a history like [`load`], applies its `init` operations, and starts the clock of its check.
+/// Returns `None` if the time is up before that is done.
+pub fn to_check(
+    results_dir: &Path,
+    path: &Path,
+    format: Option<Format>,
+    timeout: Duration,
+) -> Result<Option<(LoadedHistory, Deadline)>> {
+    let is_stream = !path.is_file() && !path.is_dir();
+    let (results_dir, path) = (results_dir.to_owned(), path.to_owned());
+    let step = move || -> Result<LoadedHistory> {
+        let mut loaded = load(&results_dir, Some(&path), format)?;
+        loaded.history.apply_setup();
+        Ok(loaded)
+    };
+    // A pipe may come from a test that is still running, so the clock starts at its end.
+    if is_stream {
+        return Ok(Some((step()?, Deadline::after(timeout))));
+    }
+    let deadline = Deadline::after(timeout);
+    Ok(deadline.run(step).transpose()?.map(|loaded| (loaded, deadline)))
 }
 
 /// Loads the run in exactly this folder.

@@ -3,7 +3,7 @@
 use super::run::pairs;
 use super::{Format, exit_code, usage_error};
 use crate::checking::load::{self, LoadedHistory};
-use crate::checking::{self, Deadline, ModelOptions, Request};
+use crate::checking::{self, LATE, ModelOptions, Request};
 use crate::plan::duration;
 use crate::report;
 use crate::report::dot;
@@ -25,9 +25,6 @@ use quorate_checkers::verdict::Verdict;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-
-/// The beginning of the reason for "unknown" if a step was abandoned.
-const LATE: &str = "The check reached its time limit";
 
 /// The file name that means stdout.
 const STDOUT: &str = "-";
@@ -108,7 +105,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     if args.threads == Some(0) {
         return Err(usage_error("--threads must be at least 1"));
     }
-    let Some((loaded, deadline)) = read(args)? else {
+    let read = load::to_check(Path::new("results"), &args.history, args.from, args.timeout)?;
+    let Some((mut loaded, deadline)) = read else {
         let verdict = checking::undecided(format!("{LATE} before the history was read."));
         match args.format {
             Format::Json => out::json(&verdict)?,
@@ -116,6 +114,10 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
         return Ok(exit_code(verdict.valid));
     };
+    if let Some(initial) = &args.initial {
+        loaded.history.set_initial(initial_value(initial)?);
+    }
+    let loaded = leak(loaded);
     let mut request = request(args, loaded)?;
     if !args.quiet {
         loaded.print_notes();
@@ -163,24 +165,6 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
     }
     Ok(exit_code(verdict.valid))
-}
-
-/// Loads the history and starts the clock. Returns `None` if the time is up before that is done.
-fn read(args: &Args) -> Result<Option<(&'static LoadedHistory, Deadline)>> {
-    let (path, format) = (args.history.clone(), args.from);
-    let is_stream = !path.is_file() && !path.is_dir();
-    let load = move || load::to_check(Path::new("results"), &path, format);
-    let mut deadline = Deadline::after(args.timeout);
-    let loaded = if is_stream { Some(load()) } else { deadline.run(load) };
-    let Some(mut loaded) = loaded.transpose()? else { return Ok(None) };
-    // A pipe may come from a test that is still running.
-    if is_stream {
-        deadline = Deadline::after(args.timeout);
-    }
-    if let Some(initial) = &args.initial {
-        loaded.history.set_initial(initial_value(initial)?);
-    }
-    Ok(Some((leak(loaded), deadline)))
 }
 
 /// Keeps a value until the process ends. A step that is abandoned may still use it, and freeing

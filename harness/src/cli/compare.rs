@@ -8,7 +8,7 @@ use super::{Format, usage_error};
 use crate::checking::compare::column::Column;
 use crate::checking::compare::service::Service;
 use crate::checking::compare::{Comparison, page, text};
-use crate::checking::load;
+use crate::checking::{Deadline, load};
 use crate::outln;
 use crate::plan::Plan;
 use crate::plan::catalog;
@@ -99,7 +99,9 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
 
 /// Checks a recorded history.
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
-    let loaded = load::to_check(&args.options.output.results, path, None)?;
+    let late = || usage_error(format!("{} was not read in time; raise --timeout", path.display()));
+    let read = load::to_check(&args.options.output.results, path, None, args.timeout)?;
+    let (loaded, deadline) = read.ok_or_else(late)?;
     if let Some(why) = loaded.unclear() {
         return Err(usage_error(format!("{}: {why}", path.display())));
     }
@@ -112,7 +114,7 @@ fn recorded(args: &Args, path: &Path) -> Result<Column> {
         None => path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned(),
     };
     let source = path.display().to_string();
-    Column::of(name, source, &loaded.history, args.timeout)
+    Column::within(name, source, loaded.history, deadline)
 }
 
 /// Returns the name of a target with its bugs and options, without options that all others share.
@@ -275,7 +277,8 @@ fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column
     let mut done = args.options.output.run(run)?;
     // The next run starts before this one is dropped.
     done.leftovers = Leftovers::default();
-    let column = Column::of(name, done.folder.display().to_string(), &done.history, args.timeout)?;
+    let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
+    let column = Column::within(name, source, done.history.clone(), deadline)?;
     let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
     Ok((done, column, consistent))
 }

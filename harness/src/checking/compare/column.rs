@@ -4,7 +4,7 @@ use super::cell::{Cell, Results};
 use super::goodput::Goodput;
 use super::service::Service;
 use super::transactions;
-use crate::checking::{self, doubts};
+use crate::checking::{self, Deadline, doubts};
 use crate::report::goodput::work;
 use crate::terminal::summary;
 use crate::text;
@@ -39,7 +39,7 @@ pub struct Evidence {
 }
 
 /// A history and its results.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Column {
     /// The name in the table.
     pub name: String,
@@ -76,7 +76,7 @@ impl Column {
         let stop = checking::stop_after(timeout);
         let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
         let check = |history: &History| match family {
-            _ if history.operations().is_empty() => Ok(undecided()),
+            _ if history.operations().is_empty() => Ok(undecided(family, checking::NO_OPERATIONS)),
             None if is_storm || linearizable::guess(history).is_empty() => Ok(Results::default()),
             Some(Family::Registers) => Ok(registers(history, &options)),
             Some(_) => transactions::check(history, &stop),
@@ -104,6 +104,26 @@ impl Column {
             service: None,
             goodput: Goodput::of(history),
         })
+    }
+
+    /// Checks a history like [`Column::of`]. If a step overlooks the deadline, all models are
+    /// undecided.
+    pub fn within(
+        name: String,
+        source: String,
+        history: History,
+        deadline: Deadline,
+    ) -> Result<Column> {
+        let late = Column {
+            name: name.clone(),
+            source: source.clone(),
+            operations: history.operations().len(),
+            cells: undecided(family(&history), &checking::LATE.to_lowercase()).0,
+            ..Column::default()
+        };
+        deadline
+            .run(move || Column::of(name, source, &history, deadline.left()))
+            .unwrap_or(Ok(late))
     }
 
     /// Returns the result for the strongest model that applies, or `None` if none does.
@@ -235,10 +255,12 @@ fn undecide(cells: &mut BTreeMap<Model, Cell>, models: Vec<Model>, why: String) 
     cells.extend(models.into_iter().map(|model| (model, cell.clone())));
 }
 
-/// Returns the cells of a history without operations: all models are undecided.
-fn undecided() -> Results {
-    let cell = || Cell::new(Valid::Unknown, Some(checking::NO_OPERATIONS.to_owned()));
-    (Family::Registers.models().map(|model| (model, cell())).collect(), BTreeMap::new())
+/// Returns results in which all models that apply are undecided.
+fn undecided(family: Option<Family>, why: &str) -> Results {
+    let models = family.map_or_else(|| vec![Model::Linearizable], |it| it.models().collect());
+    let mut results = Results::default();
+    undecide(&mut results.0, models, why.to_owned());
+    results
 }
 
 /// Returns the family of models that applies to a history. There is none for other objects, which
@@ -325,4 +347,27 @@ fn evidence(
         Some(Evidence { model: *model, operations: operations.collect(), anomaly })
     });
     shown.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_checkers::format::{self, Format};
+
+    #[test]
+    fn no_model_is_decided_after_the_deadline() {
+        let text = b"0 :invoke :write 1\n0 :ok :write 1\n1 :invoke :read nil\n1 :ok :read 1\n";
+        let read = format::read(&text[..], "test", Format::JepsenLog, format::Options::default());
+        let history = read.unwrap().history;
+        let check = |deadline| {
+            let column = Column::within(String::new(), String::new(), history.clone(), deadline);
+            column.unwrap().cells.values().map(|cell| cell.valid).collect::<Vec<_>>()
+        };
+        let models = Family::Registers.models().count();
+        assert_eq!(check(Deadline::after(Duration::MAX)), vec![Valid::True; models]);
+        let (passed, (_open, never)) =
+            (Deadline::after(Duration::ZERO), std::sync::mpsc::channel::<()>());
+        passed.run(move || never.recv());
+        assert_eq!(check(passed), vec![Valid::Unknown; models]);
+    }
 }
