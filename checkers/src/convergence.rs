@@ -131,7 +131,7 @@ fn ending<'a, 'b>(
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
     let result = compare(group, reads, &chosen);
     if matches!(result, Ending::Agreed(_)) {
-        let written: BTreeSet<&Value> = group.ops().map(|op| op.input()).collect();
+        let written: BTreeSet<&Value> = group.ops().map(|op| op.written()).collect();
         let lists = chosen.iter().filter_map(|(_, read)| reads[*read].op.output());
         let lists = lists.filter(|list| list.as_list().is_some() && written.contains(list));
         if lists.collect::<BTreeSet<_>>().len() > 1 {
@@ -204,16 +204,20 @@ fn compare<'a, 'b>(
 /// plain set or a counter of integers.
 fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIndex> {
     let (mut added, mut removed, mut is_overwritten) = (Vec::new(), Vec::new(), false);
+    // `null` may be read as empty or 0, and a single value may become a row of a list or a map.
+    let differs = |written: &Value| match (written, new) {
+        (Value::Null, Value::Int(0)) => group.ops().all(|op| op.verb() != "add"),
+        (Value::Null, _) => !new.is_null() && !matches!(new.as_list(), Some([])),
+        (_, Value::List(_) | Value::Map(_)) => written.kind() == new.kind() && written != new,
+        _ => written != new,
+    };
     for op in group.ops().filter(|op| op.outcome == EventType::Info) {
         match op.verb() {
             "read" => {}
             // The argument of `inc` or `dec` is not what it adds.
             _ if matches!(op.f().as_str(), "add" | "broadcast") => added.push(op),
             "remove" if !op.input().is_null() => removed.push(op),
-            "write" if op.input().is_null() && matches!(new.as_list(), Some([])) => {
-                return Some(op.invoke.index);
-            }
-            "write" if plain(op.input()) != *new => is_overwritten = true,
+            "write" if differs(&plain(op.input())) => is_overwritten = true,
             _ => return Some(op.invoke.index),
         }
     }

@@ -288,8 +288,8 @@ impl<'a> Set<'a> {
                 fate.fate = Fate::Undecided;
                 findings.undecided(|| final_phase::late_change(self.key, change));
             } else if let Some(index) = element.removes.last
-                && fate.fate == Fate::Resurrected
-                && element.may_outlast(element.sure_remove)
+                && matches!(fate.fate, Fate::Stable | Fate::Recovered)
+                && !element.may_stay()
             {
                 fate.fate = Fate::Undecided;
                 findings.undecided(|| format!(

@@ -39,7 +39,7 @@ pub use model_options::{ModelOptions, models};
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::linearizable;
-use quorate_checkers::verdict::{CheckerReport, Valid, Verdict};
+use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
 
 /// Why a history without operations is neither valid nor invalid.
@@ -136,11 +136,15 @@ fn with_likely_initial(
     let (earlier, likely) = (!request.starts_empty).then(|| likely_beginnings(history))??;
     let certain = Verdict::merge(run_checkers(&earlier, request, stop));
     let remaining = doubts::Remaining::of(&earlier, &certain);
+    // With an initial value, an excerpt would count as complete, and its missing writes as faults.
+    let is_excerpt = doubts::is_excerpt(history);
+    let lacks_cause = |it: &Anomaly| is_excerpt && doubts::UNCAUSED.contains(&it.kind.as_str());
     likely.into_iter().find_map(|(assumed, note)| {
         let mut verdict = check_until(&assumed, request, stop);
         verdict.notes.push(note);
         let is_same = verdict.valid == Valid::False
             && verdict.anomalies.iter().all(|anomaly| remaining.has(history, anomaly))
+            && verdict.anomalies.iter().all(|it| it.evidence.doubted || !lacks_cause(it))
             && verdict.models == certain.models
             && verdict.anomaly_types == certain.anomaly_types
             && verdict.anomalies.len() == certain.anomalies.len();

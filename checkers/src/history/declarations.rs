@@ -53,13 +53,15 @@ impl History {
     /// Returns the first of `count` selected events, with the declarations that hold for the
     /// selection. Only a `whole_key` keeps its beginning, and only if each operation has a key.
     pub fn first_of_selection(&self, first: EventView<'_>, count: usize, whole_key: bool) -> Event {
-        let count = Value::from(count);
+        // Without real time, the first events may have read what the last ones wrote.
+        let lacks_end = !self.has_real_time() && count < self.rows.len();
+        let (count, yes) = (Value::from(count), Value::Bool(true));
         let is_whole = whole_key && !self.lacks_beginning() && !self.has_gaps();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
         let declarations = [
             (REAL_TIME, self.declared(REAL_TIME)),
             (TIES, self.declared(TIES)),
-            (EXCERPT, self.declared(EXCERPT)),
+            (EXCERPT, if lacks_end && !from_start { Some(&yes) } else { self.declared(EXCERPT) }),
             (INITIAL, self.declared(INITIAL).filter(|_| from_start)),
             (FROM_START, from_start.then_some(&count)),
         ];

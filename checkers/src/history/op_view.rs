@@ -53,6 +53,12 @@ impl<'a> OpView<'a> {
         self.invoke.value()
     }
 
+    /// Returns the value that a change writes: the new one of a `cas`, or else the argument.
+    pub fn written(&self) -> &'a Value {
+        let both = self.input().as_list().filter(|_| self.verb() == "cas");
+        both.and_then(<[Value]>::last).unwrap_or(self.input())
+    }
+
     /// Returns the result if it makes sense only beside the argument, like that of `contains 1`.
     pub fn short_result(&self) -> Option<&'a Value> {
         let has_argument = !self.input().is_null() && self.verb() != "read";

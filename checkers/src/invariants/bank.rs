@@ -5,11 +5,11 @@
 //! negative. If there is none, as in Jepsen's own histories, balances may be negative only if an
 //! initial one is, and the total is the one that the caller knows, that of the initial balances, or
 //! the one that most reads show. Until the accounts certainly exist, because they have initial
-//! balances, or an `open` or, without one, a read with balances has ended, a read may show no
-//! balance at all. If reads may be stale, it always may. A list contains the balances of accounts
-//! 0, 1, ... Sums are exact. A read with a balance that is not an integer is not checked, and the
-//! verdict is then at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take
-//! precedence over all this.
+//! balances, or an `open` or a read with balances has ended, a read may show no balance at all.
+//! If reads may be stale, it always may. A list contains the balances of accounts 0, 1, ... Sums
+//! are exact. A read with a balance that is not an integer is not checked, and the verdict is then
+//! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
+//! all this.
 
 use super::{Findings, results};
 use crate::final_phase::of_key;
@@ -69,8 +69,8 @@ impl Bank {
     /// Determines the properties. Returns an error if `open` or the initial value is malformed.
     fn of(group: &KeyGroup<'_>, total: Option<i64>) -> Result<Bank, String> {
         let opens = group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
+        let (usual, opened) = usual_total(group);
         let Some(op) = opens.min_by_key(|op| op.output().is_none()) else {
-            let (usual, opened) = usual_total(group);
             let initial = group.history().initial();
             let total = match (total, initial) {
                 (Some(total), _) => i128::from(total),
@@ -99,8 +99,8 @@ impl Bank {
         let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
         let negative = open.get("negative").map(|negative| *negative == Value::Bool(true));
         let accounts = number("accounts")?;
-        let opened = results(group.ops(), "open").filter_map(|(op, _)| op.complete);
-        let opened = opened.map(|event| event.index).min();
+        let ends = results(group.ops(), "open").filter_map(|(op, _)| op.complete);
+        let opened = ends.map(|event| event.index).chain(opened).min();
         Ok(Bank { total: i128::from(total), accounts, negative, opened })
     }
 

@@ -126,6 +126,7 @@ impl<'a> Request<'a> {
             "grant" => Action::Grant(input.as_int()?),
             "revoke" => Action::Revoke(input.as_int()?),
             "txn" => {
+                has_only(input, |name, _| matches!(name, "if" | "then" | "else"))?;
                 let condition = |condition: &'a Value| {
                     let [key, what, number] = condition.as_list()? else { return None };
                     let what =
@@ -189,15 +190,11 @@ impl<'a> Request<'a> {
 
 impl<'a> Step<'a> {
     fn parse(step: &'a Value) -> Option<Step<'a>> {
-        // Any other field, such as `prefix`, could change what the step does.
-        let fields = ["get", "end", "limit", "keys-only", "at", "put", "value", "lease", "delete"];
-        if !step
-            .as_map()?
-            .iter()
-            .all(|(name, _)| name.as_str().is_some_and(|it| fields.contains(&it)))
-        {
-            return None;
-        }
+        has_only(step, |name, value| match name {
+            "limit" | "at" | "lease" => matches!(value, Value::Int(_) | Value::Null),
+            "keys-only" => matches!(value, Value::Bool(_) | Value::Null),
+            _ => matches!(name, "get" | "end" | "put" | "value" | "delete"),
+        })?;
         let end = step.get("end").filter(|end| **end != EMPTY && !end.is_null());
         if let Some(key) = step.get("get") {
             let limit = positive(step, "limit").map_or(usize::MAX, |limit| limit as usize);
@@ -230,9 +227,13 @@ impl<'a> Answer<'a> {
     }
 }
 
+/// Returns `None` unless all fields of a map are known. Others could change what a request does.
+fn has_only(map: &Value, is_known: impl Fn(&str, &Value) -> bool) -> Option<()> {
+    map.as_map()?.iter().try_for_each(|(name, value)| is_known(name.as_str()?, value).then_some(()))
+}
+
 /// Returns the list in a field of a map; an empty one if the field is omitted.
 fn items<'a>(map: &'a Value, field: &str) -> Option<&'a [Value]> {
-    map.as_map()?;
     map.get(field).map_or(Some(&[]), Value::as_list)
 }
 

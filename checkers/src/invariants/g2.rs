@@ -1,7 +1,7 @@
 //! G2: of several inserts into a group that each require it to be empty, at most one may succeed
 //! (Jepsen's `adya`; Adya, *Weak Consistency*, 1999: a cycle with predicate anti-dependencies).
 
-use super::{Findings, is_granted};
+use super::{Findings, is_granted, results};
 use crate::history::{History, OpView};
 use crate::linearizable::describe::describe;
 use crate::value::Value;
@@ -13,11 +13,17 @@ pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("g2").only(history, &["insert", "read"]);
     let mut first: BTreeMap<&Value, OpView<'_>> = BTreeMap::new();
     let mut inserted = 0;
+    let has_counts =
+        results(history.ops(), "insert").any(|(op, it)| it.as_int().is_some() && it != op.input());
     for op in history.ops().filter(|op| op.f().as_str() == "insert" && is_granted(op)) {
         let Some(group) = op.key() else {
             findings.undecided(|| format!("event {} inserts into no group", op.invoke.index));
             continue;
         };
+        if has_counts && op.output() == Some(&Value::Int(0)) {
+            findings.undecided(|| format!("event {} may have inserted no row", op.invoke.index));
+            continue;
+        }
         inserted += 1;
         let earlier = *first.entry(group).or_insert(op);
         if earlier.position != op.position {

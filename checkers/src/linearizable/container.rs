@@ -25,7 +25,7 @@ use super::options::Unknown;
 use super::{ModelKind, Outcome};
 use crate::history::OpView;
 use crate::model::{PriorityQueue, Queue, Stack, UnorderedQueue};
-use calls::ContainerCalls;
+use calls::{Action, ContainerCalls};
 use lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
 
 /// Checks one container. If adds return only 0 and 1, a full container may have refused some of
@@ -34,13 +34,18 @@ pub(crate) fn check(
     context: &mut KeyContext<'_, '_>,
     kind: ModelKind,
 ) -> Result<KeyReport, Unknown> {
+    let container = ContainerCalls::of(context)?;
     // Nothing says which field of a map is its priority, so only other violations can be found.
-    let group = context.group;
-    let needs_rank = kind == ModelKind::PriorityQueue;
-    let unranked = group.ops().find(|op| needs_rank && op.input().as_map().is_some());
-    let report = by_algorithm(context, unranked.map_or(kind, |_| ModelKind::UnorderedQueue))?;
-    if let Some(op) = unranked.filter(|_| report.outcome == Outcome::Linearizable) {
-        return Err(malformed_input(&op, "a number or a list that begins with the priority"));
+    let is_unranked = |item: u32| {
+        kind == ModelKind::PriorityQueue && container.items[item as usize].as_map().is_some()
+    };
+    let mut calls = container.calls.iter();
+    let unranked = calls.find(|call| matches!(call.action, Action::Add(item) if is_unranked(item)));
+    let order = unranked.map_or(kind, |_| ModelKind::UnorderedQueue);
+    let report = by_algorithm(context, &container, kind, order);
+    if let Some(call) = unranked.filter(|_| report.outcome == Outcome::Linearizable) {
+        let expected = "a number, or a list whose elements all count for its priority";
+        return Err(malformed_input(&context.op(call.op as usize), expected));
     }
     if report.outcome != Outcome::Violation {
         return Ok(report);
@@ -54,23 +59,28 @@ pub(crate) fn check(
     refused.map_or(Ok(report), |op| Err(malformed_output(&op, "its item, true or false")))
 }
 
-/// Checks the calls of one container by the cheapest algorithm that is exact for them.
-fn by_algorithm(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> Result<KeyReport, Unknown> {
-    let container = ContainerCalls::of(context)?;
+/// Checks the calls of one container by the cheapest algorithm that is exact for them. Items
+/// must leave it as they leave a container of the type `order`.
+fn by_algorithm(
+    context: &mut KeyContext<'_, '_>,
+    container: &ContainerCalls<'_>,
+    kind: ModelKind,
+    order: ModelKind,
+) -> KeyReport {
     // The intervals cannot represent deadlines, but a violation without them is also one with them.
     if !context.must_search
-        && let Some(found) = by_lifetimes(&container, kind, &context.meter)
+        && let Some(found) = by_lifetimes(container, order, &context.meter)
         && (found.is_err() || context.deadlines.is_none())
     {
-        let anomaly = found.err().map(|fault| explain::explain(context, &container, kind, &fault));
-        return Ok(decided(Algorithm::Intervals, anomaly));
+        let anomaly = found.err().map(|fault| explain::explain(context, container, kind, &fault));
+        return decided(Algorithm::Intervals, anomaly);
     }
-    Ok(match kind {
+    match order {
         ModelKind::Stack => container.search(context, &Stack::new()),
         ModelKind::PriorityQueue => container.search(context, &PriorityQueue::new()),
         ModelKind::UnorderedQueue => container.search(context, &UnorderedQueue::new()),
         _ => container.search(context, &Queue::new()),
-    })
+    }
 }
 
 /// Decides by the intervals of the items, if that is possible.

@@ -7,7 +7,7 @@
 //! without an owner, or to a semaphore. In such cases there is a verdict only if it is the same
 //! for all of these objects.
 
-use super::objects::{lock_client, lock_input, permits_were_available};
+use super::objects::{holder_names, lock_client, lock_input, permits_were_available};
 use super::report::check;
 use super::variant::crash;
 use super::{ModelKind, Options};
@@ -168,8 +168,8 @@ fn registers(history: &History) -> Vec<ModelKind> {
 /// result, a semaphore is possible only if a release came first. Numbers other than 1 may name the
 /// holders of a lock if an acquire succeeded before any release, or if the first release follows a
 /// crashed acquire of the same number. But a semaphore may do the same, if it is faulty or the
-/// acquire timed out, so only results that it cannot return rule it out. The same holds if no
-/// operation has a value.
+/// acquire timed out, so only an acquire with a result that it cannot return rules it out. The same
+/// holds if no operation has a value.
 fn locks(history: &History) -> Vec<ModelKind> {
     if history.initial().as_int().is_some_and(|permits| permits > 0) {
         return vec![ModelKind::Semaphore];
@@ -211,9 +211,8 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
     let may_be_lock = may_name_holders || may_be_held && !counts;
-    let is_lock = history.ops().any(|op| {
-        op.f().as_str() != op.verb() || may_be_lock && permits_were_available(&op).is_err()
-    });
+    let is_lock = history.ops().any(|op| op.f().as_str() != op.verb())
+        || may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(permits) && (counts || empty || tries);
     let lock = may_be_lock || history.ops().all(own) && !(tries && empty) || !semaphore;
     let kinds = [
@@ -225,10 +224,11 @@ fn locks(history: &History) -> Vec<ModelKind> {
 }
 
 /// Returns whether a client released a lock that it cannot have held, because it had not acquired
-/// it since its last release.
+/// it since its last release. If holders have names, that may be a violation, so it does not count.
 fn is_released_by_others(history: &History) -> bool {
-    let mut held = BTreeMap::new();
-    history.ops().filter(|op| op.outcome != EventType::Fail).any(|op| {
+    let (partition, mut held) = (history.by_key(), BTreeMap::new());
+    let unnamed = partition.groups().filter(|group| holder_names(group).is_empty());
+    unnamed.flat_map(|group| group.ops()).filter(|op| op.outcome != EventType::Fail).any(|op| {
         let client = (lock_client(&op, &[]).ok().flatten(), op.input().as_str());
         let held: &mut bool = held.entry((op.key(), client)).or_default();
         let acquires = op.verb() == "acquire";

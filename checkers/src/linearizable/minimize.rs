@@ -368,6 +368,15 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
             groups[source] = None;
         }
     }
+    // Without its first removal, an initial element would seem lost.
+    let removes = |op: &OpView<'_>| {
+        matches!(op.f().as_str(), "remove" | "delete")
+            && op.outcome != EventType::Fail
+            && filling(history, kind).1.contains(op.input())
+    };
+    if let Some(op) = history.ops().find(removes) {
+        groups[op.position] = None;
+    }
     groups
 }
 

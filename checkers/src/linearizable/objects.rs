@@ -127,7 +127,7 @@ pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, 
     };
     check_as(context, &OwnedLock, read, |holder| {
         let name = holder.and_then(|number| names.get(number as usize));
-        name.map_or_else(|| json!(holder), |name| json!(name))
+        name.map_or_else(|| json!(holder.map(u64::cast_signed)), |name| json!(name))
     })
 }
 
@@ -223,7 +223,7 @@ pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option
     let distinct = results().collect::<BTreeSet<&Value>>().len();
     // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
     let is_constant = distinct == 1
-        && first.as_str().is_none_or(|name| one.input().as_str() != Some(name))
+        && group.ops().filter(has_input).all(|op| first.as_str().is_none() || op.input() != *first)
         && (matches!(first, Value::Null | Value::Int(0))
             || group.ops().any(|op| op.verb() == "release"));
     let is_token = |(at, result): (usize, &Value)| {

@@ -84,12 +84,8 @@ impl fmt::Display for Staleness {
             write!(f, "; {} {are} wrong for another reason", counted(self.invalid, "key"))?;
         }
         if self.undecided > 0 {
-            let (have, are) = if self.undecided == 1 { ("has", "is") } else { ("have", "are") };
             let keys = counted(self.undecided, "key");
-            write!(
-                f,
-                "; {keys} {have} values that repeat, or took too long, and {are} not measured"
-            )?;
+            write!(f, "; {keys} could not be measured, which usually means that values repeat")?;
         }
         Ok(())
     }

@@ -83,8 +83,8 @@ impl Deadlines {
 
     /// Returns the earliest deadlines of durable linearizability for any number of clients that
     /// fits the process numbers, and the numbers from which they follow. With n clients, each
-    /// process from number n on must continue the crashed process whose number is smaller by n.
-    /// A part of a history may lack that crash, so any number fits it.
+    /// process that is at least n above the lowest must continue the crashed process whose number
+    /// is smaller by n. A part of a history may lack that crash, so any number fits it.
     pub(crate) fn earliest(history: &History) -> (Deadlines, Vec<u64>) {
         // Indices that merely count from 1 end at the number of events.
         let end = history.events().last().and_then(|it| it.field(ORIGINAL_INDEX)?.as_int());
@@ -92,8 +92,9 @@ impl Deadlines {
         let is_part = end > Some(history.events().len()) || history.has_gaps();
         let first = first_events(history);
         let crashes: BTreeMap<u64, u32> = history.ops().filter_map(crash).collect();
+        let lowest = first.keys().next().copied().unwrap_or(0);
         let fits = |clients: &u64| {
-            first.range(*clients..).all(|(process, begins)| {
+            first.range(lowest + *clients..).all(|(process, begins)| {
                 crashes.get(&(process - clients)).is_some_and(|crash| crash < begins)
             })
         };

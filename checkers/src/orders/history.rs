@@ -134,8 +134,8 @@ pub(super) struct OrderHistory<'h> {
     pub(super) audits: BTreeMap<&'h str, Audit<'h>>,
     /// Reads of balances and stocks: the account, the amount, and the number of entries so far.
     pub(super) reads: Vec<(OpView<'h>, &'h str, i64, i64)>,
-    /// The invocations of the operations that reported that no order was in progress.
-    pub(super) drains: Vec<OpIndex>,
+    /// The last invocation before the book that found no order in progress.
+    pub(super) drained: Option<OpIndex>,
     /// Whether orders may have been placed by operations that the history lacks.
     pub(super) is_excerpt: bool,
 }
@@ -147,9 +147,10 @@ impl<'h> OrderHistory<'h> {
         let mut facts = OrderHistory { is_excerpt, ..OrderHistory::default() };
         // Each audit returns the whole ledger, so only the last one of each service counts.
         let mut audits: BTreeMap<Option<&str>, OpView<'_>> = BTreeMap::new();
+        let mut drained = None;
         for op in history.ops() {
             let no_name = || format!("the key of event {} is not a string", op.invoke.index);
-            let key = || op.key().map_or(Some(""), Value::as_str).ok_or_else(no_name);
+            let key = || op.key().and_then(Value::as_str).ok_or_else(no_name);
             match op.f().as_str() {
                 "place" | "cancel" | "read" => facts.of_order(op, key()?)?,
                 "balance" | "stock" => {
@@ -159,10 +160,14 @@ impl<'h> OrderHistory<'h> {
                     };
                     facts.reads.push((op, key()?, amount, version));
                 }
-                "drain" if op.output() == Some(&Value::Int(0)) => {
-                    facts.drains.push(op.invoke.index);
+                "drain" if op.output() == Some(&Value::Int(0)) => drained = Some(op.invoke.index),
+                "book" if op.outcome == EventType::Ok => {
+                    facts.drained = drained;
+                    // An earlier book shows only the stages at its time.
+                    if let Some(earlier) = facts.book.replace(op) {
+                        facts.read_book(earlier)?;
+                    }
                 }
-                "book" if op.outcome == EventType::Ok => facts.book = Some(op),
                 "audit" => {
                     let service = op.output().map(|output| text(output, "service"));
                     service.map(|service| audits.insert(service, op));
@@ -197,6 +202,9 @@ impl<'h> OrderHistory<'h> {
     fn read_book(&mut self, op: OpView<'h>) -> Result<(), String> {
         let Some(book) = op.output() else { return Ok(()) };
         let offset = offset(op, book)?;
+        for order in self.orders.values_mut() {
+            (order.last, order.moves) = (None, Vec::new());
+        }
         for item in items(op, book, "orders")? {
             let [details, stage] = item.as_list().unwrap_or_default() else {
                 return Err(malformed(op, "[order, stage]"));
@@ -240,9 +248,9 @@ impl<'h> OrderHistory<'h> {
             return Err(malformed(op, "an audit"));
         };
         let offset = offset(op, value)?;
-        let pairs = value.get("accounts").and_then(Value::as_map).unwrap_or_default();
+        let pairs = value.get("accounts").map_or(Some(&[][..]), Value::as_map);
         let mut accounts = BTreeMap::new();
-        for (name, left) in pairs {
+        for (name, left) in pairs.ok_or_else(|| malformed(op, "a map of accounts"))? {
             let (Some(name), Some(left)) = (name.as_str(), left.as_int()) else {
                 return Err(not_an_integer(op, &name.to_string(), left));
             };
@@ -256,6 +264,9 @@ impl<'h> OrderHistory<'h> {
             else {
                 return Err(malformed(op, "order, step and account in each effect"));
             };
+            if item.get("refused").is_some_and(|why| !why.is_null() && why.as_str().is_none()) {
+                return Err(malformed(op, "a text as the reason of each refusal"));
+            }
             let effect = Effect {
                 service,
                 at: int(op, item, "at")?.saturating_sub(offset),

@@ -9,7 +9,6 @@ use super::history::{OrderHistory, Stage};
 use crate::history::EventType;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
-    let Some(book) = facts.book else { return Vec::new() };
     let open = facts.orders.iter().filter_map(|(id, order)| {
         let stage = order.last.filter(|stage| !stage.is_end())?;
         // Only a drain after its last request says anything about this order.
@@ -18,8 +17,7 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
             .iter()
             .rfind(|op| op.f().as_str() == "place" && op.outcome != EventType::Fail);
         let sent = sent.map(|op| op.invoke.index);
-        let drained = facts.drains.iter().copied().find(|at| Some(*at) > sent);
-        if let Some(drained) = drained.filter(|at| *at < book.invoke.index)
+        if let Some(drained) = facts.drained.filter(|at| Some(*at) > sent)
             && !order.seen.iter().any(|seen| seen.stage.is_some() && seen.end < drained)
         {
             return None;

@@ -85,7 +85,7 @@ fn fate(element: &Element<'_>, present: bool, absent: bool) -> Fate {
     let acknowledged = element.is_initial || element.adds.last.is_some();
     match (present, absent) {
         _ if !element.may_exist() => Fate::Refused,
-        (true, _) if !element.may_stay() => Fate::Resurrected,
+        (true, _) if !element.may_outlast(element.sure_remove) => Fate::Resurrected,
         (true, true) => Fate::Missing,
         (true, false) if acknowledged => Fate::Stable,
         (true, false) => Fate::Recovered,

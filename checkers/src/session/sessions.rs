@@ -198,9 +198,9 @@ impl<'a> Sessions<'a> {
             None => "the initial value".to_owned(),
             Some((session, step)) => {
                 let step = self.steps[session as usize][step as usize];
-                let event = self.history.event(step.index);
-                let new = event.value().as_list().filter(|_| event.f().as_str() == "cas");
-                new.and_then(<[Value]>::last).unwrap_or(event.value()).to_string()
+                self.history
+                    .op_at(step.index)
+                    .map_or_else(String::new, |op| op.written().to_string())
             }
         }
     }

@@ -5,7 +5,7 @@ use super::kind::AnomalyKind;
 use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, UnknownOrder, conclude};
-use super::shape::{not_a_transaction, table_of};
+use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::Stop;
 use super::table::{Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
@@ -14,7 +14,6 @@ use crate::models::Model;
 use crate::value::{Number, Value};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
 
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
@@ -103,10 +102,12 @@ fn try_check(
     // local: it holds for all keys if the single micro-operations are strictly serializable.
     // Whether others may come between those of one transaction is up to the model.
     let is_claimed = keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
-    if workload == Workload::Append && is_claimed && report.valid == Valid::True {
+    if workload == Workload::Append && is_claimed && report.valid != Valid::False {
         let CheckerReport { valid, why, anomalies, .. } =
             check(&table.split_by_operation(), &Options::default());
-        report = CheckerReport { valid, why, anomalies, ..report };
+        if valid < report.valid {
+            report = CheckerReport { valid, why, anomalies, ..report };
+        }
     }
     // Operations that wrote nothing cannot explain a violation, but may show another one.
     if let Some(op) = parse::skipped(history, workload).next() {
@@ -131,7 +132,7 @@ fn expect_certain(
 ) -> Result<(), String> {
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
     if (workload != Workload::Register || is_searched)
-        && may_rest_on_dirty_reads(report, table, options)
+        && may_rest_on_dirty_reads(report, options)
         && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
         && check(&table.with_unknown_as_aborted()).valid != Valid::False
     {
@@ -193,16 +194,16 @@ fn expect_agreed_order(
 
 /// Returns whether all violations may need a writer of unknown outcome while dirty reads are
 /// allowed. A read then does not show that it committed. Elle makes no such exception for cycles.
-fn may_rest_on_dirty_reads(report: &CheckerReport, table: &Table, options: &Options) -> bool {
-    let unsure = table.ids().filter(|id| table.txn(*id).outcome == Outcome::Info);
-    let unsure: BTreeSet<u32> = unsure.filter_map(|id| table.event(id.0)).collect();
-    let needs_commit = |anomaly: &Anomaly| {
-        options.if_order_unknown == IfOrderUnknown::Search
-            && AnomalyKind::of(anomaly) >= Some(AnomalyKind::LostUpdate)
-            && anomaly.ops.iter().any(|op| unsure.contains(&op.0))
+fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
+    let forbidden = options.forbidden();
+    // A kind that is allowed is reported only because it counts as a lost update.
+    let needs_commit = |kind: AnomalyKind| {
+        kind.name().starts_with("G0")
+            || options.if_order_unknown == IfOrderUnknown::Search
+                && (kind >= AnomalyKind::LostUpdate || !forbidden.contains(kind))
     };
-    report.anomalies.iter().all(|it| it.kind.starts_with("G0") || needs_commit(it))
-        && !options.forbidden().contains(AnomalyKind::G1a)
+    !forbidden.contains(AnomalyKind::G1a)
+        && report.anomalies.iter().all(|it| AnomalyKind::of(it).is_some_and(needs_commit))
 }
 
 /// Returns whether the only violations are cycles while dirty reads are allowed. A read then does
@@ -215,16 +216,22 @@ fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
 /// Returns whether all violations depend on who wrote a value, while dirty reads are allowed. The
 /// inference credits a retry, but a read may have seen the aborted attempt.
 fn may_rest_on_retries(report: &CheckerReport, workload: Workload, options: &Options) -> bool {
-    // All more basic kinds show in the values alone.
-    let needs_writers =
-        |kind: AnomalyKind| kind >= AnomalyKind::FutureRead || kind == AnomalyKind::CyclicVersions;
+    use AnomalyKind::{CyclicVersions, FutureRead, G1a};
+    let forbidden = options.forbidden();
+    // All more basic kinds show in the values alone, unless they count only as lost updates.
+    let needs_writers = |kind: AnomalyKind| {
+        kind >= FutureRead || kind == CyclicVersions || !forbidden.contains(kind)
+    };
     workload != Workload::ClosedPredicate
-        && !options.forbidden().contains(AnomalyKind::G1a)
+        && !forbidden.contains(G1a)
         && report.anomalies.iter().all(|it| AnomalyKind::of(it).is_some_and(needs_writers))
 }
 
 /// Checks lists for causal consistency: first which elements each read returned, then their order.
 pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> CheckerReport {
+    if let Err(why) = initial_is_list(history) {
+        return CheckerReport::unknown(why);
+    }
     let limits = serial::Options { stop: Some(stop), ..serial::Options::default() };
     let elements = isolation::check(history, &[Model::SessionCausal], &limits);
     if elements.valid == Valid::False {

@@ -51,7 +51,7 @@ pub(super) fn needs_real_time(model: Model) -> bool {
 /// Returns whether these checkers can check a history of lists, which they represent as registers.
 pub fn is_lists(history: &History, models: &[Model]) -> bool {
     models == [Model::SessionCausal]
-        && Table::others(history) == 0
+        && parse::skipped(history, Workload::Append).next().is_none()
         && parse::shows(history, &[Workload::Append])
 }
 
@@ -80,8 +80,9 @@ pub fn is_registers(history: &History) -> bool {
 /// Returns the transactions of a history, or its single operations if it has no transactions,
 /// and whether the table [has omissions](Operations::has_omissions).
 fn table(history: &History) -> Option<(Table, bool)> {
-    if Table::others(history) == 0 {
-        let table = Table::from_history(history).ok()?;
+    if Table::others(history) == 0 || parse::is_transactional(history) {
+        let is_whole = parse::skipped(history, Workload::Register).next().is_none();
+        let table = is_whole.then(|| Table::from_history(history))?.ok()?;
         return if parse::shows(history, &[Workload::Append]) {
             Some((elements::as_registers(&table)?, false))
         } else {
@@ -123,7 +124,7 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         let why = if is_lists(history, models) {
             "the lists are too large, or not all operations are appends and reads of lists".into()
         } else {
-            let mixed = "not all operations are transactions, reads or writes of registers";
+            let mixed = "the operations are neither all transactions nor all reads and writes";
             table_of(history, Workload::Register).err().unwrap_or_else(|| mixed.into())
         };
         return CheckerReport::unknown(why);

@@ -24,6 +24,7 @@ pub(super) fn table_of(history: &History, workload: Workload) -> Result<Table, S
     if workload == Workload::ClosedPredicate {
         one_initial_state(&table)?;
     } else if workload == Workload::Append {
+        initial_is_list(history)?;
         distinct_initial_elements(&table)?;
     }
     Ok(table)
@@ -50,6 +51,17 @@ fn one_initial_state(table: &Table) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Fails if lists began with a single value. A map is left to [`same_initial`].
+pub(super) fn initial_is_list(history: &History) -> Result<(), String> {
+    match history.initial() {
+        Value::Null | Value::List(_) | Value::Map(_) => Ok(()),
+        item => Err(format!(
+            "The initial value {item} is not a list. List the items in --initial, as in [{item}] \
+             or []."
+        )),
+    }
 }
 
 /// Fails if an initial element of the lists repeats, so that reads do not show where it came from.

@@ -245,6 +245,13 @@ fn a_client_may_continue_under_a_later_process() {
 }
 
 #[test]
+fn processes_may_count_from_one() {
+    let text = "1 write 1 ?; 2 write 2 2; 3 read null 2; 2 read null 1";
+    let options = Options { variant: Variant::Durable, ..Options::default() };
+    assert_eq!(check(&successive(text), ModelKind::Register, &options).valid, Valid::Unknown);
+}
+
+#[test]
 fn indices_from_one_do_not_make_a_history_a_part() {
     let text = "2 read null null; 0 write 1 ?; 1 write 2 2; 1 read null 1";
     let mut events = successive(text).events().to_vec();
@@ -263,7 +270,10 @@ fn a_value_of_another_segment_is_not_from_thin_air() {
         + &sequence(&[("write", "1")])
         + "1 invoke write 1\n2 invoke write 1\n1 ok write 1\n2 ok write 1\n"
         + &sequence(&[("read", "1"), ("read", "2")]);
-    assert_eq!(outcome(&register(&text)), "nonlinearizable");
+    for options in [Options::default(), Options { steps: 0, ..Options::default() }] {
+        let report = check(&history(&text), ModelKind::Register, &options);
+        assert_eq!(outcome(&report), "nonlinearizable");
+    }
 }
 
 #[test]
@@ -513,6 +523,11 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 inc null {"sum":1}; 0 inc null {"sum":1}
     - null nonlinearizable 0 append 1 1; 0 append 2 2; 0 read null [2,1]
     - null Unknown 0 insert {"a":1} null; 0 insert {"b":1} null; 0 poll null {"a":1}
+    - null True 0 insert 1 1; 0 insert 2 2; 0 poll {"wait":5} 2
+    - null Unknown 0 acquire null true; 1 acquire null true; 0 release null 0
+    - null Unknown 0 acquire 2 true; 1 acquire 3 true; 0 release 2 "OK"
+    - null Unknown 2 lock "a" ?; 0 lock "b" "a"; 1 lock "c" "a"; 3 unlock "a" "a"
+    - null Unknown 0 lock "a" "a"; 0 unlock "a" "a"; 1 lock "b" "b"; 0 unlock "a" "a"
     queue [1,2,3] reordered 1 deq null ?; 0 deq null 3; 0 deq null 2"#;
 
 #[test]
@@ -533,10 +548,15 @@ fn initial_values_and_unusual_results_count() {
 
 #[test]
 fn a_minimal_history_does_not_blame_an_initial_item_that_was_taken() {
-    let mut history = successive("0 dequeue null 1; 0 enqueue 5 5; 0 dequeue null null");
-    history.set_initial(json("[1]"));
-    let small = minimize(&history, ModelKind::Queue, &Options::default()).unwrap();
-    assert_eq!(small.operations().len(), 3);
+    for (kind, text) in [
+        (ModelKind::Queue, "0 dequeue null 1; 0 enqueue 5 5; 0 dequeue null null"),
+        (ModelKind::Set, "0 remove 1 true; 0 add 1 true; 0 contains 1 false"),
+    ] {
+        let mut history = successive(text);
+        history.set_initial(json("[1]"));
+        let small = minimize(&history, kind, &Options::default()).unwrap();
+        assert_eq!(small.operations().len(), 3, "{text}");
+    }
 }
 
 #[test]

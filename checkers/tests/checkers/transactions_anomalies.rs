@@ -543,6 +543,9 @@ fn linearizable_lists_allow_read_skew_but_no_stale_read() {
     assert_eq!(check(&history(fuzzy), &options).valid, Valid::True);
     let backwards = "(\n0 ok [\"append\",1,1]\n1 ok [\"r\",1,[1]],[\"r\",1,[]]\n)";
     assert_eq!(check(&history(backwards), &options).valid, Valid::False);
+    let forked = r#"0 ok ["append",1,1];1 ok ["append",1,2];2 ok ["r",1,[1,2]];3 ok ["r",1,[2,1]]"#;
+    let options = Options { models: vec![Model::ReadUncommitted], ..options };
+    assert_eq!(check(&history(&forked.replace(';', "\n")), &options).valid, Valid::False);
 }
 
 #[test]
@@ -786,6 +789,20 @@ fn a_dirty_read_does_not_show_that_its_writer_committed() {
     let skew = r#"0 info ["append",1,1],["append",2,1]
         1 ok ["r",1,[]],["r",2,[1]]"#;
     check_undecided(Kind::GSingle, skew);
+    let retried = r#"2 fail ["append",3,1],["append",4,1]
+        3 ok ["r",3,[]],["r",4,[1]]
+        2 ok ["append",3,1],["append",4,1]"#;
+    check_undecided(Kind::GSingle, &format!("{skew}\n{retried}"));
+}
+
+#[test]
+fn an_append_that_was_rolled_back_is_no_lost_update() {
+    let text = r#"0 fail ["append",1,1]
+        1 ok ["r",1,[1]]
+        2 ok ["append",1,2],["r",1,[2]]"#;
+    check_undecided(Kind::LostUpdate, text);
+    check_undecided(Kind::LostUpdate, &text.replace("fail", "info"));
+    check_undecided(Kind::LostUpdate, &format!("{text}\n0 ok [\"append\",1,1]"));
 }
 
 #[test]
@@ -856,6 +873,9 @@ fn initial_elements_are_no_garbage() {
         lists.set_initial(Value::list([Value::Int(1), Value::Int(2)]));
         assert_eq!(check(&lists, &Options::default()).valid, valid, "{ops}");
         assert_eq!(check_causal_lists(&lists, &|| false).valid, valid, "{ops}");
+        lists.set_initial(Value::str("a"));
+        assert_eq!(check(&lists, &Options::default()).valid, Valid::Unknown, "{ops}");
+        assert_eq!(check_causal_lists(&lists, &|| false).valid, Valid::Unknown, "{ops}");
     }
 }
 

@@ -4,7 +4,7 @@
 //! events with equal times. A violation counts only if it remains in every reading. In an excerpt,
 //! a value may also come from an operation that began before it and took effect at any later time.
 
-use quorate_checkers::checker::{BANK, COUNTER, Claims, MONOTONIC};
+use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
 use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
@@ -131,7 +131,8 @@ pub(super) fn doubt(
             return Some(why);
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
-        remains = remains.or_else(|| without_positions(&reading, &certain));
+        // Later readings combine the earlier ones, so they excuse more.
+        remains = without_positions(&reading, &certain);
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in &mut verdict.anomalies {
             anomaly.evidence.doubted |= !remaining.has(history, anomaly);
@@ -344,7 +345,7 @@ fn accesses<'a>(
 pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, String)> {
     let is_monotonic = claims.guarantees.contains(&&MONOTONIC);
     // These checkers allow any initial value anyway.
-    let needs_beginning = !is_monotonic && !claims.guarantees.contains(&&BANK);
+    let needs_beginning = ![&MONOTONIC, &BANK, &G2].iter().any(|it| claims.guarantees.contains(it));
     let earlier = |history: &History| needs_beginning.then(|| earlier_writes(history)).flatten();
     let unclear = missing_argument(history).filter(|_| !is_monotonic);
     let unclear = unclear.or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()));

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::{
-    History, HistoryError, OpView, ParsedHistory, ReadError, ReadErrorKind,
+    EventType, History, HistoryError, OpView, ParsedHistory, ReadError, ReadErrorKind,
 };
 use quorate_checkers::invariants::feed;
 use quorate_checkers::verdict::Verdict;
@@ -519,7 +519,7 @@ fn leniently(
 fn without_argument(history: &History) -> Option<OpView<'_>> {
     let is_feed = feed::is_feed(history);
     let is_plain_lock = history.ops().all(|op| op.verb() != "acquire" || op.input().is_null());
-    history.ops().find(|op| {
+    history.ops().filter(|op| op.outcome != EventType::Fail).find(|op| {
         let needs_none = match op.verb() {
             "add" => op.output().is_some_and(|sum| !sum.is_null()),
             "acquire" | "release" => is_plain_lock,

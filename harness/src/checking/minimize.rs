@@ -2,9 +2,9 @@
 
 use super::doubts::{Remaining, UNCAUSED, is_excerpt};
 use super::guess::own_checker;
-use super::{Request, run_checkers, stop_after, with_likely_initial};
-use quorate_checkers::checker::{BANK, Checker, ORDERS};
-use quorate_checkers::history::{History, OpIndex};
+use super::{Request, check_until, run_checkers, stop_after, with_likely_initial};
+use quorate_checkers::checker::{BANK, ORDERS, TIMESTAMPS};
+use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_checkers::{linearizable, reduce};
@@ -68,10 +68,13 @@ fn by_checks(
         it.checker != ORDERS.name && claims.guarantees.iter().any(|of| of.name == it.checker)
     };
     let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
-    // Likewise, any element of a list is garbage without its append.
-    let needs_identity = |it: &&Anomaly| is_of_workload(it) || it.kind == "garbage-read";
+    // Likewise, any element of a list is garbage without its append, and a snapshot is
+    // stale without the last write of a value that repeats.
+    let needs_identity = |it: &&Anomaly| {
+        is_of_workload(it) || it.kind == "garbage-read" || it.checker == TIMESTAMPS.name
+    };
     // A bank without a transfer would be taken for a register when the part is checked again.
-    let guessed = request.source.as_ref().and_then(|_| guess_when_written(history));
+    let guessed = request.source.as_ref().and_then(|_| own_checker(&when_written(history)));
     let fails = |part: &History| {
         let smaller = Verdict::merge(run_checkers(part, request, stop));
         let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
@@ -80,7 +83,9 @@ fn by_checks(
         // Each counts once: a read of one unsent message must not become a read of several.
         let mut left: Vec<&Identity> = known.iter().collect();
         smaller.valid == Valid::False
-            && (guessed.is_none() || guess_when_written(part) == guessed)
+            // A read of a repeated value may seem stale without one of its writes.
+            && (claims.registers.is_empty() || writers(part, part) == writers(history, part))
+            && (guessed.is_none() || own_checker(&when_written(part)) == guessed)
             && (initial.is_empty() || smaller.anomalies.iter().any(is_certain))
             && smaller.anomaly_types.iter().all(is_known)
             && totals(&smaller).all(|total| totals(verdict).any(|whole| whole == total))
@@ -89,6 +94,7 @@ fn by_checks(
                 let at = left.iter().position(|other| **other == it);
                 at.map(|at| left.swap_remove(at)).is_some()
             })
+            && (!initial.is_empty() || is_beyond_doubt(when_written(part), request, stop))
     };
     let first = verdict.anomalies.first();
     let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
@@ -98,11 +104,18 @@ fn by_checks(
     reduce::reduce(history, &evidence, stop, fails)
 }
 
-/// Returns the checker that is guessed for a part in its file, where it is no excerpt.
-fn guess_when_written(part: &History) -> Option<&'static Checker> {
+/// Returns a part as it is in its file, where it is no excerpt.
+fn when_written(part: &History) -> History {
     let mut written = part.clone();
     written.set_initial(part.initial().clone());
-    own_checker(&written)
+    written
+}
+
+/// Checks whether a part that fails does so in every reading, such as with its ties overlapping.
+fn is_beyond_doubt(mut part: History, request: &Request, stop: &(dyn Fn() -> bool + Sync)) -> bool {
+    part.set_from_start();
+    let request = Request { source: None, in_depth: false, ..request.clone() };
+    request.starts_empty || check_until(&part, &request, stop).valid == Valid::False
 }
 
 /// Returns the history without the refusals and the order that its reader has only assumed.
@@ -137,12 +150,14 @@ fn despite_first_reads(
     verdict.anomalies.iter().find(|anomaly| !remaining.has(history, anomaly))?;
     let fails = |part: &History| {
         let earlier = part.with_earlier_writes();
-        let part = earlier.as_ref().map_or(part, |(earlier, _)| earlier);
-        let smaller = Verdict::merge(run_checkers(part, request, stop));
-        let count = smaller.anomalies.iter().filter(|it| remaining.has(part, it)).count();
+        let reading = earlier.as_ref().map_or(part, |(earlier, _)| earlier);
+        let smaller = Verdict::merge(run_checkers(reading, request, stop));
+        let count = smaller.anomalies.iter().filter(|it| remaining.has(reading, it)).count();
         // Objects fail one by one, so the others vanish as the part shrinks.
         let needed = if request.claims.objects.is_empty() { smaller.anomalies.len() } else { 1 };
-        smaller.valid == Valid::False && count >= needed
+        smaller.valid == Valid::False
+            && count >= needed
+            && is_beyond_doubt(part.clone(), request, stop)
     };
     let mut smallest = reduce::reduce(history, &verdict.anomalies.first()?.ops, stop, fails);
     smallest.set_from_start();
@@ -155,6 +170,22 @@ fn sources(history: &History, events: &[OpIndex]) -> Vec<OpIndex> {
     let items: BTreeSet<&Value> =
         ops.iter().filter_map(|op| op.output()?.as_items()).flatten().collect();
     history.ops().filter(|op| items.contains(op.input())).map(|op| op.invoke.index).collect()
+}
+
+/// Counts the operations of `history` that may have written a value that `part` found.
+fn writers<'a>(history: &'a History, part: &'a History) -> usize {
+    let result = |op: OpView<'a>| match (op.verb(), op.outcome) {
+        ("read", _) => op.output(),
+        ("cas", EventType::Fail) => op.complete?.error()?.as_list()?.get(1),
+        ("cas", _) => op.input().as_list()?.first(),
+        _ => None,
+    };
+    let mut found = BTreeSet::new();
+    for (key, value) in part.ops().filter_map(|op| Some((op.key(), result(op)?))) {
+        found.extend(value.as_list().unwrap_or_default().iter().chain([value]).map(|it| (key, it)));
+    }
+    let changes = history.ops().filter(|op| op.verb() != "read" && op.outcome != EventType::Fail);
+    changes.filter(|op| found.contains(&(op.key(), op.written()))).count()
 }
 
 /// The type of an anomaly, and its subject or else the original indices of its events.

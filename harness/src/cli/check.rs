@@ -108,6 +108,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let read = load::to_check(Path::new("results"), &args.history, args.from, args.timeout)?;
     let Some((mut loaded, deadline)) = read else {
         let verdict = checking::undecided(format!("{LATE} before the history was read."));
+        for path in [&args.dot, &args.html, &args.minimal].into_iter().flatten() {
+            write_text(path, None)?;
+        }
         match args.format {
             Format::Json => out::json(&verdict)?,
             Format::Text => summary::print_conclusion(&verdict, None, &[], Style::stdout()),
@@ -245,7 +248,10 @@ fn write_minimal(path: &Path, small: &History, history: &History, request: &Requ
     let objects = &request.claims.objects;
     let named =
         objects.first().filter(|it| it.name() == "set" || linearizable::guess(small) != *objects);
-    let how = named.map(|object| format!(" with --model {}", object.name())).unwrap_or_default();
+    // Rows are not recognized if the part lacks some of their writes.
+    let has_rows = request.claims.guarantees.contains(&&checker::CAUSAL_REVERSE);
+    let how = if has_rows { " with --workload causal-reverse" } else { "" };
+    let how = named.map_or_else(|| how.to_owned(), |it| format!(" with --model {}", it.name()));
     let (small, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
     errln!("shrunk to {small} of {all}; the history still fails{how}");
     Ok(())

@@ -400,9 +400,31 @@ fn a_violation_remains_beside_first_reads_ties_and_missing_writes() {
     run(&["check", "h.jsonl", "-m", "sequential", "-m", "linearizable"], 1);
     let text = run(&["compare", "h.jsonl"], 0);
     assert!(text.contains("is not causal") && !text.contains("never written"), "{text}");
-    save(&[("write", "a", 5), ("read", "a", 9)], "index");
-    run(&["check", "h.jsonl", "--minimal", "small.jsonl"], 1);
-    assert!(run(&["check", "small.jsonl"], 1).contains("stale-read"));
+    let excerpt = [("read", "c", 7), ("write", "a", 5), ("read", "a", 9)];
+    for first in [&excerpt[1..], &excerpt[..]] {
+        save(first, "index");
+        assert!(!run(&["check", "h.jsonl", "--minimal", "small.jsonl"], 1).contains("never"));
+        assert!(run(&["check", "small.jsonl"], 1).contains("stale-read"));
+    }
+}
+
+#[test]
+fn a_minimal_history_does_not_depend_on_a_tie() {
+    let bench = tempfile::tempdir().unwrap();
+    let mut text = String::new();
+    let ops = [(0, "w", "a", 0), (1, "r", "a", 1), (0, "w", "b", 3), (1, "r", "b", 10)];
+    for (process, f, key, begin) in ops {
+        for (kind, time) in [("invoke", begin), ("ok", begin + 1)] {
+            let event = json!({
+                "time": time, "process": process, "type": kind, "f": "txn",
+                "value": [[f, key, (f == "w").then_some(1)]], "arbitrary-ties": true,
+            });
+            writeln!(text, "{event}").unwrap();
+        }
+    }
+    fs::write(bench.path().join("h.jsonl"), text).unwrap();
+    expect(&quorate(bench.path(), &["check", "h.jsonl", "--minimal", "small.jsonl"]), 1);
+    expect(&quorate(bench.path(), &["check", "small.jsonl"]), 1);
 }
 
 #[test]
@@ -500,6 +522,24 @@ fn the_smallest_history_has_the_same_finding() {
         let printed = expect(&quorate(folder.path(), &["check", "small.jsonl"]), 1);
         assert!(printed.contains(finding), "{printed}");
     }
+}
+
+#[test]
+fn the_smallest_history_keeps_all_writes_of_a_value_that_it_reads() {
+    let folder = tempfile::tempdir().unwrap();
+    let steps = [
+        (0, "append", "y", json!(1)),
+        (0, "append", "y", json!(2)),
+        (0, "read", "y", json!([1])),
+        (1, "append", "x", json!(1)),
+        (2, "append", "x", json!(1)),
+        (3, "read", "x", json!([1, 1])),
+        (0, "read", "y", json!([1, 2, 2])),
+    ];
+    write(&folder.path().join("h.jsonl"), &steps);
+    let args = ["check", "h.jsonl", "--model", "causal", "--minimal", "small.jsonl"];
+    expect(&quorate(folder.path(), &args), 1);
+    assert!(fs::read_to_string(folder.path().join("small.jsonl")).unwrap().contains("[1,2,2]"));
 }
 
 #[test]

@@ -150,6 +150,20 @@ fn completions_that_hide_their_arguments_are_undecided() {
 }
 
 #[test]
+fn parts_of_a_valid_history_are_not_misread() {
+    let bench = bench();
+    let sessions = "w(1,1,0,0)\nr(1,2,0,1)\nw(1,2,1,2)\n";
+    let show = with_stdin(bench.path(), &["show", "-", "--process=0", "--format=json"], sessions);
+    let session = expect(&show, 0);
+    let tuples = "0 :invoke :write [1 1]\n0 :ok :write [1 1]\n0 :ok :write [2 5]\n\
+                  0 :invoke :read [1 nil]\n0 :ok :read [1 1]\n";
+    let failed = "1 :fail :write nil\n0 :invoke :write 1\n0 :ok :write 1\n";
+    for (text, code) in [(session.as_str(), 2), (tuples, 0), (failed, 0)] {
+        expect(&with_stdin(bench.path(), &["check", "-"], text), code);
+    }
+}
+
+#[test]
 fn a_folder_of_jepsen_is_converted_but_not_overwritten() {
     let bench = bench();
     fs::create_dir(bench.path().join("store")).unwrap();

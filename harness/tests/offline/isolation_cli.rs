@@ -275,6 +275,18 @@ fn histories_without_transactions_cannot_be_checked_for_isolation() {
 }
 
 #[test]
+fn a_refused_insert_does_not_hide_g2() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("g2.jsonl");
+    let insert = |(row, result): (u8, bool)| {
+        let begin = r#"{"time":0,"process":0,"f":"insert","key":1,"type":"#;
+        format!("{begin}\"invoke\",\"value\":{row}}}\n{begin}\"ok\",\"value\":{result}}}\n")
+    };
+    fs::write(&path, [(5, true), (6, true), (7, false)].map(insert).concat()).unwrap();
+    expect(&path, &["--workload", "g2"], 1, "G2");
+}
+
+#[test]
 fn a_small_failing_history_is_written() {
     let folder = tempfile::tempdir().unwrap();
     let (path, small) = (folder.path().join("many.jsonl"), folder.path().join("small.jsonl"));
@@ -973,8 +985,11 @@ fn unusual_transactions_get_true_reasons() {
     for (op, option, code, said) in [
         ("txn [[:w,1,nil]] [[:w,1,nil]]", "--model=causal", 2, "malformed"),
         ("txn [[:r,1,nil]] [[:r,1,[]]]", "--initial=[7]", 1, "INVALID: (r 1"),
+        ("write [[:w,1,1]] [[:w,1,1]]; write 5 5", "--model=causal", 2, "not a transaction"),
+        ("init nil nil; txn [[:w,1,1]] [[:w,1,1]]", "--model=causal", 0, "is causal"),
+        ("init nil nil; txn [[:append,1,1]] [[:append,1,1]]", "--model=causal", 0, "is causal"),
     ] {
-        fs::write(&path, events(op).concat()).unwrap();
+        fs::write(&path, op.split("; ").flat_map(events).collect::<String>()).unwrap();
         expect(&path, &[option], code, said);
     }
 }
@@ -993,6 +1008,21 @@ fn timestamps_count_however_snapshot_isolation_is_named() {
             expect(&path, &["--model=snapshot-isolation", more], code, said);
         }
     }
+}
+
+#[test]
+fn a_small_history_has_the_same_stale_snapshot_as_the_whole() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, small) = (folder.path().join("stamped.edn"), folder.path().join("small.jsonl"));
+    let steps = ["w,2,1", "w,1,1", "w,1,2", "r,1,1", "w,1,1", "w,3,1", "w,3,2", "r,2,nil"];
+    let txn = |(step, at): (&str, u32)| {
+        let text = events(&format!("txn [[:{step}]] [[:{step}]]")).concat();
+        text.replace('}', &format!(" :start-ts {at} :commit-ts {at}}}"))
+    };
+    let text: String = steps.into_iter().zip([1, 2, 3, 5, 4, 6, 7, 8]).map(txn).collect();
+    fs::write(&path, text).unwrap();
+    let options = ["--model=snapshot-isolation", "--minimal", small.to_str().unwrap()];
+    expect(&path, &options, 1, "shrunk to 4 of");
 }
 
 #[test]

@@ -64,21 +64,19 @@ pub(super) fn split(
 fn detected(drafts: &[Draft]) -> bool {
     let mut open: BTreeMap<Option<Process>, &Value> = BTreeMap::new();
     for draft in drafts.iter().filter(|draft| draft.process != Some(Process::Nemesis)) {
-        let pair = pair(&draft.value);
-        match (draft.kind, pair) {
+        let invoked = open.remove(&draft.process);
+        match (draft.kind, pair(&draft.value)) {
             _ if draft.key.is_some() => return false,
             (EventType::Invoke, Some((key, value))) if &*draft.f != "cas" || is_pair(value) => {
                 open.insert(draft.process, key);
             }
             (EventType::Invoke, _) => return false,
-            (_, Some((key, _))) if open.get(&draft.process).is_some_and(|open| *open != key) => {
-                return false;
-            }
+            (_, Some((key, _))) if invoked.is_some_and(|invoked| invoked != key) => return false,
             (EventType::Ok, None) if !draft.value.is_null() => return false,
             _ => {}
         }
     }
-    !open.is_empty()
+    drafts.iter().any(|draft| draft.kind == EventType::Invoke)
 }
 
 /// Returns key and value if this can be a tuple.

@@ -63,7 +63,8 @@ pub(super) fn add<'a>(watches: &mut BTreeMap<&'a Value, Watch<'a>>, op: OpView<'
         Some(Change { revision: revision.as_int()?, key, value, is_new: *is_new, previous })
     };
     let changes = changes.as_list()?.iter().map(change).collect::<Option<_>>()?;
-    let filter = Filter { key: key.as_str()?, is_prefix: kind.as_str()? == "prefix" };
+    let kind = kind.as_str().filter(|kind| matches!(*kind, "key" | "prefix"))?;
+    let filter = Filter { key: key.as_str()?, is_prefix: kind == "prefix" };
     let start = start.as_int().map(|start| if start < 0 { 1 } else { start })?;
     let message = (op, revision.as_int()?, changes);
     let watch = watches.entry(op.input()).or_insert(Watch { filter, start, messages: Vec::new() });

@@ -129,8 +129,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                 let keys = op.input();
                 if !keys.is_null() && keys.as_items().is_none() && keys.as_map().is_none() {
                     let index = op.invoke.index;
-                    findings
-                        .undecided(|| format!("the assign at event {index} needs a list of logs"));
+                    findings.give_up(format!("the assign at event {index} needs a list of logs"));
                 }
                 consumers.assign(client, &op);
             }

@@ -27,7 +27,7 @@ pub(in crate::transactions) fn explain(
         let (distance, before, after, text) = match (why, actions) {
             (DependencyKind::Ww, (Action::Append(before), Action::Append(after))) => {
                 let distance = place(after).checked_sub(place(before) + 1)?;
-                let unread = if is_unread(after) { ", which no read shows yet," } else { "" };
+                let unread = if is_unread(after) { ", which nobody else read," } else { "" };
                 let (later, earlier) = (append(after), table.value_text(before));
                 let text = format!("{B} appended {later}{unread} after {A} appended {earlier}");
                 (distance, Some(before), Some(after), text)

@@ -124,7 +124,11 @@ impl Key<'_> {
             self.report_duplicates(access, whole, lists, scratch);
             let first = *beyond.get_or_insert(access);
             if !whole.starts_with(&self.order) {
-                self.report_contradiction(access, None, AnomalyKind::LostUpdate, lists);
+                // The append in its place may have been rolled back, which loses no update.
+                let is_dirty = self.aborted < whole.len();
+                let kind =
+                    if is_dirty { AnomalyKind::IncompatibleOrder } else { AnomalyKind::LostUpdate };
+                self.report_contradiction(access, None, kind, lists);
             } else if first.txn != access.txn {
                 self.report_contradiction(access, Some(first), AnomalyKind::LostUpdate, lists);
             }

@@ -535,6 +535,14 @@ fn an_unexpected_element_does_not_change_the_choice_of_last_reads() {
 }
 
 #[test]
+fn a_remove_that_returned_0_rules_out_no_last_read() {
+    let remove = "0 invoke remove s 1 @n1\n0 ok remove s 0 @n1\n\
+                  0 invoke add s 3 @n1\n0 ok add s 3 @n1\nheal";
+    let text = overlapping(&[(1, "[]"), (1, "[1,3]")]).replace("heal", remove);
+    expect(replicated_set::check, Valid::Unknown, &[], &text);
+}
+
+#[test]
 fn unclear_values_hide_no_causal_violation() {
     let retry = "1 invoke append y 1\n1 info append y 1\n2 invoke append y 1\n2 ok append y 1";
     let lists = format!("{retry}\n0 invoke append x 1\n0 ok append x 1");

@@ -224,6 +224,10 @@ fn add_doubts(
         cells.extend(likely);
         *anomalies = shown;
     }
+    let violated = models(cells, Valid::False);
+    for cell in cells.values_mut().filter(|cell| cell.valid == Valid::False) {
+        cell.implied_by = cell.implied_by.filter(|by| violated.contains(by));
+    }
     Ok(())
 }
 
@@ -234,11 +238,14 @@ fn with_likely_initial(
     check: impl Fn(&History) -> Result<Results>,
 ) -> Option<Results> {
     let (earlier, likely) = checking::likely_beginnings(history)?;
+    let certain = check(&earlier).ok()?;
+    let violated = models(&certain.0, Valid::False);
     let outline = |(cells, anomalies): &Results| -> Vec<_> {
         let kind = |model: &Model| anomalies.get(model).map(|it| it.kind.clone());
-        cells.iter().map(|(model, cell)| (cell.valid, cell.violations, kind(model))).collect()
+        let cells = cells.iter().filter(|(model, _)| violated.contains(*model));
+        cells.map(|(model, cell)| (cell.valid, cell.violations, kind(model))).collect()
     };
-    let certain = outline(&check(&earlier).ok()?);
+    let certain = outline(&certain);
     likely.iter().filter_map(|(assumed, _)| check(assumed).ok()).find(|it| outline(it) == certain)
 }
 
