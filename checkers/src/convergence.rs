@@ -12,8 +12,9 @@
 //!
 //! If a history has no final phase, replicas may still converge after its end. Then a key counts
 //! as converged only if all reads after its last change returned the same value, with reads at
-//! every node that the history names. Otherwise the result is unknown. Takes O(n log n) time for
-//! values with n elements in total.
+//! every node that the history names. Otherwise the result is unknown. It is also unknown if
+//! crashed changes explain the first `PAIRS_MAX` pairs of last reads that differ. Takes O(n log n)
+//! time for values with n elements in total.
 
 use crate::counter::is_subset_sum;
 use crate::figures::Quantiles;
@@ -28,6 +29,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of characters shown of a value.
 const SHOWN_MAX: usize = 60;
+/// The maximum number of pairs of different last reads that are compared: all those of 100 nodes.
+const PAIRS_MAX: usize = 5_000;
 
 /// A read after the last change, with its node and its result.
 struct Read<'a> {
@@ -129,7 +132,10 @@ fn ending<'a, 'b>(
 ) -> Ending<'a, 'b> {
     let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), from);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
-    let result = compare(group, reads, &chosen);
+    let crashed = group.ops().filter(|op| op.outcome == EventType::Info && op.verb() != "read");
+    let crashed: Vec<OpView<'_>> = crashed.collect();
+    let of = |some: &[(&str, usize)]| compare(group, &crashed, reads, some);
+    let result = of(&chosen);
     if matches!(result, Ending::Agreed(_)) {
         let written: BTreeSet<&Value> = group.ops().map(|op| op.written()).collect();
         let lists = chosen.iter().filter_map(|(_, read)| reads[*read].op.output());
@@ -151,16 +157,17 @@ fn ending<'a, 'b>(
     {
         return Ending::Undecided("a last read is neither a list nor a number".to_owned());
     }
-    let fit = |some: &[(&str, usize)]| !matches!(compare(group, reads, some), Ending::Diverged(..));
+    let fit = |some: &[(&str, usize)]| !matches!(of(some), Ending::Diverged(..));
     match final_phase::find_choice(&last, |read| &reads[read].value, fit) {
-        Ok(choice) => choice.map_or(result, |choice| compare(group, reads, &choice)),
+        Ok(choice) => choice.map_or(result, |choice| of(&choice)),
         Err(why) => Ending::Undecided(why.to_owned()),
     }
 }
 
-/// Compares one last read of each node.
+/// Compares one last read of each node. `crashed` has the crashed changes of the key.
 fn compare<'a, 'b>(
     group: &KeyGroup<'_>,
+    crashed: &[OpView<'_>],
     reads: &'a [Read<'b>],
     chosen: &[(&str, usize)],
 ) -> Ending<'a, 'b> {
@@ -176,24 +183,23 @@ fn compare<'a, 'b>(
     let kept: BTreeSet<usize> = by_value.into_values().flatten().collect();
     let chosen: Vec<&'a Read<'b>> = kept.into_iter().map(|at| &reads[chosen[at].1]).collect();
     let may_alternate = |old: &Value, new: &Value| {
-        let crashed = group.ops().filter(|op| op.outcome == EventType::Info);
-        let crashed = crashed.filter(|op| op.verb() != "read").count();
         let both = reads.iter().filter(|read| read.value == *old || read.value == *new);
-        crashed_change(group, new, old).is_some()
-            && final_phase::alternations(both.map(|read| (read.op, read.value == *new))) <= crashed
+        let states = both.map(|read| (read.op, read.value == *new));
+        crashed_change(group, crashed, new, old).is_some()
+            && final_phase::alternations(states) <= crashed.len()
     };
     let late = |old: &Read<'b>, new: &Read<'b>| {
+        let change = crashed_change(group, crashed, &old.value, &new.value)?;
         let was_shown = reads.iter().any(|at| at.value == new.value && at.op.precedes(&old.op));
-        let change = crashed_change(group, &old.value, &new.value);
-        change.filter(|_| !was_shown || may_alternate(&old.value, &new.value))
+        (!was_shown || may_alternate(&old.value, &new.value)).then_some(change)
     };
     let mut result = Ending::Agreed(&chosen.first().copied().unwrap_or(&reads[0]).value);
-    for (at, &one) in chosen.iter().enumerate() {
-        for &other in chosen[at..].iter().filter(|other| other.value != one.value) {
-            match late(one, other).or_else(|| late(other, one)) {
-                Some(op) => result = Ending::Undecided(final_phase::late_change(group.key, op)),
-                None => return Ending::Diverged(one, other),
-            }
+    let pairs = chosen.iter().enumerate();
+    let pairs = pairs.flat_map(|(at, &one)| chosen[at..].iter().map(move |&other| (one, other)));
+    for (one, other) in pairs.filter(|(one, other)| one.value != other.value).take(PAIRS_MAX) {
+        match late(one, other).or_else(|| late(other, one)) {
+            Some(op) => result = Ending::Undecided(final_phase::late_change(group.key, op)),
+            None => return Ending::Diverged(one, other),
         }
     }
     result
@@ -202,7 +208,12 @@ fn compare<'a, 'b>(
 /// Returns a crashed change, if such changes can turn the `old` value into the `new` one. An
 /// operation that is unknown here can do anything, and so can an add or a remove on anything but a
 /// plain set or a counter of integers.
-fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIndex> {
+fn crashed_change(
+    group: &KeyGroup<'_>,
+    crashed: &[OpView<'_>],
+    old: &Value,
+    new: &Value,
+) -> Option<OpIndex> {
     let (mut added, mut removed, mut is_overwritten) = (Vec::new(), Vec::new(), false);
     // `null` may be read as empty or 0, and a single value may become a row of a list or a map.
     let differs = |written: &Value| match (written, new) {
@@ -211,13 +222,15 @@ fn crashed_change(group: &KeyGroup<'_>, old: &Value, new: &Value) -> Option<OpIn
         (_, Value::List(_) | Value::Map(_)) => written.kind() == new.kind() && written != new,
         _ => written != new,
     };
-    for op in group.ops().filter(|op| op.outcome == EventType::Info) {
+    for op in crashed {
         match op.verb() {
-            "read" => {}
             // The argument of `inc` or `dec` is not what it adds.
             _ if matches!(op.f().as_str(), "add" | "broadcast") => added.push(op),
             "remove" if !op.input().is_null() => removed.push(op),
             "write" if differs(&plain(op.input())) => is_overwritten = true,
+            "cas" if matches!(op.input().as_list(), Some([_, to]) if differs(&plain(to))) => {
+                is_overwritten = true;
+            }
             _ => return Some(op.invoke.index),
         }
     }

@@ -59,7 +59,7 @@ pub use report::check;
 pub use search::{Alternative, Failure, LinearizedCall};
 pub use staleness::{Staleness, staleness};
 pub use undeclared::undeclared;
-pub use variant::Variant;
+pub use variant::{Deadlines, Variant};
 
 use crate::model::Model;
 use meter::{Meter, SharedBudget};

@@ -119,7 +119,7 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
             (explanation, ops, Evidence { order, ..Evidence::default() })
         });
     }
-    if let Some(missing) = facts.missing().or(unfinished) {
+    if let Some(missing) = facts.missing().or(unfinished).or_else(|| effects::unknown(&facts)) {
         findings.undecided(|| missing);
     }
     findings.report(1, "")

@@ -31,6 +31,8 @@ pub struct Operations {
     /// The position of the first compare-and-set that was refused although it reported the
     /// expected value.
     pub contradiction: Option<usize>,
+    /// The positions of crashed compare-and-sets that expect a value that nobody can have written.
+    pub(crate) impossible: BTreeSet<usize>,
     /// Names the first write of the initial value, such as a delete.
     pub(super) cleared: Option<String>,
     /// Whether the table lacks reads of the initial value, because they may have seen such a write.
@@ -57,13 +59,14 @@ impl Operations {
     }
 
     /// Like [`Operations::of`], but a write of the initial value is no error.
-    pub(super) fn despite_clears(history: &History) -> Result<Operations, String> {
+    pub(crate) fn despite_clears(history: &History) -> Result<Operations, String> {
         same_initial(history)?;
         let mut operations = Operations {
             table: Table::with_initial(history.initial()),
             refusals_without_value: 0,
             crashed_cas: 0,
             contradiction: None,
+            impossible: BTreeSet::new(),
             cleared: None,
             omits_reads: false,
         };
@@ -72,7 +75,7 @@ impl Operations {
             operations.read(&op, &mut rows)?;
         }
         operations.omits_reads = remove_cleared(&mut rows);
-        remove_impossible(&mut rows);
+        remove_impossible(&mut rows, &mut operations.impossible);
         promote(&mut rows);
         let is_open = |row: &&Row| row.outcome == Outcome::Info && row.seen && row.read.is_some();
         operations.crashed_cas = rows.iter().filter(is_open).count();
@@ -218,7 +221,7 @@ fn remove_cleared(rows: &mut [Row]) -> bool {
 }
 
 /// Removes the writes of crashed compare-and-sets that expect a value that nobody can have written.
-fn remove_impossible(rows: &mut [Row]) {
+fn remove_impossible(rows: &mut [Row], positions: &mut BTreeSet<usize>) {
     let mut writers: FxMap<(KeyId, ValueId), usize> = FxMap::default();
     let mut waiting: FxMap<(KeyId, ValueId), Vec<usize>> = FxMap::default();
     for (at, row) in rows.iter().enumerate().filter(|(_, row)| row.outcome != Outcome::Fail) {
@@ -235,6 +238,7 @@ fn remove_impossible(rows: &mut [Row]) {
     while let Some(value) = missing.pop() {
         for at in waiting.remove(&value).unwrap_or_default() {
             let Some(new) = rows[at].write.take().map(|new| (rows[at].key, new)) else { continue };
+            positions.insert(rows[at].position as usize);
             let left = writers.entry(new).or_default();
             *left = left.saturating_sub(1);
             missing.extend((*left == 0).then_some(new));

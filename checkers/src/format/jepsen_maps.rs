@@ -420,9 +420,12 @@ fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> Result<(), (usize,
             EventType::Invoke => None,
             _ => open.iter().position(fits),
         };
+        // A result need not repeat its argument, except in a transaction.
+        let may_answer = draft.kind != EventType::Invoke && micro_ops(&draft.value).is_none();
         let number = match found {
             Some(found) if open[found + 1..].iter().any(fits) => None,
             Some(found) => Some(open.swap_remove(found).0),
+            None if may_answer && open.iter().any(|(_, f, _)| *f == draft.f) => None,
             None => fresh.next(),
         };
         let missing = ReadErrorKind::Missing { field: "process", expected: PROCESS };

@@ -104,10 +104,13 @@ const LEVELS: [&str; 4] = ["INFO", "WARN", "ERROR", "DEBUG"];
 /// followed by ` - `, by a blank or by a colon, depending on the version of Jepsen. Without the
 /// name, the line begins with the process.
 fn event_begin(line: &str) -> Option<usize> {
-    let (first, rest) = line.split_once([' ', '\t']).unwrap_or((line, ""));
-    let is_process = first.starts_with(':') || first.parse::<u64>().is_ok();
+    let (first, rest) = line.trim_start().split_once([' ', '\t']).unwrap_or((line, ""));
+    // The lines of a printed map are indented, and begin with keywords, too.
+    let is_keyword = |word: &str| word.starts_with(':') && line.starts_with(first);
+    let is_process = is_keyword(first) || first == ":nemesis" || first.parse::<u64>().is_ok();
     // A line of a message may begin with a number, too.
-    let is_type = |word: &str| word.starts_with(':') || fields::kind_of(word).is_ok();
+    let is_type =
+        |word: &str| is_keyword(word) || fields::kind_of(word.trim_start_matches(':')).is_ok();
     if is_process && rest.split_whitespace().next().is_some_and(is_type) {
         return Some(0);
     }

@@ -68,9 +68,9 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
 impl Bank {
     /// Determines the properties. Returns an error if `open` or the initial value is malformed.
     fn of(group: &KeyGroup<'_>, total: Option<i64>) -> Result<Bank, String> {
-        let opens = group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
+        let opens = || group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
         let (usual, opened) = usual_total(group);
-        let Some(op) = opens.min_by_key(|op| op.output().is_none()) else {
+        let Some(op) = opens().min_by_key(|op| op.output().is_none()) else {
             let initial = group.history().initial();
             let total = match (total, initial) {
                 (Some(total), _) => i128::from(total),
@@ -95,9 +95,17 @@ impl Bank {
                 Err(format!("event {index} has the {name} {other}, which is not an integer"))
             }
         };
+        let mut rivals = opens().filter(|other| other.outcome == op.outcome);
+        if total.is_none() && rivals.any(|other| other.input().get("total") != open.get("total")) {
+            return Err(format!("event {index} and another `open` define different totals"));
+        }
         let total = total.or(number("total")?);
         let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
-        let negative = open.get("negative").map(|negative| *negative == Value::Bool(true));
+        let negative = match open.get("negative") {
+            None | Some(Value::Null) => None,
+            Some(Value::Bool(negative)) => Some(*negative),
+            Some(_) => return Err(format!("event {index} needs true or false for `negative`")),
+        };
         let accounts = number("accounts")?;
         let ends = results(group.ops(), "open").filter_map(|(op, _)| op.complete);
         let opened = ends.map(|event| event.index).chain(opened).min();

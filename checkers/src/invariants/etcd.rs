@@ -150,9 +150,16 @@ impl<'a> Request<'a> {
             }),
         };
         let is_step = matches!(op.f().as_str(), "range" | "put" | "delete");
+        let is_of_answer = |name: &str, value: &Value| {
+            matches!(
+                (name, value),
+                ("revision" | "results", _) | ("else", Value::Bool(_) | Value::Null)
+            )
+        };
         let answer = match op.output() {
             None => None,
             Some(output) if is_step && output.get("results").is_none() => return None,
+            Some(output) if has_only(output, is_of_answer).is_none() => return None,
             Some(output) => Some(Answer {
                 revision: output.get("revision")?.as_int()?,
                 is_else: output.get("else") == Some(&Value::Bool(true)),

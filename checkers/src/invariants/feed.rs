@@ -24,7 +24,8 @@
 //! | `stale-token` | a view has not reached the position that its reader required |
 //!
 //! Feeds and views may lag. So an event that is missing at the end of a feed is lost only if the
-//! final phase of a run has waited for it. The terms are those of Fowler, *Event Sourcing*, 2005.
+//! final phase of a run has waited for it. If one final reader got it, but a later one never did,
+//! the verdict is unknown. The terms are those of Fowler, *Event Sourcing*, 2005.
 //! The check takes O(n log n) for n operations and polled events.
 
 mod deliveries;
@@ -72,6 +73,7 @@ pub fn check(history: &History) -> CheckerReport {
         let last = round(feed.appends.iter().filter_map(|it| Some(it.op.complete?.index)).max());
         let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
         deliveries::check(&feed, rounds.into_iter().flatten(), &mut findings);
+        deliveries::check_stalled(&feed, round(None), &mut findings);
         folds::check(&feed, final_phase, &mut findings);
         polls += feed.polls.len();
     }

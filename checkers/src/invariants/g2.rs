@@ -2,11 +2,12 @@
 //! (Jepsen's `adya`; Adya, *Weak Consistency*, 1999: a cycle with predicate anti-dependencies).
 
 use super::{Findings, is_granted, results};
+use crate::history::EventType::Fail;
 use crate::history::{History, OpView};
 use crate::linearizable::describe::describe;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks whether at most one insert per group succeeds, if each requires the group to be empty.
 pub fn check(history: &History) -> CheckerReport {
@@ -15,7 +16,18 @@ pub fn check(history: &History) -> CheckerReport {
     let mut inserted = 0;
     let has_counts =
         results(history.ops(), "insert").any(|(op, it)| it.as_int().is_some() && it != op.input());
-    for op in history.ops().filter(|op| op.f().as_str() == "insert" && is_granted(op)) {
+    let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
+    let mut unexplained = BTreeSet::new();
+    for (op, rows) in results(history.ops(), "read") {
+        unexplained.extend(rows.as_items().unwrap_or_default().iter().map(|row| (op.key(), row)));
+    }
+    for op in inserts().filter(is_granted) {
+        unexplained.remove(&(op.key(), op.input()));
+    }
+    // A row that was read shows that one of its crashed inserts took effect.
+    for op in inserts().filter(|op| {
+        is_granted(op) || op.output().is_none() && unexplained.remove(&(op.key(), op.input()))
+    }) {
         let Some(group) = op.key() else {
             findings.undecided(|| format!("event {} inserts into no group", op.invoke.index));
             continue;

@@ -14,7 +14,7 @@
 
 use super::Outcome;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
-use super::describe::describe;
+use super::describe::{describe, had_ended};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::objects::{outcome, success};
 use super::options::Unknown;
@@ -156,14 +156,16 @@ fn wrong_order<'a>(
         if append.invoke.index > late.invoke.index {
             late = *append;
         }
+        let deadline = context.deadlines.and_then(|all| all.get(append.position));
         append.outcome == EventType::Ok && append.precedes(&late)
+            || deadline.is_some_and(|last| last < late.invoke.index.0)
     })?;
     let text = format!(
-        "{} has {} before {}, although {} had ended before {} began.",
+        "{} has {} before {}, although {} before {} began.",
         describe(&read),
         late.input(),
         early.input(),
-        describe(&early),
+        had_ended(&early, "ended"),
         describe(&late)
     );
     Some(context.anomaly("nonlinearizable", &[early, late, read], &text))

@@ -58,6 +58,13 @@ pub(crate) fn describe(op: &OpView<'_>) -> String {
     format!("{} {argument}{} (client {}{when})", op.f(), main_value(op), op.process())
 }
 
+/// Describes the end of an operation that took effect: with this verb, or by its deadline if it
+/// crashed.
+pub(crate) fn had_ended(op: &OpView<'_>, verb: &str) -> String {
+    let verb = if op.outcome == EventType::Info { "reached its deadline" } else { verb };
+    format!("{} had {verb}", describe(op))
+}
+
 /// Returns the events of operations, sorted and without duplicates.
 pub(crate) fn events<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> Vec<OpIndex> {
     let mut events: Vec<OpIndex> = ops

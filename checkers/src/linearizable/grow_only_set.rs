@@ -17,12 +17,13 @@
 //! still possible, because only a late start can contradict later levels.
 //!
 //! An addition that returns `false` added nothing: it was refused, or the element was there
-//! already. If the reads show that it was not there yet, the verdict is unknown.
+//! already. If the reads show that it was not there yet, the verdict is unknown. If additions
+//! return both 0 and 1, a violation must remain whichever of them means a refusal.
 
 use super::by_model::{ModelCalls, interval, malformed_output, unsupported};
-use super::describe::describe;
+use super::describe::{describe, had_ended};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
-use super::objects::{name, success};
+use super::objects::{bit, name, numeric_functions, success};
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::history::{EventType, OpView};
@@ -57,6 +58,15 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     if is_unclear && decide(context, |_| false)?.is_some() {
         let why = "an add returned false before its element was in the set; if false means that \
                    the add was refused, record it as fail";
+        return Err(Unknown::Input(why.into()));
+    }
+    if anomaly.is_some()
+        && numeric_functions(&context.group).get("add") == Some(&[true, true])
+        && (decide(context, |op| bit(op) == Some(false))?.is_none()
+            || decide(context, |op| bit(op) == Some(true))?.is_none())
+    {
+        let why = "adds return 0 and 1, and the verdict depends on whether one of these means \
+                   that the add was refused; record such adds as fail";
         return Err(Unknown::Input(why.into()));
     }
     Ok(decided(Algorithm::Levels, anomaly))
@@ -222,8 +232,8 @@ fn disorder(context: &KeyContext<'_, '_>, early: u32, late: u32, unseen: bool) -
         _ => "reordered",
     };
     let text = format!(
-        "{} had completed before {} began, but the reads imply the opposite order.",
-        describe(&early_op),
+        "{} before {} began, but the reads imply the opposite order.",
+        had_ended(&early_op, "completed"),
         describe(&late_op),
     );
     (kind, vec![early, late], text)

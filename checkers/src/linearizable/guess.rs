@@ -183,12 +183,6 @@ fn locks(history: &History) -> Vec<ModelKind> {
         }),
         _ => false,
     };
-    let permits = |op: OpView<'_>| match op.input() {
-        Value::Null => true,
-        Value::Int(count) => *count > 0,
-        // An invocation that the reader added may have a status in place of the number.
-        _ => has_flag(op.invoke, "synthetic"),
-    };
     let first = |f: &'static str| history.ops().filter(move |op| op.verb() == f);
     let may_happen = |op: &OpView<'_>| matches!(lock_input(op), Ok(Some(_)));
     let release = first("release").filter(may_happen).min_by_key(|op| op.invoke.index);
@@ -211,9 +205,8 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
     let may_be_lock = may_name_holders || may_be_held && !counts;
-    let is_lock = history.ops().any(|op| op.f().as_str() != op.verb())
-        || may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
-    let semaphore = !is_lock && history.ops().all(permits) && (counts || empty || tries);
+    let is_lock = may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
+    let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
     let lock = may_be_lock || history.ops().all(own) && !(tries && empty) || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
@@ -223,12 +216,25 @@ fn locks(history: &History) -> Vec<ModelKind> {
     kinds.into_iter().filter(|(_, fits)| *fits).map(|(kind, _)| kind).collect()
 }
 
+/// Returns whether a semaphore has an operation with this name and argument.
+pub(super) fn fits_semaphore(op: OpView<'_>) -> bool {
+    let are_permits = match op.input() {
+        Value::Null => true,
+        Value::Int(count) => *count > 0,
+        // An invocation that the reader added may have a status in place of the number.
+        _ => has_flag(op.invoke, "synthetic"),
+    };
+    are_permits && op.f().as_str() == op.verb()
+}
+
 /// Returns whether a client released a lock that it cannot have held, because it had not acquired
-/// it since its last release. If holders have names, that may be a violation, so it does not count.
+/// it since its last release. If operations name their holders, by text or by number, that may be a
+/// violation, so it does not count.
 fn is_released_by_others(history: &History) -> bool {
     let (partition, mut held) = (history.by_key(), BTreeMap::new());
     let unnamed = partition.groups().filter(|group| holder_names(group).is_empty());
-    unnamed.flat_map(|group| group.ops()).filter(|op| op.outcome != EventType::Fail).any(|op| {
+    let counts = |op: &OpView<'_>| op.outcome != EventType::Fail && op.input().as_int().is_none();
+    unnamed.flat_map(|group| group.ops()).filter(counts).any(|op| {
         let client = (lock_client(&op, &[]).ok().flatten(), op.input().as_str());
         let held: &mut bool = held.entry((op.key(), client)).or_default();
         let acquires = op.verb() == "acquire";

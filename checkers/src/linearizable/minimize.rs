@@ -144,6 +144,9 @@ struct Minimizer<'a, 'b> {
     /// Whether that prefix fails in another way without its last event. For example, a read from
     /// the future is a read from thin air until the write begins.
     fails_earlier: bool,
+    /// Whether that prefix fails only because of deadlines. Without the late operation, a part may
+    /// violate plain linearizability, which the history does not.
+    needs_deadlines: bool,
     /// The original indices of events whose operations are never removed.
     kept: Vec<i64>,
 }
@@ -161,8 +164,18 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         report: &CheckerReport,
     ) -> Self {
         let anomaly = report.anomalies.first().map(|anomaly| anomaly.kind.clone());
-        let (last, fails_earlier, kept) = Default::default();
-        Minimizer { kind, options, checks, best, anomaly, last, fails_earlier, kept }
+        let (last, fails_earlier, needs_deadlines, kept) = Default::default();
+        Minimizer {
+            kind,
+            options,
+            checks,
+            best,
+            anomaly,
+            last,
+            fails_earlier,
+            needs_deadlines,
+            kept,
+        }
     }
 
     /// Returns whether the checks or the time are used up.
@@ -177,7 +190,9 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         }
         self.checks -= 1;
         let report = check(&part, self.kind, self.options);
-        let fails = self.is_alike(&report) && self.has_same_end(&part);
+        let fails = self.is_alike(&report)
+            && self.has_same_end(&part)
+            && (!self.needs_deadlines || self.is_linearizable(&part));
         if fails {
             self.best = part;
         }
@@ -204,6 +219,12 @@ impl<'a, 'b> Minimizer<'a, 'b> {
             || part.events().last().map(original_index) == self.last
                 && is_needed(self.without_end(part))
                 && !self.is_over()
+    }
+
+    /// Returns whether a part is linearizable without deadlines.
+    fn is_linearizable(&self, part: &History) -> bool {
+        let plain = Options { variant: Variant::Plain, ..*self.options };
+        check(part, self.kind, &plain).valid == Valid::True
     }
 
     /// Checks a part without its last event.
@@ -238,6 +259,8 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         }
         self.last = self.best.events().last().map(original_index);
         self.fails_earlier = self.without_end(&self.best).valid == Valid::False;
+        self.needs_deadlines =
+            self.options.variant != Variant::Plain && self.is_linearizable(&self.best);
     }
 
     /// Tries to keep only the clusters of the operations that the evidence names. Usually these

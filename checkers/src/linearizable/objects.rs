@@ -158,7 +158,8 @@ pub(crate) fn unclear_tokens(
         ));
     }
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
-    let may_be_status = (numbers().all(|number| matches!(number, 0 | 1)) || has_codes(group))
+    let are_bits = numbers().all(|number| matches!(number, 0 | 1));
+    let may_be_status = (are_bits || numbers().any(|number| number == -1) || has_codes(group))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
     // No status needs more than 64 bits.

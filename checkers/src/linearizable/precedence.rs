@@ -13,10 +13,12 @@
 
 use super::options::Unknown;
 use super::register::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, Zone};
+use super::variant::Deadlines;
 use crate::graph::{self, Graph, components};
 use crate::history::{History, KeyGroup, OpIndex};
 use crate::value::Value;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// A value with the operations that wrote or read it. Operations are positions in
 /// [`History::operations`].
@@ -127,17 +129,35 @@ pub enum NoPrecedence {
 pub fn precedence(history: &History, key: Option<&Value>) -> Result<Precedence, NoPrecedence> {
     let keys = history.by_key();
     let group = keys.groups().find(|group| group.key == key);
-    Precedence::of(&group.ok_or(NoPrecedence::NoSuchKey)?)
+    Precedence::of(&group.ok_or(NoPrecedence::NoSuchKey)?, None)
 }
 
 impl Precedence {
-    /// Returns the precedence graph of the operations of one key: see [`precedence`].
-    pub fn of(group: &KeyGroup<'_>) -> Result<Precedence, NoPrecedence> {
+    /// Returns the precedence graph of the operations of one key: see [`precedence`]. A crashed
+    /// write that was read ends at its deadline, if it has one.
+    pub fn of(
+        group: &KeyGroup<'_>,
+        deadlines: Option<&Deadlines>,
+    ) -> Result<Precedence, NoPrecedence> {
         if !group.history().has_real_time() {
             return Err(NoPrecedence::NoRealTime);
         }
-        let register = RegisterCalls::of(group).map_err(NoPrecedence::Malformed)?;
+        let mut register = RegisterCalls::of(group).map_err(NoPrecedence::Malformed)?;
         let position = |call: &RegisterCall| group.positions[call.op as usize] as usize;
+        let mut was_read = BTreeSet::new();
+        for call in &register.calls {
+            if let Action::Read(value) = call.action {
+                was_read.insert(value);
+            }
+        }
+        for call in &mut register.calls {
+            if matches!(call.action, Action::Write(value) if was_read.contains(&value))
+                && let Some(all) = deadlines
+                && let Some(last) = all.get(position(call))
+            {
+                call.complete = last + 1;
+            }
+        }
         let chain =
             |value: &&Value| Chain { value: (*value).clone(), write: None, reads: Vec::new() };
         let mut all: Vec<(Chain, Zone)> =

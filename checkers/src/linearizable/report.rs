@@ -47,53 +47,51 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
         report.details.insert("model".into(), json!(kind.to_string()));
         return report;
     }
-    let mut report = match options.variant {
-        Variant::Durable => durable(history, kind, options),
-        Variant::Plain => return check_until(history, kind, options, None),
-        Variant::Strict => check_until(history, kind, options, Some(&Deadlines::strict(history))),
-    };
+    let deadlines = Deadlines::certain(history, options.variant, options.clients);
+    let mut report = check_until(history, kind, options, deadlines.as_ref());
+    if options.variant == Variant::Plain {
+        return report;
+    }
+    if options.variant == Variant::Durable {
+        if deadlines.is_none()
+            && report.valid == Valid::True
+            && let Some((early, possible)) = Deadlines::earliest(history, options.clients.is_some())
+        {
+            report = for_all(check_until(history, kind, options, Some(&early)), &possible, options);
+        }
+        let by = if options.clients.is_some() { "as given" } else { "not in the history" };
+        report.details.insert("clients".into(), json!(options.clients));
+        report.details.insert("clients_by".into(), json!(by));
+        report.figures.clients = Some((options.clients, by));
+    }
     let name = options.variant.to_string();
     report.models = BTreeMap::from([(name.clone(), report.valid)]);
     report.details.insert("variant".into(), json!(name));
     report
 }
 
-/// Checks durable linearizability, for which the process that continues after a crash depends on
-/// the number of clients.
-fn durable(history: &History, kind: ModelKind, options: &Options<'_>) -> CheckerReport {
-    let until = |deadlines| check_until(history, kind, options, Some(&deadlines));
-    let (mut report, by) = if let Some(count) = options.clients {
-        (until(Deadlines::durable(history, count)), "as given")
-    } else {
-        let plain = check_until(history, kind, options, None);
-        let (deadlines, possible) = Deadlines::earliest(history);
-        let report = match plain.valid {
-            Valid::True if !possible.is_empty() => for_all(until(deadlines), &possible),
-            _ => plain,
-        };
-        (report, "not in the history")
-    };
-    report.details.insert("clients".into(), json!(options.clients));
-    report.details.insert("clients_by".into(), json!(by));
-    report.figures.clients = Some((options.clients, by));
-    report
-}
-
 /// The maximum number of possible numbers of clients that are shown.
 const COUNTS_MAX: usize = 3;
 
-/// Turns a violation into "unknown" if the number of clients is unknown. The violation assumes one
-/// of the `possible` numbers, but there may be more clients.
-fn for_all(report: CheckerReport, possible: &[u64]) -> CheckerReport {
+/// Turns a violation into "unknown" if it is unclear which process continued a crashed one. The
+/// violation may assume one of the `possible` numbers of clients, but there may be more clients.
+fn for_all(report: CheckerReport, possible: &[u64], options: &Options<'_>) -> CheckerReport {
     if report.valid != Valid::False {
         return report;
     }
     let counts: Vec<String> = possible.iter().take(COUNTS_MAX).map(u64::to_string).collect();
+    let unclear = options.clients.map_or_else(
+        || "the number of clients, which the history does not record".to_owned(),
+        |n| format!("when its client continued, but processes p do not continue as p + {n}"),
+    );
+    let assumed = match possible {
+        [] => "clients continued as early as the process numbers allow".to_owned(),
+        [1] => "there was one client, as the process numbers suggest".to_owned(),
+        _ => format!("there were {} clients, as the process numbers suggest", counts.join(" or ")),
+    };
     let why = format!(
-        "Whether a crashed operation took effect in time depends on the number of \
-         clients, which the history does not record. If there were {} clients, as the process \
-         numbers suggest, it did not: {}",
-        counts.join(" or "),
+        "Whether a crashed operation took effect in time depends on {unclear}. If {assumed}, it \
+         did not: {}",
         report.why.as_deref().unwrap_or_default()
     );
     CheckerReport {

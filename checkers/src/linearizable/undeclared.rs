@@ -4,7 +4,8 @@
 //! A history that declares its initial value is checked as it is. Minimal histories do so, because
 //! a few operations often fit such an object by chance.
 
-use super::objects::lock_input;
+use super::guess::fits_semaphore;
+use super::objects::{lock_input, token};
 use super::{ModelKind, Options, check};
 use crate::history::{History, INITIAL, KeyGroup, OpView};
 use crate::model::MutexInput;
@@ -31,7 +32,13 @@ pub fn undeclared(
     if history.events().first()?.field(INITIAL).is_some() {
         return None;
     }
-    if kinds.contains(&ModelKind::Semaphore) {
+    // The guess omits a semaphore that returns a status such as "OK", which only locks can check.
+    let counts_or_tries =
+        |op: OpView<'_>| !op.input().is_null() || matches!(op.output(), Some(Value::Bool(_)));
+    let may_count = kinds.contains(&ModelKind::Mutex)
+        && history.ops().all(|op| fits_semaphore(op) && token(&op).is_none_or(|n| n == op.input()))
+        && history.ops().any(counts_or_tries);
+    if may_count || kinds.contains(&ModelKind::Semaphore) {
         let partition = history.by_key();
         let has_permits = partition.groups().any(|group| begins_with_acquire(&group));
         return has_permits.then_some(PERMITS);

@@ -17,7 +17,8 @@
 //! seems to continue a crashed one may be a client of its own. Without the number, the checker
 //! concludes only what holds for every possible number. There may always be more clients than
 //! processes, in which case no client continued. So a history is reported as invalid only if it
-//! violates plain linearizability, and others can be undecided.
+//! violates plain linearizability, and others can be undecided. The same holds if the process
+//! numbers contradict the number of clients.
 
 use crate::history::{EventType, History, ORIGINAL_INDEX, OpView, Process};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +55,8 @@ impl fmt::Display for Variant {
 const NEVER: u32 = u32::MAX;
 
 /// For each crashed operation, the index of the last event at which it may take effect.
-pub(crate) struct Deadlines(Vec<u32>);
+#[derive(Debug)]
+pub struct Deadlines(Vec<u32>);
 
 impl Deadlines {
     /// Computes the deadline of each crashed operation from its process and the event of its crash.
@@ -63,14 +65,21 @@ impl Deadlines {
         Deadlines(history.ops().map(deadline).collect())
     }
 
-    /// Returns the deadlines of strict linearizability.
-    pub(crate) fn strict(history: &History) -> Deadlines {
-        Deadlines::of(history, |_, crash| Some(crash))
+    /// Returns the deadlines of a variant, or `None` if it has none or the process numbers do not
+    /// determine them.
+    pub fn certain(history: &History, variant: Variant, clients: Option<u64>) -> Option<Deadlines> {
+        match variant {
+            Variant::Plain => None,
+            Variant::Strict => Some(Deadlines::of(history, |_, crash| Some(crash))),
+            Variant::Durable => clients
+                .filter(|clients| is_part(history) || is_numbered_for(history, *clients))
+                .map(|clients| Deadlines::durable(history, clients)),
+        }
     }
 
     /// Returns the deadlines of durable linearizability. A process that began before a crash does
     /// not continue the crashed one. A part of a history may lack some processes of a client.
-    pub(crate) fn durable(history: &History, clients: u64) -> Deadlines {
+    fn durable(history: &History, clients: u64) -> Deadlines {
         let client = |process: u64| process.checked_rem(clients).unwrap_or(process);
         let by_client = |(process, begin): (u64, u32)| ((client(process), process), begin);
         let first: BTreeMap<_, _> = first_events(history).into_iter().map(by_client).collect();
@@ -85,11 +94,15 @@ impl Deadlines {
     /// fits the process numbers, and the numbers from which they follow. With n clients, each
     /// process that is at least n above the lowest must continue the crashed process whose number
     /// is smaller by n. A part of a history may lack that crash, so any number fits it.
-    pub(crate) fn earliest(history: &History) -> (Deadlines, Vec<u64>) {
-        // Indices that merely count from 1 end at the number of events.
-        let end = history.events().last().and_then(|it| it.field(ORIGINAL_INDEX)?.as_int());
-        let end = end.and_then(|index| usize::try_from(index).ok());
-        let is_part = end > Some(history.events().len()) || history.has_gaps();
+    ///
+    /// Other recorders give a client the next unused number, and if the history `is_misnumbered`,
+    /// any new process may continue a crashed one. If that sets a deadline, no numbers are
+    /// returned. Returns `None` if there is no deadline.
+    pub(crate) fn earliest(
+        history: &History,
+        is_misnumbered: bool,
+    ) -> Option<(Deadlines, Vec<u64>)> {
+        let is_part = is_part(history);
         let first = first_events(history);
         let crashes: BTreeMap<u64, u32> = history.ops().filter_map(crash).collect();
         let lowest = first.keys().next().copied().unwrap_or(0);
@@ -105,26 +118,35 @@ impl Deadlines {
         while open.first().is_some_and(|clients| !fits(clients)) {
             open.pop_first();
         }
-        if open.is_empty() && !is_part {
-            return (Deadlines(Vec::new()), Vec::new());
-        }
         // Thousands of numbers can fit, and each takes linear time to confirm. So only those that
         // would set a deadline are examined.
         let mut confirmed = BTreeSet::new();
         let by_begin: BTreeMap<u32, u64> =
             first.iter().map(|(process, at)| (*at, *process)).collect();
+        let mut highest: BTreeSet<u64> = BTreeSet::new();
+        for process in by_begin.values() {
+            if highest.last() < Some(process) {
+                highest.insert(*process);
+            }
+        }
+        let mut has_others = false;
         let deadlines = Deadlines::of(history, |process, crash| {
             for (begin, next) in by_begin.range(crash..) {
                 let clients = next.saturating_sub(process);
                 let is_possible = is_part && clients > 0 || confirmed.contains(&clients);
-                if is_possible || open.remove(&clients) && fits(&clients) {
+                if !is_misnumbered && (is_possible || open.remove(&clients) && fits(&clients)) {
                     confirmed.insert(clients);
+                    return Some(begin - 1);
+                }
+                if is_misnumbered || highest.contains(next) {
+                    has_others = true;
                     return Some(begin - 1);
                 }
             }
             None
         });
-        (deadlines, confirmed.into_iter().collect())
+        let has_any = has_others || !confirmed.is_empty();
+        has_any.then(|| (deadlines, confirmed.into_iter().filter(|_| !has_others).collect()))
     }
 
     /// Returns the last event at which the operation at this position may take effect, if it has a
@@ -132,6 +154,26 @@ impl Deadlines {
     pub(crate) fn get(&self, position: usize) -> Option<u32> {
         self.0.get(position).copied().filter(|last| *last != NEVER)
     }
+}
+
+/// Returns whether a history lacks some events of a longer one.
+fn is_part(history: &History) -> bool {
+    // Indices that merely count from 1 end at the number of events.
+    let end = history.events().last().and_then(|it| it.field(ORIGINAL_INDEX)?.as_int());
+    let end = end.and_then(|index| usize::try_from(index).ok());
+    end > Some(history.events().len()) || history.has_gaps()
+}
+
+/// Returns whether each of these clients changes its process only after a crash, to a higher one.
+fn is_numbered_for(history: &History, clients: u64) -> bool {
+    let mut latest: BTreeMap<u64, OpView<'_>> = BTreeMap::new();
+    history.ops().filter(|op| op.complete.is_some()).all(|op| {
+        let Process::Client(process) = op.process() else { return true };
+        let last = latest.insert(process.checked_rem(clients).unwrap_or(process), op);
+        last.filter(|last| last.process() != op.process()).is_none_or(|last| {
+            crash(last).is_some_and(|(crashed, at)| crashed < process && at < op.invoke.index.0)
+        })
+    })
 }
 
 /// Returns the process and the event, if the operation completed with `info`.

@@ -25,6 +25,13 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     found
 }
 
+/// Names a change in a ledger by a step that orders do not have.
+pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
+    let mut effects = facts.orders.values().flat_map(|order| &order.effects);
+    let effect = effects.find(|effect| effect.change != 0 && done(effect.step) == effect.step)?;
+    Some(format!("order {} has the unknown step `{}`", effect.order, effect.step))
+}
+
 /// Counts how often each step took effect.
 fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
     let mut counts = BTreeMap::new();

@@ -136,6 +136,8 @@ pub(super) struct OrderHistory<'h> {
     pub(super) reads: Vec<(OpView<'h>, &'h str, i64, i64)>,
     /// The last invocation before the book that found no order in progress.
     pub(super) drained: Option<OpIndex>,
+    /// The end of the last such operation, also after the book.
+    idle: Option<OpIndex>,
     /// Whether orders may have been placed by operations that the history lacks.
     pub(super) is_excerpt: bool,
 }
@@ -160,7 +162,10 @@ impl<'h> OrderHistory<'h> {
                     };
                     facts.reads.push((op, key()?, amount, version));
                 }
-                "drain" if op.output() == Some(&Value::Int(0)) => drained = Some(op.invoke.index),
+                "drain" if op.output() == Some(&Value::Int(0)) => {
+                    drained = Some(op.invoke.index);
+                    facts.idle = facts.idle.max(op.complete.map(|event| event.index));
+                }
                 "book" if op.outcome == EventType::Ok => {
                     facts.drained = drained;
                     // An earlier book shows only the stages at its time.
@@ -307,11 +312,16 @@ impl<'h> OrderHistory<'h> {
         Some(format!("there is no final audit of {missing}"))
     }
 
-    /// Returns why the book is not final, if clients went on after it was requested.
+    /// Returns why the book is not final, if clients or orders went on after it was requested.
     pub(super) fn outdated(&self) -> Option<String> {
         let book = self.book?.invoke.index;
-        let mut ops = self.orders.values().flat_map(|order| &order.ops);
-        let later = ops.find(|op| op.invoke.index > book)?.invoke.index;
+        let later = self.orders.values().find_map(|order| {
+            let is_ahead = |stage: Stage| !order.last.is_some_and(|last| stage.reaches(last));
+            let ahead = order.seen.iter().filter(|seen| seen.stage.is_some_and(is_ahead));
+            let ended = self.idle.filter(|_| order.last.is_some_and(|last| !last.is_end()));
+            let begun = order.ops.iter().map(|op| op.invoke.index);
+            begun.chain(ahead.map(|seen| seen.end)).chain(ended).find(|event| *event > book)
+        })?;
         Some(format!("the list of orders was read before event {later}, and not at the end"))
     }
 

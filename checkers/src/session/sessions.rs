@@ -1,10 +1,12 @@
 //! Extracts the reads and writes of each session, with versions instead of values.
 
+use crate::consistency::Operations;
 use crate::history::{EventType, History, OpIndex, OpView, Process};
 use crate::linearizable::{no_other_value, refusal};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::collections::BTreeSet;
 
 type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
@@ -44,6 +46,8 @@ pub(super) struct Sessions<'a> {
     steps: Vec<Vec<Step>>,
     /// For each read, the key of its horizon and the highest version number in it.
     horizons: Vec<(u32, Version)>,
+    /// The positions of crashed compare-and-sets that cannot have taken effect.
+    impossible: BTreeSet<usize>,
     /// The first reason why reads are omitted. The others can still prove a violation.
     pub(super) unclear: Option<String>,
 }
@@ -51,8 +55,14 @@ pub(super) struct Sessions<'a> {
 impl<'a> Sessions<'a> {
     /// Collects the sessions of a history. An error explains which assumption does not hold.
     pub(super) fn of(history: &'a History) -> Result<Sessions<'a>, String> {
-        let (keys, origins, steps, horizons, unclear) = Default::default();
-        let mut sessions = Sessions { history, keys, origins, steps, horizons, unclear };
+        let (keys, origins, steps, horizons, impossible, unclear) = Default::default();
+        let mut sessions =
+            Sessions { history, keys, origins, steps, horizons, impossible, unclear };
+        if history.ops().any(|op| op.outcome == EventType::Info && op.verb() == "cas")
+            && let Ok(operations) = Operations::despite_clears(history)
+        {
+            sessions.impossible = operations.impossible;
+        }
         let mut key_numbers: FxMap<Option<&Value>, u32> = FxMap::default();
         for op in history.ops() {
             let next = sessions.keys.len() as u32;
@@ -83,7 +93,7 @@ impl<'a> Sessions<'a> {
                     )
                 });
             }
-            let Some(value) = accesses(&op)?.written else { continue };
+            let Some(value) = accesses(&op, &self.impossible)?.written else { continue };
             let (key, version) = (keys[&op.key()], self.origins.len() as Version);
             let is_new = value != self.history.initial() && !values.contains_key(&(key, value));
             values.insert((key, value), is_new.then_some(version));
@@ -100,12 +110,12 @@ impl<'a> Sessions<'a> {
     ) -> Result<(), String> {
         let mut numbers: FxMap<u64, usize> = FxMap::default();
         let mut newest: FxMap<(usize, u32), Version> = FxMap::default();
-        let found = found_by_crashed(self.history, keys, values)?;
+        let found = found_by_crashed(self.history, keys, values, &self.impossible)?;
         let mut versions = self.keys.len() as Version..self.origins.len() as Version;
         for op in self.history.ops() {
             let Process::Client(process) = op.process() else { continue };
             let key = keys[&op.key()];
-            let Accesses { read, written } = accesses(&op)?;
+            let Accesses { read, written } = accesses(&op, &self.impossible)?;
             let read = match read.or_else(|| found.get(&op.position).copied()) {
                 Some(value) => {
                     let initial = (value == self.history.initial()).then_some(Some(key));
@@ -219,7 +229,7 @@ struct Accesses<'a> {
     written: Option<&'a Value>,
 }
 
-fn accesses<'a>(op: &OpView<'a>) -> Result<Accesses<'a>, String> {
+fn accesses<'a>(op: &OpView<'a>, impossible: &BTreeSet<usize>) -> Result<Accesses<'a>, String> {
     let is_ok = op.outcome == EventType::Ok;
     let failed = op.outcome == EventType::Fail;
     Ok(match op.verb() {
@@ -228,6 +238,7 @@ fn accesses<'a>(op: &OpView<'a>) -> Result<Accesses<'a>, String> {
             no_other_value(op)?;
             Accesses { read: None, written: Some(op.input()).filter(|_| !failed) }
         }
+        "cas" if impossible.contains(&op.position) => Accesses { read: None, written: None },
         "cas" => {
             no_other_value(op)?;
             let Some([old, new]) = op.input().as_list() else {
@@ -258,10 +269,12 @@ fn found_by_crashed<'a>(
     history: &'a History,
     keys: &FxMap<Option<&Value>, u32>,
     values: &Values<'_>,
+    impossible: &BTreeSet<usize>,
 ) -> Result<FxMap<usize, &'a Value>, String> {
     let (mut crashed, mut found) = (FxMap::default(), FxMap::default());
     for op in history.ops().filter(|op| op.outcome == EventType::Info && op.verb() == "cas") {
-        if let (Some(new), Some([old, _])) = (accesses(&op)?.written, op.input().as_list())
+        if let (Some(new), Some([old, _])) =
+            (accesses(&op, impossible)?.written, op.input().as_list())
             && values[&(keys[&op.key()], new)].is_some()
         {
             crashed.insert((op.key(), new), (op.position, old));
@@ -271,7 +284,7 @@ fn found_by_crashed<'a>(
         return Ok(found);
     }
     for op in history.ops() {
-        let mut read = accesses(&op)?.read;
+        let mut read = accesses(&op, impossible)?.read;
         while let Some((position, old)) = read.and_then(|new| crashed.remove(&(op.key(), new))) {
             found.insert(position, old);
             read = Some(old);

@@ -6,7 +6,7 @@ use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload
 use super::registers::ReadsFrom;
 use super::report::{Inference, UnknownOrder, conclude};
 use super::shape::{initial_is_list, not_a_transaction, table_of};
-use super::stop::Stop;
+use super::stop::{LATE, Stop};
 use super::table::{Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
 use crate::history::{History, OpIndex};
@@ -83,20 +83,11 @@ fn try_check(
         })
     };
     let mut report = check(&table, &options);
-    if report.valid == Valid::False {
-        let is_doubted = may_rest_on_retries(&report, workload, &options);
-        let clean = if is_doubted { table.without_reads_of_retries() } else { None };
-        if clean.as_ref().is_some_and(|clean| check(clean, &options).valid != Valid::False) {
-            return Err(UNLESS_DIRTY.into());
-        }
-        let table = clean.as_ref().unwrap_or(&table);
-        expect_certain(&report, table, workload, &options, &|table| check(table, &options))?;
-        if workload == Workload::ClosedPredicate {
-            expect_clean_reads(&report, table, &options, stop)?;
-        }
-        if workload == Workload::Append && may_rest_on_order(&report, &options) {
-            expect_agreed_order(&table.with_unknown_as_aborted(), stop, &|it| check(it, &options))?;
-        }
+    if report.valid == Valid::False
+        && let Err(why) =
+            expect_certain(&report, &table, workload, &options, stop, &|it| check(it, &options))
+    {
+        report = CheckerReport::unknown(if stop.has_stopped() { LATE.into() } else { why });
     }
     // Lists show their order without a rule, so a rule is a further claim. Linearizability is
     // local: it holds for all keys if the single micro-operations are strictly serializable.
@@ -122,29 +113,49 @@ fn try_check(
 }
 
 /// Fails if a violation depends on something that the history does not show. `check` checks
-/// another table with the same options.
+/// another table with the same options. Each doubt concerns what the earlier ones have left.
 fn expect_certain(
     report: &CheckerReport,
     table: &Table,
     workload: Workload,
     options: &Options,
+    stop: &Stop<'_>,
     check: &dyn Fn(&Table) -> CheckerReport,
 ) -> Result<(), String> {
+    let recheck = |table: &Table, why: &str| {
+        let rest = check(table);
+        if rest.valid == Valid::False { Ok(rest) } else { Err(why.to_owned()) }
+    };
+    let is_doubted = may_rest_on_retries(report, workload, options);
+    let clean = if is_doubted { table.without_reads_of_retries() } else { None };
+    let mut rest = clean.as_ref().map(|clean| recheck(clean, UNLESS_DIRTY)).transpose()?;
+    let table = clean.as_ref().unwrap_or(table);
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
     if (workload != Workload::Register || is_searched)
-        && may_rest_on_dirty_reads(report, options)
+        && may_rest_on_dirty_reads(rest.as_ref().unwrap_or(report), options)
         && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
-        && check(&table.with_unknown_as_aborted()).valid != Valid::False
     {
         let why = "There is a violation only if transactions of unknown outcome committed. \
                    Their writes were read, but these may have been dirty reads.";
-        return Err(why.into());
+        rest = Some(recheck(&table.with_unknown_as_aborted(), why)?);
+    }
+    if may_rest_on_order(rest.as_ref().unwrap_or(report), options) {
+        let table = table.with_unknown_as_aborted();
+        let disputed = list_append::disputed_keys(&table, &list_append::infer(&table, stop));
+        // A stopped inference may have missed some.
+        if !disputed.is_empty() || stop.has_stopped() {
+            let why = "Some reads of a list show a cycle, but others show another order of the \
+                       same appends. Either may have been dirty reads.";
+            recheck(&table.without_reads_of(&disputed), why)?;
+        }
+    }
+    if workload != Workload::ClosedPredicate {
+        return Ok(());
     }
     // In a serial order, it makes no difference whether the delete of an absent row writes.
     let is_serial = options.anomalies.is_empty()
         && options.models.iter().all(|model| model.implies(Model::Serializable));
-    if workload == Workload::ClosedPredicate
-        && !(is_serial || options.deletes_always_write)
+    if !(is_serial || options.deletes_always_write)
         && closed_predicate::may_rest_on_deletes(table, report, check)
     {
         let why = "There is a violation if every delete wrote its row, but some may have found no \
@@ -152,7 +163,7 @@ fn expect_certain(
                    and read the row before each other delete.";
         return Err(why.into());
     }
-    Ok(())
+    expect_clean_reads(report, table, options, stop)
 }
 
 /// Fails if each violation in rows may be due to a dirty read that the options allow.
@@ -177,21 +188,6 @@ fn expect_clean_reads(
     Ok(())
 }
 
-/// Fails if cycles show only in lists whose reads disagree on the order of committed appends.
-fn expect_agreed_order(
-    table: &Table,
-    stop: &Stop<'_>,
-    check: &dyn Fn(&Table) -> CheckerReport,
-) -> Result<(), String> {
-    let disputed = list_append::disputed_keys(table, &list_append::infer(table, stop));
-    if disputed.is_empty() || check(&table.without_reads_of(&disputed)).valid == Valid::False {
-        return Ok(());
-    }
-    let why = "Some reads of a list show a cycle, but others show another order of the same \
-               appends. Either may have been dirty reads.";
-    Err(why.into())
-}
-
 /// Returns whether all violations may need a writer of unknown outcome while dirty reads are
 /// allowed. A read then does not show that it committed. Elle makes no such exception for cycles.
 fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
@@ -206,21 +202,22 @@ fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
         && report.anomalies.iter().all(|it| AnomalyKind::of(it).is_some_and(needs_commit))
 }
 
-/// Returns whether the only violations are cycles while dirty reads are allowed. A read then does
-/// not show the final order of a list.
+/// Returns whether the only violations are cycles while reads of a list disagree and dirty reads
+/// are allowed. A read then does not show the final order of a list.
 fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
-    report.anomalies.iter().all(|it| AnomalyKind::of(it) >= Some(AnomalyKind::G0))
+    report.figures.found.contains_key(AnomalyKind::IncompatibleOrder.name())
+        && report.anomalies.iter().all(|it| AnomalyKind::of(it) >= Some(AnomalyKind::G0))
         && !options.forbidden().contains(AnomalyKind::G1a)
 }
 
 /// Returns whether all violations depend on who wrote a value, while dirty reads are allowed. The
 /// inference credits a retry, but a read may have seen the aborted attempt.
 fn may_rest_on_retries(report: &CheckerReport, workload: Workload, options: &Options) -> bool {
-    use AnomalyKind::{CyclicVersions, FutureRead, G1a};
+    use AnomalyKind::{CyclicVersions, FutureRead, G1a, G1b};
     let forbidden = options.forbidden();
     // All more basic kinds show in the values alone, unless they count only as lost updates.
     let needs_writers = |kind: AnomalyKind| {
-        kind >= FutureRead || kind == CyclicVersions || !forbidden.contains(kind)
+        kind >= FutureRead || matches!(kind, CyclicVersions | G1b) || !forbidden.contains(kind)
     };
     workload != Workload::ClosedPredicate
         && !forbidden.contains(G1a)

@@ -12,7 +12,7 @@ use super::kind::{AnomalyKind, KindSet};
 use super::options::{CHECKER, IfOrderUnknown, Options, Workload};
 use super::order::{self, Intervals};
 use super::reason::{A, B, Reason};
-use super::stop::Stop;
+use super::stop::{LATE, Stop};
 use super::table::Table;
 use super::verdicts::{self, ModelVerdicts};
 use super::version_order::{VersionFacts, VersionOrderSearch, needs_order};
@@ -211,7 +211,7 @@ impl Report<'_, '_> {
             return Some(format!("Not all keys could be checked: {broken}{more}."));
         }
         if self.stop.has_stopped() {
-            return Some("The check reached its time limit.".to_owned());
+            return Some(LATE.to_owned());
         }
         if self.found.gave_up {
             return Some(format!(

@@ -2,6 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
+/// The reason why a stopped check is undecided.
+pub(super) const LATE: &str = "The check reached its time limit.";
 /// The number of steps after which [`Stop::after`] polls.
 const STEPS_PER_POLL: usize = 1 << 16;
 

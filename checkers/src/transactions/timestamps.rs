@@ -11,11 +11,13 @@
 //! If `start-ts = commit-ts` for all transactions, the timestamps claim more: that the
 //! transactions ran one after another in this order. They are then serializable as well. Writers
 //! with the same single timestamp are tried in the order of their invocations. If a read needs
-//! another order of them, the verdict is left to other checkers. A read-only transaction sees all
-//! commits at its timestamp, as in Spanner.
+//! another order of them, or a writer without timestamps, `rewind` checks that the snapshots agree;
+//! the rest is left to other checkers. A read-only transaction sees all commits at its timestamp,
+//! as in Spanner.
 //!
 //! The cost is that of sorting the timestamps, plus one step for each read and write.
 
+use super::registers::{INITIAL, Node, ReadsFrom, Write};
 use super::shape::table_of;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
@@ -35,6 +37,9 @@ pub const COMMIT: &str = "commit-ts";
 /// The number of anomalies of each kind that are reported; all are counted.
 const REPORTED_MAX: usize = 32;
 
+const NO_TRANSACTIONS: &str = "Only the timestamps of transactions are checked. Record each \
+                               operation as a transaction, or leave the timestamps out.";
+
 /// A timestamp, the kind of event, and the transaction. At the same timestamp, commits come
 /// before snapshots, but a transaction with one timestamp for both is a single step.
 type Moment = (i128, u8, TxnId);
@@ -51,8 +56,8 @@ struct Times {
     missing: usize,
     /// One of them that has something else than an integer as a timestamp.
     unreadable: Option<TxnId>,
-    /// Writes of transactions without timestamps that may have committed. Reading them is not an
-    /// anomaly.
+    /// Writes of transactions without timestamps that may have committed. A read of them is left
+    /// to `rewind`.
     doubtful: BTreeSet<(KeyId, ValueId)>,
 }
 
@@ -66,6 +71,7 @@ pub fn has_timestamps(history: &History) -> bool {
 /// transactions of their session. What remains open without timestamps is left to other checkers.
 pub fn check(history: &History, sessions: bool) -> CheckerReport {
     let table = match table_of(history, Workload::Register) {
+        Ok(table) if table.is_empty() => return CheckerReport::unknown(NO_TRANSACTIONS.into()),
         Ok(table) => table,
         Err(why) => return CheckerReport::unknown(why),
     };
@@ -77,6 +83,21 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
         }
         if kind != STARTS {
             replay.commit(id, &times);
+        }
+    }
+    if replay.count == 0 && replay.unsure > 0 {
+        let registers = ReadsFrom::new(&table);
+        if let Err((key, (value, id))) = rewind(&registers, &times) {
+            let read =
+                format!("{} reads {} = {}", table.name(id), table.key(key), table.value(value));
+            if registers.ambiguous() > 0 {
+                let why =
+                    "but values repeat, and no order of the commits was found that explains it";
+                return CheckerReport::unknown(format!("{read}, {why}."));
+            }
+            let text =
+                format!("{read}, but no order of the commits fits this and the other snapshots");
+            replay.anomaly("stale-snapshot-read", text, &[id]);
         }
     }
     if sessions {
@@ -136,6 +157,61 @@ fn moments(table: &Table, times: &Times) -> Vec<Moment> {
     }
     moments.sort_unstable();
     moments
+}
+
+/// A value that a key must have, and the transaction whose later snapshot shows it.
+type Needed = (ValueId, TxnId);
+
+/// Checks that all snapshots agree on the commits whose order the timestamps leave open. Goes back
+/// in time, and lets each writer without timestamps commit as late as possible, which is exact if
+/// values are unique. Writers that tie may read and leave anything here.
+fn rewind(registers: &ReadsFrom<'_>, times: &Times) -> Result<(), (KeyId, Needed)> {
+    let (table, nodes) = (registers.table(), registers.by_row());
+    let is_stamped =
+        |node: Node| node == INITIAL || times.of[registers.row(node).0 as usize].is_some();
+    let mut readers = vec![0_u32; registers.len()];
+    let reads =
+        nodes.iter().filter(|node| is_stamped(**node)).flat_map(|node| registers.reads(*node));
+    for writer in reads.filter_map(|read| read.writer()) {
+        readers[writer as usize] += 1;
+    }
+    let mut needed: Vec<Option<Needed>> = vec![None; table.keys()];
+    // The keys of the writers that are running, and the writers that no earlier snapshot contains.
+    let (mut locked, mut ready) = (vec![false; table.keys()], Vec::<Node>::new());
+    let expect = |key: u32, later: Option<Needed>, value: ValueId| {
+        later.filter(|it| it.0 != value).map_or(Ok(()), |it| Err((KeyId(key), it)))
+    };
+    for group in moments(table, times).chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).rev() {
+        for &(_, kind, id) in group {
+            let node = nodes[nodes.partition_point(|node| registers.row(*node) < id)];
+            let is_exact = kind != STEP || group.len() == 1;
+            for &Write { key, value } in registers.writes(node) {
+                locked[key as usize] = kind == COMMITS;
+                if kind != STARTS {
+                    expect(key, needed[key as usize].take().filter(|_| is_exact), value)?;
+                }
+            }
+            for read in registers.reads(node).iter().filter(|_| kind != COMMITS) {
+                if is_exact && let Action::Read(value) = table.all_ops()[read.op as usize].action {
+                    expect(read.key, needed[read.key as usize].replace((value, id)), value)?;
+                }
+                if let Some(writer) = read.writer().filter(|writer| !is_stamped(*writer)) {
+                    readers[writer as usize] -= 1;
+                    ready.extend((readers[writer as usize] == 0).then_some(writer));
+                }
+            }
+        }
+        while let Some(at) = ready.iter().position(|node| {
+            registers.writes(*node).iter().all(|&Write { key, value }| {
+                !locked[key as usize] && expect(key, needed[key as usize], value).is_ok()
+            })
+        }) {
+            for write in registers.writes(ready.swap_remove(at)) {
+                needed[write.key as usize] = None;
+            }
+        }
+    }
+    (0..).zip(needed).try_for_each(|(key, later)| expect(key, later, ValueId::NIL))
 }
 
 /// The last writes of transactions, by key and by the timestamp and kind of their commit.

@@ -103,7 +103,8 @@ fn writers_with_the_same_single_timestamp_may_come_in_any_order() {
     let three = (2, r#"[["w","x",3]]"#, r#","start-ts":6,"commit-ts":6"#);
     let own_future = (0, r#"[["r","x",1],["w","x",1]]"#, TIE);
     let snapshot = (1, r#"[["r","x",null]]"#, TIE);
-    for wrong in [&[one, two, three, later][..], &[own_future], &[one, snapshot]] {
+    let differs = [one, two, later, (4, r#"[["r","x",2]]"#, r#","start-ts":8"#)];
+    for wrong in [&[one, two, three, later][..], &[own_future], &[one, snapshot], &differs] {
         check(wrong, Valid::False, &["stale-snapshot-read"]);
     }
 }
@@ -116,6 +117,24 @@ fn transactions_without_timestamps_prove_nothing() {
     assert!(timestamps::has_timestamps(&history(&[none, reads])));
     let report = timestamps::check(&history(&[none, reads]), true);
     assert_eq!((report.valid, report.models.len()), (Valid::True, 0));
+}
+
+#[test]
+fn snapshots_agree_on_writers_without_timestamps() {
+    let first = (0, r#"[["w","x",1]]"#, FIRST);
+    let open = (1, r#"[["w","x",2],["w","y",2]]"#, "");
+    let sees = (2, r#"[["r","x",2]]"#, r#","start-ts":7"#);
+    for misses in [r#"[["r","x",1]]"#, r#"[["r","y",null]]"#] {
+        check(&[first, open, sees, (3, misses, r#","start-ts":6"#)], Valid::True, &[]);
+        for stamp in [r#","start-ts":7"#, r#","start-ts":8"#] {
+            let txns = [first, open, sees, (3, misses, stamp)];
+            check(&txns, Valid::False, &["stale-snapshot-read"]);
+        }
+    }
+    let running = (3, r#"[["w","y",3]]"#, r#","start-ts":4,"commit-ts":9"#);
+    check(&[first, open, sees, running], Valid::False, &["stale-snapshot-read"]);
+    let (again, back) = ((4, first.1, ""), (3, r#"[["r","x",1]]"#, r#","start-ts":8"#));
+    check(&[first, open, sees, again, back], Valid::Unknown, &[]);
 }
 
 #[test]
@@ -145,4 +164,5 @@ fn operations_that_are_no_transactions_prove_nothing() {
 {"time":1,"process":0,"type":"ok","f":"read","value":7,"start-ts":3}"#;
     let report = timestamps::check(&jsonl::read(text.as_bytes(), "test").unwrap(), true);
     assert!(report.models.is_empty(), "{report:?}");
+    assert_eq!(report.valid, Valid::Unknown);
 }

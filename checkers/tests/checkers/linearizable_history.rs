@@ -252,6 +252,39 @@ fn processes_may_count_from_one() {
 }
 
 #[test]
+fn durable_verdict_is_unknown_if_processes_are_not_numbered_as_in_jepsen() {
+    let late = "1 write 1 ?; 2 read null null; 2 read null 1";
+    for (first, rest, clients, expected) in [
+        ("0 read null null", late, Some(2), Valid::Unknown),
+        ("0 read null null", late, None, Valid::Unknown),
+        ("0 read null null", late, Some(3), Valid::True),
+        ("0 read null null", "1 write 1 ?; 2 read null 1", Some(2), Valid::True),
+        ("0 read null null", "1 write 1 ?; 2 read null 7", Some(2), Valid::False),
+        ("0 read null ?", late, None, Valid::Unknown),
+    ] {
+        let options = Options { variant: Variant::Durable, clients, ..Options::default() };
+        let report = check(&successive(&format!("{first}; {rest}")), ModelKind::Register, &options);
+        assert_eq!(report.valid, expected, "{first}; {rest}, {clients:?}");
+    }
+}
+
+#[test]
+fn a_late_operation_remains_in_explanations_and_minimal_histories() {
+    let strict = Options { variant: Variant::Strict, ..Options::default() };
+    for (kind, text) in [
+        (ModelKind::GrowOnlySet, "0 add 1 ?; 1 read null []; 1 read null [1]"),
+        (ModelKind::AppendList, "0 append 1 ?; 1 append 2 2; 1 read null [2,1]"),
+        (ModelKind::Register, "0 write 1 ?; 1 write 2 2; 1 read null 1"),
+    ] {
+        let why = check(&successive(text), kind, &strict).why.unwrap();
+        assert!(why.contains("its deadline"), "{why}");
+    }
+    let history = successive("1 write 2 ?; 0 write 2 2; 0 write 4 4; 0 read null 2");
+    let small = minimize(&history, ModelKind::Register, &strict).unwrap();
+    assert_eq!(check(&small, ModelKind::Register, &Options::default()).valid, Valid::True);
+}
+
+#[test]
 fn indices_from_one_do_not_make_a_history_a_part() {
     let text = "2 read null null; 0 write 1 ?; 1 write 2 2; 1 read null 1";
     let mut events = successive(text).events().to_vec();
@@ -528,6 +561,10 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 acquire 2 true; 1 acquire 3 true; 0 release 2 "OK"
     - null Unknown 2 lock "a" ?; 0 lock "b" "a"; 1 lock "c" "a"; 3 unlock "a" "a"
     - null Unknown 0 lock "a" "a"; 0 unlock "a" "a"; 1 lock "b" "b"; 0 unlock "a" "a"
+    - null Unknown 0 lock null 5; 0 unlock null null; 0 lock null -1
+    - null Unknown 0 lock 1 1; 0 unlock 1 1; 1 lock 2 2; 0 unlock 1 1; 0 lock 1 1
+    - null Unknown 0 add 5 0; 0 add 6 1; 0 read null [6]
+    - null Unknown 0 enqueue 1 1; 0 dequeue -1 1; 0 dequeue -1 -1
     queue [1,2,3] reordered 1 deq null ?; 0 deq null 3; 0 deq null 2"#;
 
 #[test]
@@ -565,6 +602,9 @@ fn undeclared_permits_and_reversed_priorities_are_no_violations() {
     for (text, expected) in [
         ("0 acquire 1 1; 1 acquire 1 1; 0 release 1 1", Valid::Unknown),
         ("0 acquire 2 2; 1 acquire 3 3; 0 release 2 2", Valid::Unknown),
+        (r#"0 acquire 2 "OK"; 1 acquire 3 "OK"; 0 release 2 "OK""#, Valid::Unknown),
+        (r#"0 acquire null "OK"; 1 acquire null "OK"; 0 release null false"#, Valid::Unknown),
+        ("0 acquire null 5; 0 release null true; 1 acquire null 3", Valid::False),
         ("0 release 1 1; 0 acquire 1 1; 1 acquire 1 1", Valid::False),
         (&rising.join("; "), Valid::Unknown),
         (&(rising.join("; ") + "; 0 poll b/null b/-1"), Valid::Unknown),

@@ -693,6 +693,31 @@ fn only_dirty_reads_may_disagree_on_the_order_of_a_list() {
 }
 
 #[test]
+fn doubts_about_dirty_reads_add_up() {
+    let disputed = r#"0 ok ["append",1,1],["append",2,1]
+        1 ok ["append",1,2],["append",2,2]
+        2 ok ["r",1,[1,2]],["r",2,[2,1]]
+        3 ok ["r",2,[1,2]]
+        5 info ["append",5,1]
+        6 ok ["r",5,[1]]
+        7 ok ["append",5,2],["r",5,[2]]"#;
+    let anomalies = KindSet::EMPTY.with(Kind::G0).with(Kind::LostUpdate);
+    let options =
+        Options { anomalies, if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
+    assert_eq!(check(&history(&disputed.replace("info", "ok")), &options).valid, Valid::False);
+    let disputed = history(disputed);
+    for limit in (0..100).chain([u32::MAX]) {
+        let polls = AtomicU32::new(0);
+        let stop = || polls.fetch_add(1, Ordering::Relaxed) >= limit;
+        let report = check_until(&disputed, &options, &stop);
+        assert_eq!(report.valid, Valid::Unknown, "{limit}");
+        assert!(polls.into_inner() <= limit || !report.why.unwrap().contains("dirty"), "{limit}");
+    }
+    let keys = KeyRules { linearizable: true, ..KeyRules::default() };
+    assert_eq!(check(&disputed, &Options { keys, ..options }).valid, Valid::False);
+}
+
+#[test]
 fn a_dirty_read_does_not_hide_a_dirty_write() {
     let text = r#"0 fail ["append",1,7],["append",1,8]
         1 ok ["r",1,[7,8]]

@@ -259,6 +259,13 @@ fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Erro
              operations; for transactions, it is called `strict-serializable`"
         ));
     }
+    let is_causal = |name: &String| Family::Registers.find(name) == Some(Model::Causal);
+    if names.len() > 1
+        && names.iter().any(is_causal)
+        && (is_transactional(history) || consistency::is_lists(history))
+    {
+        return usage_error("for this history, `causal` must be the only model; remove the others");
+    }
     usage_error(format!(
         "`{name}` is a model for {of}, but this history contains other operations: {}",
         operation_names(history)

@@ -209,7 +209,7 @@ pub(super) fn of_excerpt(
     if counts && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
-    if may_lack_item(history) {
+    if may_lack_item(history) || may_lack_value(history) {
         return Some(STATUSES.to_owned());
     }
     // No earlier operation explains a transaction that contradicts itself.
@@ -286,6 +286,19 @@ fn may_lack_item(history: &History) -> bool {
     })
 }
 
+/// Checks whether the writes of registers may have a status in place of their values: none has an
+/// invocation, all have the same result, and reads found only other values. A single write counts
+/// only if its result is of another type.
+fn may_lack_value(history: &History) -> bool {
+    let done = |f| history.ops().filter(move |op| op.outcome == EventType::Ok && op.verb() == f);
+    let Some(status) = done("write").next().map(|op| op.input()) else { return false };
+    let found = || done("read").filter_map(|op| op.output()).filter(|value| !value.is_null());
+    let repeats = done("write").nth(1).is_some();
+    done("write").all(|op| is_cut(&op) && op.input() == status)
+        && found().all(|value| value != status && value.as_items().is_none())
+        && found().any(|value| repeats || value.kind() != status.kind())
+}
+
 /// Checks whether an excerpt tries to write a value that it has tried or read before, or has a list
 /// with the same element twice. If values repeat, any read may have seen a write from before the
 /// excerpt. That also holds if the indices have gaps: unless they are marked `from-start`, all
@@ -326,7 +339,7 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
 
 /// Returns the name, key and value of each step in the `value` of a transaction. Any other
 /// operation is a single step without a key.
-fn accesses<'a>(
+pub(super) fn accesses<'a>(
     op: &OpView<'a>,
     value: &'a Value,
 ) -> impl Iterator<Item = (&'a str, Option<&'a Value>, &'a Value)> + use<'a> {
@@ -613,6 +626,24 @@ mod tests {
             let options = Options { synthesise: true, ..Options::default() };
             let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
             assert_eq!(may_lack_item(&read.unwrap().history), is_doubted, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_status_is_no_value() {
+        for (written, seen, is_doubted) in [
+            ("true true", "2", true),
+            ("1 1", "2", true),
+            ("true", "2", true),
+            ("1", "2", false),
+            ("1 3", "2", false),
+            ("true true", "nil", false),
+        ] {
+            let writes = written.split(' ').flat_map(|value| ["0 :ok :write ", value, "\n"]);
+            let text = writes.chain(["0 :ok :read ", seen, "\n"]).collect::<String>();
+            let options = Options { synthesise: true, ..Options::default() };
+            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
+            assert_eq!(may_lack_value(&read.unwrap().history), is_doubted, "{text}");
         }
     }
 

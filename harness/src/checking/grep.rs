@@ -56,8 +56,15 @@ fn mark(line: &str) -> &str {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
         numbered(at).filter(|it| it.ends_with(&line[at - 1..at])).unwrap_or(&line[..at])
     });
-    let is_mark = |mark: &&str| mark.ends_with([':', '-']) && !mark.contains(char::is_whitespace);
-    [before_map, name, numbered(0)].into_iter().flatten().find(is_mark).unwrap_or_default()
+    let marks = [before_map, name, numbered(0)].into_iter().flatten();
+    let mut marks = marks.filter(|mark| mark.ends_with([':', '-']));
+    let is_word = |text: &&str| !text.contains(char::is_whitespace);
+    // A path may have blanks before its extension.
+    let is_path = |mark: &&str| {
+        let extensions = [".edn", ".json", ".log", ".txt"].into_iter();
+        extensions.filter_map(|it| mark.find(it)).min().is_some_and(|at| is_word(&&mark[at..]))
+    };
+    marks.clone().find(is_word).or_else(|| marks.find(is_path)).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -73,6 +80,8 @@ mod tests {
             ("7:0\t:ok\t:read\t{:a 1}\n", Some(("0\t:ok\t:read\t{:a 1}\n", true))),
             ("h.txt:0 :ok\nh.txt:1 :ok\n", Some(("0 :ok\n1 :ok\n", false))),
             ("j.log:7:INFO\nj.log-8-INFO\n", Some(("INFO\nINFO\n", true))),
+            ("a b/h.edn:{a}\na b/h.txt:0 :ok\n", Some(("{a}\n0 :ok\n", false))),
+            ("1:0 :fail see a.log: x\n", Some(("0 :fail see a.log: x\n", false))),
             ("12:00:00 INFO\n12:00:01 INFO\n", None),
             ("2019-05-01 12:00:00 INFO\n", None),
             ("1:{a}\n{b}\n", None),

@@ -1,6 +1,5 @@
 //! Guesses from the operations of a history what it should be checked against.
 
-use super::doubts::is_excerpt;
 use super::{ModelOptions, Request};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
@@ -139,7 +138,7 @@ fn reports_changes(history: &History) -> bool {
 }
 
 /// Checks whether each read returns distinct values that may have been written or there at first.
-/// Otherwise its list may not be the rows of a table, but a value and its version.
+/// Otherwise its list may be a value and its version, unless the lists differ in length.
 fn reads_whole_rows(history: &History) -> bool {
     let (reads, writes): (Vec<_>, Vec<_>) = history.ops().partition(|op| op.verb() == "read");
     let initial = history.initial().as_items().unwrap_or_default();
@@ -148,10 +147,11 @@ fn reads_whole_rows(history: &History) -> bool {
     let first = reads.iter().filter(|op| earliest.get(&op.key()).is_none_or(|it| !it.precedes(op)));
     let first = first.filter_map(|op| op.output()?.as_items()).flatten();
     let known: BTreeSet<_> = writes.iter().map(OpView::input).chain(initial).chain(first).collect();
-    let lacks_writes = is_excerpt(history);
-    reads.iter().filter_map(|op| op.output()?.as_items()).all(|rows| {
+    let lists = || reads.iter().filter_map(|op| op.output()?.as_items());
+    let lengths: BTreeSet<_> = lists().map(<[Value]>::len).filter(|it| *it > 0).collect();
+    lists().all(|rows| {
         BTreeSet::from_iter(rows).len() == rows.len()
-            && (lacks_writes || rows.iter().all(|row| known.contains(row)))
+            && (lengths.len() > 1 || rows.iter().all(|row| known.contains(row)))
     })
 }
 

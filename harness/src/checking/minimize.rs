@@ -1,9 +1,9 @@
 //! Shrinks a history that fails its check.
 
-use super::doubts::{Remaining, UNCAUSED, is_excerpt};
+use super::doubts::{Remaining, UNCAUSED, accesses, is_excerpt};
 use super::guess::own_checker;
 use super::{Request, check_until, run_checkers, stop_after, with_likely_initial};
-use quorate_checkers::checker::{BANK, ORDERS, TIMESTAMPS};
+use quorate_checkers::checker::{BANK, Claims, ORDERS, TIMESTAMPS};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -41,13 +41,18 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let initial: Vec<_> = initial.filter(|_| !claims.guarantees.is_empty()).collect();
     let mut smallest =
         linearizable.unwrap_or_else(|| by_checks(history, request, verdict, &initial, &stop));
-    // In a part, any read can be the first. It still proves what it proves in the whole history.
-    let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
-    if initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused) {
+    if declares_initial(verdict, &initial) {
         smallest.set_initial(smallest.initial().clone());
     }
     smallest.set_from_start();
     Some(smallest)
+}
+
+/// Checks whether the smallest part says what the database held at first. In a part, any read can
+/// be the first. With the initial value, it still proves what it proves in the whole history.
+fn declares_initial(verdict: &Verdict, initial: &[Identity]) -> bool {
+    let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
+    initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused)
 }
 
 /// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.
@@ -75,6 +80,7 @@ fn by_checks(
     };
     // A bank without a transfer would be taken for a register when the part is checked again.
     let guessed = request.source.as_ref().and_then(|_| own_checker(&when_written(history)));
+    let written = if declares_initial(verdict, initial) { when_written } else { History::clone };
     let fails = |part: &History| {
         let smaller = Verdict::merge(run_checkers(part, request, stop));
         let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
@@ -83,8 +89,7 @@ fn by_checks(
         // Each counts once: a read of one unsent message must not become a read of several.
         let mut left: Vec<&Identity> = known.iter().collect();
         smaller.valid == Valid::False
-            // A read of a repeated value may seem stale without one of its writes.
-            && (claims.registers.is_empty() || writers(part, part) == writers(history, part))
+            && keeps_writers(part, history, claims)
             && (guessed.is_none() || own_checker(&when_written(part)) == guessed)
             && (initial.is_empty() || smaller.anomalies.iter().any(is_certain))
             && smaller.anomaly_types.iter().all(is_known)
@@ -94,7 +99,7 @@ fn by_checks(
                 let at = left.iter().position(|other| **other == it);
                 at.map(|at| left.swap_remove(at)).is_some()
             })
-            && (!initial.is_empty() || is_beyond_doubt(when_written(part), request, stop))
+            && is_beyond_doubt(written(part), request, verdict, stop)
     };
     let first = verdict.anomalies.first();
     let mut evidence = first.map(|anomaly| anomaly.ops.clone()).unwrap_or_default();
@@ -111,11 +116,35 @@ fn when_written(part: &History) -> History {
     written
 }
 
-/// Checks whether a part that fails does so in every reading, such as with its ties overlapping.
-fn is_beyond_doubt(mut part: History, request: &Request, stop: &(dyn Fn() -> bool + Sync)) -> bool {
+/// Checks whether a part that fails does so in every reading, such as with its ties overlapping,
+/// and with a type of anomaly that is certain in the `whole` history. Objects name a violation
+/// after their operations, so its type may change.
+fn is_beyond_doubt(
+    mut part: History,
+    request: &Request,
+    whole: &Verdict,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> bool {
+    if request.starts_empty {
+        return true;
+    }
     part.set_from_start();
     let request = Request { source: None, in_depth: false, ..request.clone() };
-    request.starts_empty || check_until(&part, &request, stop).valid == Valid::False
+    let smaller = check_until(&part, &request, stop);
+    let certain = |verdict: &Verdict| -> BTreeSet<String> {
+        let certain = verdict.anomalies.iter().filter(|it| !it.evidence.doubted);
+        certain.map(|it| it.kind.clone()).collect()
+    };
+    let kinds = certain(whole);
+    let is_any = kinds.is_empty() || !request.claims.objects.is_empty();
+    smaller.valid == Valid::False && (is_any || !kinds.is_disjoint(&certain(&smaller)))
+}
+
+/// Checks whether a part has all writes of the values that it found, if a model needs them. A read
+/// of a repeated value may seem stale without one of its writes.
+fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
+    claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
+        || writers(part, part) == writers(history, part)
 }
 
 /// Returns the history without the refusals and the order that its reader has only assumed.
@@ -157,7 +186,8 @@ fn despite_first_reads(
         let needed = if request.claims.objects.is_empty() { smaller.anomalies.len() } else { 1 };
         smaller.valid == Valid::False
             && count >= needed
-            && is_beyond_doubt(part.clone(), request, stop)
+            && keeps_writers(part, history, &request.claims)
+            && is_beyond_doubt(part.clone(), request, verdict, stop)
     };
     let mut smallest = reduce::reduce(history, &verdict.anomalies.first()?.ops, stop, fails);
     smallest.set_from_start();
@@ -172,20 +202,27 @@ fn sources(history: &History, events: &[OpIndex]) -> Vec<OpIndex> {
     history.ops().filter(|op| items.contains(op.input())).map(|op| op.invoke.index).collect()
 }
 
-/// Counts the operations of `history` that may have written a value that `part` found.
+/// Counts the writes in `history`, also those of transactions, of the values that `part` found.
 fn writers<'a>(history: &'a History, part: &'a History) -> usize {
     let result = |op: OpView<'a>| match (op.verb(), op.outcome) {
-        ("read", _) => op.output(),
         ("cas", EventType::Fail) => op.complete?.error()?.as_list()?.get(1),
         ("cas", _) => op.input().as_list()?.first(),
-        _ => None,
+        _ => op.output(),
     };
     let mut found = BTreeSet::new();
-    for (key, value) in part.ops().filter_map(|op| Some((op.key(), result(op)?))) {
-        found.extend(value.as_list().unwrap_or_default().iter().chain([value]).map(|it| (key, it)));
+    for (op, output) in part.ops().filter_map(|op| Some((op, result(op)?))) {
+        for (_, key, value) in
+            accesses(&op, output).filter(|it| matches!(it.0, "r" | "read" | "cas"))
+        {
+            let values = value.as_list().unwrap_or_default().iter().chain([value]);
+            found.extend(values.map(|it| (op.key(), key, it)));
+        }
     }
-    let changes = history.ops().filter(|op| op.verb() != "read" && op.outcome != EventType::Fail);
-    changes.filter(|op| found.contains(&(op.key(), op.written()))).count()
+    let count = |op: OpView<'a>| {
+        let writes = accesses(&op, op.written()).filter(|it| !matches!(it.0, "r" | "read"));
+        writes.filter(|it| found.contains(&(op.key(), it.1, it.2))).count()
+    };
+    history.ops().filter(|op| op.outcome != EventType::Fail).map(count).sum()
 }
 
 /// The type of an anomaly, and its subject or else the original indices of its events.

@@ -18,7 +18,7 @@ use quorate_checkers::checker;
 use quorate_checkers::format;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable;
-use quorate_checkers::linearizable::Variant;
+use quorate_checkers::linearizable::{Deadlines, Variant};
 use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Verdict;
@@ -134,8 +134,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let verdict = leak(verdict.unwrap_or_else(|| checking::undecided(format!("{LATE}."))));
     if let Some(path) = &args.dot {
         let keys = request.claims.transactions.as_ref().map(|it| it.keys).unwrap_or_default();
-        let graph = deadline.run(move || dot::of_history(history, keys)).transpose()?;
-        write_text(path, graph)?;
+        let limits = Deadlines::certain(history, request.claims.variant, request.claims.clients);
+        let graph = deadline.run(move || dot::of_history(history, keys, limits.as_ref()));
+        write_text(path, graph.transpose()?)?;
     }
     // The report comes before the smallest history, whose search may use all the time.
     if let Some(path) = &args.html {
@@ -248,11 +249,12 @@ fn write_minimal(path: &Path, small: &History, history: &History, request: &Requ
     let objects = &request.claims.objects;
     let named =
         objects.first().filter(|it| it.name() == "set" || linearizable::guess(small) != *objects);
-    // Rows are not recognized if the part lacks some of their writes.
-    let has_rows = request.claims.guarantees.contains(&&checker::CAUSAL_REVERSE);
-    let how = if has_rows { " with --workload causal-reverse" } else { "" };
-    let how = named.map_or_else(|| how.to_owned(), |it| format!(" with --model {}", it.name()));
-    let (small, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
-    errln!("shrunk to {small} of {all}; the history still fails{how}");
+    let how = named.map(|object| format!(" with --model {}", object.name())).unwrap_or_default();
+    let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
+    if kept < history.events().len() {
+        errln!("shrunk to {kept} of {all}; the history still fails{how}");
+    } else {
+        errln!("nothing could be removed from {all}; the history fails{how}");
+    }
     Ok(())
 }

@@ -5,8 +5,8 @@ use crate::text::{self, plain};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_checkers::graph::{Arc, Graph, components};
-use quorate_checkers::history::{History, OpView};
-use quorate_checkers::linearizable::{NoOrder, Precedence};
+use quorate_checkers::history::{EventType, History, OpView};
+use quorate_checkers::linearizable::{Deadlines, NoOrder, Precedence};
 use quorate_checkers::transactions::{
     Dependency, DependencyKind, KeyRules, dependencies, is_transactional,
 };
@@ -20,7 +20,11 @@ const HEAD: &str = "digraph history {\n  node [shape=box, style=rounded, fontnam
 
 /// Returns the graph of a history. Fails if it contains neither transactions nor registers whose
 /// writes have distinct values.
-pub fn of_history(history: &History, keys: KeyRules) -> Result<String> {
+pub fn of_history(
+    history: &History,
+    keys: KeyRules,
+    deadlines: Option<&Deadlines>,
+) -> Result<String> {
     let mut out = HEAD.to_owned();
     if is_transactional(history) {
         let graph = dependencies(history, keys).map_err(usage_error_from)?;
@@ -28,7 +32,7 @@ pub fn of_history(history: &History, keys: KeyRules) -> Result<String> {
     } else {
         let partition = history.by_key();
         for (number, group) in partition.groups().enumerate() {
-            let precedence = Precedence::of(&group).map_err(|error| {
+            let precedence = Precedence::of(&group, deadlines).map_err(|error| {
                 let key = group.key.map_or_else(String::new, |key| format!("key {key}: "));
                 usage_error(format!(
                     "--dot supports only transactions, and reads and writes of registers; {key}{error}"
@@ -124,9 +128,13 @@ fn register(
             let _ = write!(out, "  v{number}_{from} -> v{number}_{to}");
             if found.same(from, to) {
                 let began = describe(&history.op(arc.began));
-                let ended = arc.ended.map(|ended| describe(&history.op(ended)));
-                let ended =
-                    ended.map_or_else(|| "initial value".into(), |op| format!("{op} ended"));
+                let ended = match arc.ended.map(|ended| history.op(ended)) {
+                    None => "initial value".into(),
+                    Some(op) if op.outcome == EventType::Info => {
+                        describe(&op) + " had its deadline"
+                    }
+                    Some(op) => describe(&op) + " ended",
+                };
                 let label = quoted(&[ended, format!("before {began} began")]);
                 let _ = write!(out, " [label={label}, color=red, fontcolor=red]");
             }

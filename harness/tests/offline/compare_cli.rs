@@ -540,6 +540,24 @@ fn the_smallest_history_keeps_all_writes_of_a_value_that_it_reads() {
     let args = ["check", "h.jsonl", "--model", "causal", "--minimal", "small.jsonl"];
     expect(&quorate(folder.path(), &args), 1);
     assert!(fs::read_to_string(folder.path().join("small.jsonl")).unwrap().contains("[1,2,2]"));
+    let (w, r) = (|key: u32, it: u32| json!(["w", key, it]), json!(["r", 2, null]));
+    let (seen, again) = (json!([r, ["r", 3, 1]]), json!([["r", 1, 1]]));
+    let write_of = |process, key, value| (process, "txn", "k", json!([w(key, value)]));
+    let steps = [
+        write_of(3, 3, 1),
+        write_of(1, 1, 1),
+        write_of(2, 2, 1),
+        write_of(4, 4, 1),
+        (2, "txn", "k", seen),
+        write_of(4, 4, 2),
+        write_of(4, 4, 3),
+        write_of(0, 1, 1),
+        write_of(0, 1, 2),
+        (0, "txn", "k", again),
+    ];
+    write(&folder.path().join("h.jsonl"), &steps);
+    expect(&quorate(folder.path(), &args), 1);
+    assert!(fs::read_to_string(folder.path().join("small.jsonl")).unwrap().contains("2,null]"));
 }
 
 #[test]

@@ -158,7 +158,11 @@ fn parts_of_a_valid_history_are_not_misread() {
     let tuples = "0 :invoke :write [1 1]\n0 :ok :write [1 1]\n0 :ok :write [2 5]\n\
                   0 :invoke :read [1 nil]\n0 :ok :read [1 1]\n";
     let failed = "1 :fail :write nil\n0 :invoke :write 1\n0 :ok :write 1\n";
-    for (text, code) in [(session.as_str(), 2), (tuples, 0), (failed, 0)] {
+    let unpaired = "{:type :invoke :f :inc :value 1}\n{:type :ok :f :inc :value 2}\n";
+    let indented = "0 :invoke :write 1\n0 :ok :write 1\n2 :invoke :read nil\n\
+                    2 :fail :read nil timeout\n  1 :invoke :read nil\n  1 :ok :read nil\n";
+    let cases = [(session.as_str(), 2), (tuples, 0), (failed, 0), (unpaired, 254), (indented, 1)];
+    for (text, code) in cases {
         expect(&with_stdin(bench.path(), &["check", "-"], text), code);
     }
 }
@@ -428,6 +432,17 @@ fn a_history_is_drawn_as_a_graph() {
     let stale = expect(&quorate(bench.path(), &["check", "bad.jsonl", "--dot", "-"]), 1);
     assert!(stale.starts_with("digraph history {"), "{stale}");
     assert!(stale.contains(r#"label="7\nnever written\n1 read", color=red"#), "{stale}");
+
+    let crash = STALE[1].replace("ok", "info");
+    let missed = STALE[3].replace('7', "null");
+    let again = STALE[2].replace(":3", ":5");
+    let seen = STALE[3].replace(":4", ":6").replace('7', "1");
+    write("late.jsonl", &[STALE[0], &crash, STALE[2], &missed, &again, &seen]);
+    for (variant, code) in [("plain", 0), ("strict", 1)] {
+        let args = ["check", "late.jsonl", "--variant", variant, "--dot", "-"];
+        let graph = expect(&quorate(bench.path(), &args), code);
+        assert_eq!(graph.contains("color=red"), code == 1, "{graph}");
+    }
 
     write(
         "skew.jsonl",

@@ -103,6 +103,7 @@ fn causal_lists_may_have_linearizable_keys() {
         fs::write(&path, txn(0, "[:append 1 1]") + &txn(1, &format!("[:r 1 {seen}]"))).unwrap();
         expect(&path, &["-m", "causal"], 0, "VALID");
         expect(&path, &["-m", "causal", "--linearizable-keys"], code, "VALID");
+        expect(&path, &["-m", "causal", "-m", "read-committed"], 254, "must be the only model");
     }
 }
 
@@ -893,6 +894,8 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         ("-q", 254, "cannot infer", "write 1 1; write 2 2; read nil [2,2]"),
         ("-q", 254, "cannot infer", "write 10 10; write 20 20; read nil [20,2]"),
         ("-q", 2, "--initial", "read nil [7]; write 1 1; read nil [7,1]"),
+        ("-q", 2, "--initial", "write 1 1; read nil [7,1]; write 2 2; read nil [7,1,2]"),
+        ("-q", 1, "invalid", "add 5 1; add 5 0; add 6 1; read nil [5,6]; read nil [5]"),
         ("--initial [7]", 0, "valid", "read nil [7]; write 1 1; read nil [7,1]"),
         ("-q", 1, "The violation that remains: ", "append 1 1; read nil [1,2]"),
         ("-m causal", 2, "returned a list", "append 1 [1]; append 2 [2]"),
@@ -1039,4 +1042,13 @@ fn a_snapshot_may_contain_a_write_from_a_gap() {
         fs::write(&path, lines.collect::<String>()).unwrap();
         expect(&path, &["--model=snapshot-isolation"], code, said);
     }
+}
+
+#[test]
+fn a_value_and_its_version_are_no_rows_in_an_excerpt() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("excerpt.edn");
+    let ops = "write 10 10; write 20 20; read nil [20,2]".split("; ").flat_map(events);
+    fs::write(&path, ops.collect::<String>().replacen('}', " :index 40}", 1)).unwrap();
+    expect(&path, &[], 254, "cannot infer");
 }

@@ -12,7 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Returns the history without the counters whose first read is no sum of any of their adds, and
 /// the result of such a read. Concurrent adds and stale reads hide what exactly they held.
 pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)> {
-    if !history.ops().all(|op| matches!(op.verb(), "add" | "read")) {
+    let is_set =
+        |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_items).is_some();
+    if !history.ops().all(|op| matches!(op.verb(), "add" | "read")) || history.ops().any(is_set) {
         return None;
     }
     let counters = history.by_key();

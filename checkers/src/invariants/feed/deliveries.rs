@@ -47,6 +47,21 @@ pub(super) fn check(
     }
 }
 
+/// Notes a poll after `begin` that found nothing before the newest event that was acknowledged and
+/// polled, unless a later poll passed that event. Its reader may lag, or may never get the event.
+pub(super) fn check_stalled(feed: &Feed<'_>, begin: Option<OpIndex>, findings: &mut Findings) {
+    let is_acknowledged = |event| feed.append(event).is_some_and(|it| it.op.output().is_some());
+    let newest = feed.sightings.iter().rfind(|seen| seen.is_polled && is_acknowledged(seen.event));
+    let (Some(begin), Some(newest)) = (begin, newest.map(|seen| seen.position)) else { return };
+    let mut behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
+    if let Some(poll) = behind.rfind(|poll| poll.last == poll.after || poll.last >= newest)
+        && poll.last < newest
+    {
+        let (reader, last) = (poll.op.process(), poll.last);
+        findings.undecided(|| format!("client {reader} stayed at position {last} of {newest}"));
+    }
+}
+
 /// Reports the events that a poll passed without returning them, and returns these events.
 fn check_passed(feed: &Feed<'_>, findings: &mut Findings) -> BTreeSet<i64> {
     let moved = feed.polls.iter().enumerate().filter(|(_, poll)| poll.last > poll.after);

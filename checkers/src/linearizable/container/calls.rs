@@ -19,6 +19,9 @@ pub(super) type Item = u32;
 /// The completion rank of an operation without a known outcome: after all others.
 pub(super) const OPEN: u32 = u32::MAX;
 
+/// The names of the operations that add an item.
+const ADDS: [&str; 6] = ["enqueue", "enq", "push", "insert", "add", "offer"];
+
 /// The known part of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
@@ -63,8 +66,9 @@ impl<'a> ContainerCalls<'a> {
                 calls.push(ContainerCall { op, invoke, complete, action });
             }
         }
+        let mut adds = context.group.ops().filter(|op| ADDS.contains(&op.f().as_str()));
         if let Some(op) = unclear_take(&calls, &names.values).map(|at| context.op(at as usize))
-            && context.group.ops().all(|other| Some(other.input()) != op.output())
+            && adds.all(|add| Some(add.input()) != op.output())
         {
             return Err(malformed_output(&op, "an item that was added, or null for none"));
         }
@@ -98,7 +102,7 @@ impl<'a> ContainerCalls<'a> {
 /// Returns the action of the operation, or `None` if it cannot matter.
 fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
     let takes = match op.f().as_str() {
-        "enqueue" | "enq" | "push" | "insert" | "add" | "offer" => {
+        f if ADDS.contains(&f) => {
             // A container that is full refuses items.
             let failed = op.outcome == EventType::Fail || success(op) == Some(false);
             if op.input().is_null() && !failed {

@@ -1,6 +1,6 @@
 //! Explains a conflict in a sentence about the operations involved, which are at most four.
 
-use super::calls::{Action, INITIAL, RegisterCalls, ValueId};
+use super::calls::{Action, INITIAL, OPEN, RegisterCalls, ValueId};
 use super::versions::{installs, observes};
 use super::zones::{Conflict, NONE, Zone};
 use crate::final_phase::key_text;
@@ -9,6 +9,7 @@ use crate::linearizable::describe::{ShortDuration, describe};
 use crate::linearizable::key::KeyContext;
 use crate::value::Value;
 use crate::verdict::Anomaly;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// Explains conflicts of one key.
@@ -58,7 +59,24 @@ impl<'a> Explainer<'a, '_, '_> {
             }
             Conflict::Between { first, second } => self.between(&first, &second),
         };
-        self.anomaly(kind, &calls, &explanation)
+        self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
+    }
+
+    /// Explains why those of these calls that crashed count as ended.
+    fn deadlines(&self, calls: &[u32]) -> String {
+        let mut text = String::new();
+        for call in calls.iter().collect::<BTreeSet<_>>() {
+            let op = self.op(*call);
+            if op.outcome == EventType::Info && self.register.calls[*call as usize].complete != OPEN
+            {
+                let _ = write!(
+                    text,
+                    " The {} crashed but was seen, so it took effect by its deadline.",
+                    describe(&op)
+                );
+            }
+        }
+        text
     }
 
     fn anomaly(&self, kind: &str, calls: &[u32], text: &str) -> Anomaly {
@@ -93,13 +111,17 @@ impl<'a> Explainer<'a, '_, '_> {
                 seconds(reader.invoke.time()),
             );
         }
-        if writer.outcome == EventType::Info {
-            text.push_str(" The write crashed but was seen, so it took effect by its deadline.");
-        }
+        // If the write of the value crashed, only its deadline makes the value older.
+        let crashed = (0..self.register.calls.len() as u32).find(|call| {
+            installs(self.action(*call)) == Some(self.id(read))
+                && self.op(*call).outcome == EventType::Info
+        });
+        let calls: Vec<u32> = crashed.into_iter().chain([write, read]).collect();
+        text.push_str(&self.deadlines(&calls));
         if reader.outcome == EventType::Fail {
             text.push_str(" The read is a cas that failed and reported the value that it found.");
         }
-        let mut anomaly = self.anomaly("stale-read", &[write, read], "");
+        let mut anomaly = self.anomaly("stale-read", &calls, "");
         anomaly.explanation = text; // It names the key already.
         anomaly.evidence.operation = Some((&reader).into());
         anomaly

@@ -156,7 +156,15 @@ fn end_by_definition(history: &History) -> Valid {
         }
     }
     let viewed = finals("view").map(|view| numbers(view.output().unwrap())[0]).max();
-    let (mut is_violated, mut is_open) = (false, false);
+    let acknowledged: Vec<i64> = done(history, "append").iter().map(event).collect();
+    let polled: Vec<Vec<i64>> = done(history, "poll").iter().flat_map(entries).collect();
+    let newest = polled.iter().filter(|it| acknowledged.contains(&it[1])).map(|it| it[0]).max();
+    let newest = newest.unwrap_or(0);
+    let has_stalled = finals("poll").any(|poll| {
+        let catches_up = |later| interval(&later) > interval(&poll) && passes(&later, newest);
+        entries(&poll).is_empty() && after(&poll) < newest && !finals("poll").any(catches_up)
+    });
+    let (mut is_violated, mut is_open) = (false, has_stalled);
     for op in done(history, "append") {
         let has_it = |poll| entries(&poll).iter().any(|entry| entry[1] == event(&op));
         is_violated |=

@@ -3,11 +3,12 @@
 //! several times, and results and ledgers are random.
 
 use super::invariants::{agree, done, overlapping, verdict};
-use super::notation::make;
+use super::notation::{self, make};
 use super::overlap::interval;
 use quorate_checkers::history::{EventType, History, OpView, Process};
 use quorate_checkers::orders;
 use quorate_checkers::value::Value;
+use quorate_checkers::verdict::Valid;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -99,4 +100,15 @@ fn follows(history: &History, path: &[&str]) -> bool {
 fn orders_agree_with_all_paths() {
     let check = |history: &History| orders::check(history, &orders::Options::default());
     agree(check, random, |history| verdict(PATHS.iter().any(|path| follows(history, path)), 1));
+}
+
+#[test]
+fn an_order_that_ends_while_the_book_is_read_is_not_stuck() {
+    let history = notation::history(
+        r#"0 invoke place o {}
+        1 invoke book orders null
+        1 ok book orders {"orders":[[{"order":"o"},"charging"]]}
+        0 ok place o "confirmed""#,
+    );
+    assert_eq!(orders::check(&history, &orders::Options::default()).valid, Valid::Unknown);
 }
