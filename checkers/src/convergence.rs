@@ -215,20 +215,24 @@ fn crashed_change(
     new: &Value,
 ) -> Option<OpIndex> {
     let (mut added, mut removed, mut is_overwritten) = (Vec::new(), Vec::new(), false);
-    // `null` may be read as empty or 0, and a single value may become a row of a list or a map.
-    let differs = |written: &Value| match (written, new) {
+    // `null` may be read as empty or 0, and a written value may become a row of a list or a map.
+    let differs = |written: &Value| match (&plain(written), new) {
         (Value::Null, Value::Int(0)) => group.ops().all(|op| op.verb() != "add"),
         (Value::Null, _) => !new.is_null() && !matches!(new.as_list(), Some([])),
-        (_, Value::List(_) | Value::Map(_)) => written.kind() == new.kind() && written != new,
-        _ => written != new,
+        _ if new.as_list().is_some_and(|rows| rows.contains(written)) => false,
+        (whole, Value::List(_) | Value::Map(_)) => whole.kind() == new.kind() && whole != new,
+        (whole, _) => whole != new,
     };
+    // Otherwise the argument of a `cas` may be `[key,[old,new]]`.
+    let is_like = |from: &Value, to: &Value| from.as_list().is_some() || to.as_list().is_none();
     for op in crashed {
         match op.verb() {
             // The argument of `inc` or `dec` is not what it adds.
             _ if matches!(op.f().as_str(), "add" | "broadcast") => added.push(op),
             "remove" if !op.input().is_null() => removed.push(op),
-            "write" if differs(&plain(op.input())) => is_overwritten = true,
-            "cas" if matches!(op.input().as_list(), Some([_, to]) if differs(&plain(to))) => {
+            "write" if differs(op.input()) => is_overwritten = true,
+            "cas" if matches!(op.input().as_list(), Some([from, to]) if is_like(from, to) && differs(to)) =>
+            {
                 is_overwritten = true;
             }
             _ => return Some(op.invoke.index),
@@ -282,16 +286,13 @@ fn latency(healed: u64, reads: &[Read<'_>], agreed: &Value) -> u64 {
 
 fn explain(key: Option<&Value>, one: &Read<'_>, other: &Read<'_>) -> String {
     let what = key.map_or_else(|| "the object".to_owned(), key_text);
+    let second = final_phase::at(other.node);
+    let second = if second.is_empty() { " of another client" } else { second.as_str() };
     format!(
         "After all faults had ended, the replicas of {what} still disagreed. The last read{} \
-         returned {}, and the one{} returned {}.{}",
+         returned {}, and the one{second} returned {}.{}",
         final_phase::at(one.node),
         shown(&one.value),
-        if other.node.is_empty() {
-            " of another client".into()
-        } else {
-            final_phase::at(other.node)
-        },
         shown(&other.value),
         difference(&one.value, &other.value)
     )

@@ -115,15 +115,8 @@ pub enum WriteError {
 impl Format {
     /// Returns whether histories can be written in this format. All formats can be read.
     pub fn is_written(self) -> bool {
-        !matches!(
-            self,
-            Format::Intervals
-                | Format::Dbcop
-                | Format::Cobra
-                | Format::Plume
-                | Format::Awdit
-                | Format::JepsenStore
-        )
+        use Format::{Edn, ElleJson, JepsenLog, Jsonl, KvLog};
+        matches!(self, Jsonl | Edn | ElleJson | JepsenLog | KvLog)
     }
 
     /// Returns the format with this name.
@@ -262,12 +255,7 @@ pub fn write(
         Format::ElleJson => maps::write_json(&mut output, history)?,
         Format::JepsenLog => log::write(&mut output, history)?,
         Format::KvLog => log::write_kv(&mut output, history)?,
-        Format::Intervals
-        | Format::Dbcop
-        | Format::Cobra
-        | Format::Plume
-        | Format::Awdit
-        | Format::JepsenStore => {
+        _ => {
             let why = "this format can only be read";
             return Err(WriteError::Unrepresentable { format, at: OpIndex(0), why });
         }

@@ -119,7 +119,10 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
             (explanation, ops, Evidence { order, ..Evidence::default() })
         });
     }
-    if let Some(missing) = facts.missing().or(unfinished).or_else(|| effects::unknown(&facts)) {
+    if let Some(why) = effects::unknown(&facts) {
+        findings.give_up(why);
+    }
+    if let Some(missing) = facts.missing().or(unfinished) {
         findings.undecided(|| missing);
     }
     findings.report(1, "")

@@ -29,7 +29,7 @@ struct Call {
 /// Reads the text. An error has the offset of its line in bytes.
 pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     let mut calls = Vec::new();
-    let mut begin = 0;
+    let (mut begin, is_set) = (0, text.split_whitespace().take(2).eq(["#", "set"]));
     for line in text.split_inclusive('\n') {
         let at = begin;
         begin += line.len();
@@ -38,14 +38,14 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
             continue;
         }
         let wrong = |problem| (at, ReadErrorKind::Syntax { column: 0, field: None, problem });
-        calls.push(call(at, line).map_err(wrong)?);
+        calls.push(call(at, line, is_set).map_err(wrong)?);
     }
     let notes =
         vec!["process numbers are unreliable in this format, so clients were renumbered".into()];
     Ok(ParsedHistory { history: history(&calls)?, notes })
 }
 
-fn call(at: usize, line: &str) -> Result<Call, String> {
+fn call(at: usize, line: &str, is_set: bool) -> Result<Call, String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let number =
         |word: &str| word.parse::<i64>().map_err(|_| format!("expected a number, found `{word}`"));
@@ -63,9 +63,11 @@ fn call(at: usize, line: &str) -> Result<Call, String> {
     if end < begin {
         return Err(format!("the call ends at {end}, before it begins at {begin}"));
     }
-    let numbers = values.iter().map(|word| number(word)).collect::<Result<Vec<i64>, String>>()?;
+    let mut numbers = values.iter().map(|word| number(word)).collect::<Result<Vec<i64>, _>>()?;
+    // In the sets of fastlin, the name of the method has the result.
+    numbers.extend((is_set && words[0] == method).then_some(i64::from(method != "contains_false")));
     let (f, input, output) = meaning(&method.to_lowercase(), &numbers).ok_or_else(|| {
-        format!("unknown method `{method}`, or wrong number of values: {}", numbers.len())
+        format!("unknown method `{method}`, or wrong number of values: {}", values.len())
     })?;
     Ok(Call { at, process: words[0].parse().ok(), begin, end, f, input, output })
 }
@@ -77,7 +79,9 @@ fn meaning(method: &str, numbers: &[i64]) -> Option<(&'static str, Value, Value)
     Some(match (method, numbers) {
         ("insert", [value, yes]) => ("add", Value::Int(*value), result(*value, *yes)),
         ("remove", [value, yes]) => ("remove", Value::Int(*value), result(*value, *yes)),
-        ("contains", [value, yes]) => ("contains", Value::Int(*value), result(*value, *yes)),
+        ("contains" | "contains_true" | "contains_false", [value, yes]) => {
+            ("contains", Value::Int(*value), result(*value, *yes))
+        }
         ("read_modify_write", [old, new]) => {
             let value = |value: i64| if value == 0 { Value::Null } else { Value::Int(value) };
             let pair = Value::list([value(*old), value(*new)]);

@@ -183,27 +183,7 @@ pub(super) fn assemble(
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
     tuples::split(&mut drafts, options.tuples, &mut notes)?;
-    // What the first event says about the whole history also holds if another becomes the first.
-    let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
-    declared.retain(|(name, _)| [REAL_TIME, INITIAL, TIES, EXCERPT].contains(&name.as_str()));
-    if !drafts.is_sorted_by(|a, b| a.index < b.index) {
-        let is_excerpt = skips_indices(&drafts);
-        merge_by_index(&mut drafts, &mut notes);
-        let has_ties = merge_by_time(&mut drafts, &mut notes);
-        if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
-            declared.push((TIES.into(), Value::Bool(true)));
-        }
-        // If the indices rise now, the first and the last show what is missing.
-        if is_excerpt && !drafts.iter().filter_map(|draft| draft.index).is_sorted_by(|a, b| a < b) {
-            declared.retain(|(name, _)| name.as_str() != EXCERPT);
-            declared.push((EXCERPT.into(), Value::Bool(true)));
-        }
-        if has_unordered_parts(&drafts) {
-            notes.add("the file consists of parts without times, so their order is unknown");
-            declared.retain(|(name, _)| name.as_str() != REAL_TIME);
-            declared.push((REAL_TIME.into(), Value::Bool(false)));
-        }
-    }
+    let mut declared = put_in_order(&mut drafts, &mut notes);
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
     if options.synthesise {
         drafts = synthesis::complete(drafts, &mut notes);
@@ -241,6 +221,39 @@ pub(super) fn assemble(
         builder.push(event).map_err(|error| (draft.at, ReadErrorKind::History(error)))?;
     }
     Ok(ParsedHistory { history: builder.finish(), notes: notes.sentences() })
+}
+
+/// Merges the parts of a file. Returns the fields that describe the whole history.
+fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)> {
+    // What the first event says about the whole history also holds if another becomes the first.
+    let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
+    declared.retain(|(name, _)| [REAL_TIME, INITIAL, TIES, EXCERPT].contains(&name.as_str()));
+    if drafts.is_sorted_by(|a, b| a.index < b.index) {
+        // If event 0 is a completion, invocations have no indices, so added ones fill no gap.
+        let ends = |it: &Draft| matches!(it.kind, EventType::Ok | EventType::Fail);
+        let skips = drafts.last().and_then(|it| it.index) >= Some(drafts.len() as u32);
+        if skips && drafts.first().is_some_and(|it| it.index == Some(0) && ends(it)) {
+            declared.push((EXCERPT.into(), Value::Bool(true)));
+        }
+    } else {
+        let is_excerpt = skips_indices(drafts);
+        merge_by_index(drafts, notes);
+        let has_ties = merge_by_time(drafts, notes);
+        if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
+            declared.push((TIES.into(), Value::Bool(true)));
+        }
+        // If the indices rise now, the first and the last show what is missing.
+        if is_excerpt && !drafts.iter().filter_map(|draft| draft.index).is_sorted_by(|a, b| a < b) {
+            declared.retain(|(name, _)| name.as_str() != EXCERPT);
+            declared.push((EXCERPT.into(), Value::Bool(true)));
+        }
+        if has_unordered_parts(drafts) {
+            notes.add("the file consists of parts without times, so their order is unknown");
+            declared.retain(|(name, _)| name.as_str() != REAL_TIME);
+            declared.push((REAL_TIME.into(), Value::Bool(false)));
+        }
+    }
+    declared
 }
 
 /// Gives all events of the nemesis the type `info`.

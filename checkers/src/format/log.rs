@@ -109,8 +109,9 @@ fn event_begin(line: &str) -> Option<usize> {
     let is_keyword = |word: &str| word.starts_with(':') && line.starts_with(first);
     let is_process = is_keyword(first) || first == ":nemesis" || first.parse::<u64>().is_ok();
     // A line of a message may begin with a number, too.
-    let is_type =
-        |word: &str| is_keyword(word) || fields::kind_of(word.trim_start_matches(':')).is_ok();
+    let colon = if line.starts_with(first) { "" } else { ":" };
+    let is_name = |name: &str| fields::kind_of(name).is_ok();
+    let is_type = |word: &str| is_keyword(word) || word.strip_prefix(colon).is_some_and(is_name);
     if is_process && rest.split_whitespace().next().is_some_and(is_type) {
         return Some(0);
     }

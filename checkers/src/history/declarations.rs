@@ -97,7 +97,7 @@ impl History {
     }
 
     /// Returns whether the history has the field `from-start`, and all events that it counts.
-    pub(super) fn is_marked_complete(&self) -> bool {
+    pub(crate) fn is_marked_complete(&self) -> bool {
         let holds = |mark: &Value| match mark {
             Value::Int(count) => usize::try_from(*count).is_ok_and(|it| it <= self.rows.len()),
             other => *other == Value::Bool(true),

@@ -47,7 +47,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let mut reads = 0;
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
-        let mut bank = match Bank::of(&group, rules.total) {
+        let mut bank = match Bank::of(&group, &rules) {
             Ok(bank) => Bank { negative: rules.negative.or(bank.negative), ..bank },
             Err(why) => return CheckerReport::unknown(why),
         };
@@ -67,7 +67,8 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
 
 impl Bank {
     /// Determines the properties. Returns an error if `open` or the initial value is malformed.
-    fn of(group: &KeyGroup<'_>, total: Option<i64>) -> Result<Bank, String> {
+    fn of(group: &KeyGroup<'_>, rules: &Rules) -> Result<Bank, String> {
+        let total = rules.total;
         let opens = || group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
         let (usual, opened) = usual_total(group);
         let Some(op) = opens().min_by_key(|op| op.output().is_none()) else {
@@ -95,13 +96,17 @@ impl Bank {
                 Err(format!("event {index} has the {name} {other}, which is not an integer"))
             }
         };
-        let mut rivals = opens().filter(|other| other.outcome == op.outcome);
-        if total.is_none() && rivals.any(|other| other.input().get("total") != open.get("total")) {
-            return Err(format!("event {index} and another `open` define different totals"));
+        let rivals = || opens().filter(|other| other.outcome == op.outcome);
+        let differs = |name| rivals().any(|other| other.input().get(name) != open.get(name));
+        if total.is_none() && differs("total")
+            || rules.negative.is_none() && differs("negative")
+            || differs("accounts")
+        {
+            return Err(format!("event {index} and another `open` define different banks"));
         }
         let total = total.or(number("total")?);
         let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
-        let negative = match open.get("negative") {
+        let negative = match open.get("negative").filter(|_| rules.negative.is_none()) {
             None | Some(Value::Null) => None,
             Some(Value::Bool(negative)) => Some(*negative),
             Some(_) => return Err(format!("event {index} needs true or false for `negative`")),

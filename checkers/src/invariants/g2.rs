@@ -49,6 +49,11 @@ pub fn check(history: &History) -> CheckerReport {
             });
         }
     }
+    let mut tried = history.ops().filter(|op| op.f().as_str() == "insert");
+    if let Some(op) = tried.find(|op| unexplained.contains(&(op.key(), op.input()))) {
+        findings
+            .undecided(|| format!("the row of event {} was refused, but read", op.invoke.index));
+    }
     findings.detail("groups", first.len());
     findings.report(inserted, "no insertion succeeded")
 }

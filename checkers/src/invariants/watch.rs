@@ -114,11 +114,10 @@ pub fn check(history: &History) -> CheckerReport {
     let mut count = 0;
     for (op, messages) in looks {
         let start = op.input().as_int();
-        if start.is_some() || messages.is_none() {
-            let ended = watches.remove(&op.process());
-            if let Some(watch) = ended {
-                watch.find_gaps(&known, &mut findings);
-            }
+        if (start.is_some() || messages.is_none())
+            && let Some(watch) = watches.remove(&op.process())
+        {
+            watch.find_gaps(&known, &mut findings);
         }
         let Some(messages) = messages else { continue };
         let Some(messages) = messages.filter(|_| start.is_some() || op.input().is_null()) else {
@@ -336,8 +335,7 @@ impl<'a> Watch<'a> {
         for (change, shown_by) in known.iter().filter(|(change, _)| !self.seen.contains_key(change))
         {
             if findings.is_enough(MISSED) {
-                findings.count(MISSED, missed);
-                return;
+                return findings.count(MISSED, missed);
             }
             missed -= 1;
             findings.add(MISSED, [*shown_by, self.opened, by], || {

@@ -99,17 +99,11 @@ fn has_text(history: &History) -> bool {
 
 /// Returns whether writes insert rows, which reads return as a list. These are no registers.
 pub fn has_rows(history: &History) -> bool {
-    let mut lists = 0;
-    for op in history.ops() {
-        match op.verb() {
-            "read" => {
-                lists += usize::from(op.output().is_some_and(|rows| rows.as_list().is_some()));
-            }
-            "write" if op.input().as_list().is_none() => {}
-            _ => return false,
-        }
-    }
-    lists > 0 && history.ops().any(|op| op.verb() == "write")
+    let inserts = |op: OpView<'_>| op.verb() == "write" && op.input().as_list().is_none();
+    let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
+    history.ops().all(|op| op.verb() == "read" || inserts(op))
+        && history.ops().any(|op| op.verb() == "read" && has_list(op))
+        && history.ops().any(|op| op.verb() == "write")
 }
 
 /// Checks a history against each of these objects. The verdict is unknown unless all agree.
@@ -228,13 +222,13 @@ pub(super) fn fits_semaphore(op: OpView<'_>) -> bool {
 }
 
 /// Returns whether a client released a lock that it cannot have held, because it had not acquired
-/// it since its last release. If operations name their holders, by text or by number, that may be a
-/// violation, so it does not count.
+/// it since its last release. If all operations name their holders, by text or by number, that may
+/// be a violation, so it does not count.
 fn is_released_by_others(history: &History) -> bool {
     let (partition, mut held) = (history.by_key(), BTreeMap::new());
     let unnamed = partition.groups().filter(|group| holder_names(group).is_empty());
-    let counts = |op: &OpView<'_>| op.outcome != EventType::Fail && op.input().as_int().is_none();
-    unnamed.flat_map(|group| group.ops()).filter(counts).any(|op| {
+    let unnamed = unnamed.filter(|group| group.ops().any(|op| op.input().as_int().is_none()));
+    unnamed.flat_map(|group| group.ops()).filter(|op| op.outcome != EventType::Fail).any(|op| {
         let client = (lock_client(&op, &[]).ok().flatten(), op.input().as_str());
         let held: &mut bool = held.entry((op.key(), client)).or_default();
         let acquires = op.verb() == "acquire";

@@ -24,7 +24,7 @@ use super::register::refusal;
 use super::report::check;
 use super::transactional::initial_value;
 use super::values::ValueGroups;
-use super::variant::Variant;
+use super::variant::{Deadlines, Variant};
 use crate::ddmin::ddmin;
 use crate::history::{
     EventType, EventView, History, KeyGroup, ORIGINAL_INDEX, OpIndex, OpView, Process,
@@ -46,6 +46,10 @@ const CORE_STEPS: u64 = 1 << 14;
 /// The result is an ordinary history, which a checker rejects again. Cost: checks of ever smaller
 /// histories, a few dozen if a special algorithm decides.
 pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Option<History> {
+    // A part must not fail by deadlines that the process numbers of the whole leave open.
+    let deadlines = Deadlines::certain(history, options.variant, options.clients);
+    let variant = deadlines.map_or(Variant::Plain, |_| options.variant);
+    let options = &Options { variant, ..*options };
     let report = check(history, kind, options);
     if report.valid != Valid::False {
         return None;
@@ -221,20 +225,19 @@ impl<'a, 'b> Minimizer<'a, 'b> {
                 && !self.is_over()
     }
 
-    /// Returns whether a part is linearizable without deadlines.
+    /// Returns whether a part is linearizable without deadlines. That search can be far harder than
+    /// the one with deadlines, so its budget is small.
     fn is_linearizable(&self, part: &History) -> bool {
-        let plain = Options { variant: Variant::Plain, ..*self.options };
+        let steps = CORE_STEPS + Options::default().patience * part.events().len() as u64;
+        let plain = Options { variant: Variant::Plain, steps, ..*self.options };
         check(part, self.kind, &plain).valid == Valid::True
     }
 
     /// Checks a part without its last event.
     fn without_end(&self, part: &History) -> CheckerReport {
         let before = part.events().iter().take(part.events().len().saturating_sub(1));
-        check(
-            &History::collect(before.map(EventView::to_event)).unwrap_or_default(),
-            self.kind,
-            self.options,
-        )
+        let before = History::collect(before.map(EventView::to_event)).unwrap_or_default();
+        check(&before, self.kind, self.options)
     }
 
     /// Returns the original indices of the first anomaly in a report on the best history.

@@ -18,7 +18,6 @@ use crate::graph::{self, Graph, components};
 use crate::history::{History, KeyGroup, OpIndex};
 use crate::value::Value;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 /// A value with the operations that wrote or read it. Operations are positions in
 /// [`History::operations`].
@@ -144,19 +143,9 @@ impl Precedence {
         }
         let mut register = RegisterCalls::of(group).map_err(NoPrecedence::Malformed)?;
         let position = |call: &RegisterCall| group.positions[call.op as usize] as usize;
-        let mut was_read = BTreeSet::new();
-        for call in &register.calls {
-            if let Action::Read(value) = call.action {
-                was_read.insert(value);
-            }
-        }
+        let deadline = |position: usize| deadlines.and_then(|all| all.get(position));
         for call in &mut register.calls {
-            if matches!(call.action, Action::Write(value) if was_read.contains(&value))
-                && let Some(all) = deadlines
-                && let Some(last) = all.get(position(call))
-            {
-                call.complete = last + 1;
-            }
+            call.complete = deadline(position(call)).map_or(call.complete, |last| last + 1);
         }
         let chain =
             |value: &&Value| Chain { value: (*value).clone(), write: None, reads: Vec::new() };
@@ -184,6 +173,9 @@ impl Precedence {
         }
         // A crashed write whose value nobody read may never have happened.
         all.retain(|(_, zone)| zone.first_end != OPEN);
+        all.retain(|(chain, _)| {
+            !chain.reads.is_empty() || chain.write.and_then(deadline).is_none()
+        });
         let (chains, zones): (Vec<Chain>, Vec<Zone>) = all.into_iter().unzip();
         let intervals: Vec<_> =
             zones.iter().map(|zone| (zone.first_end, zone.last_begin)).collect();

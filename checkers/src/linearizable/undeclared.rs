@@ -16,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const PERMITS: &str = "An acquire succeeded before any release. If this is a semaphore, say with \
                        --initial how many permits it had at first (0 for none). If it is a lock, \
                        use --model lock";
+const STATUS: &str = "These results fit only a lock. If this is a semaphore, record them as true \
+                      or false. If it is a lock, use --model lock";
 const LEAST: &str = "The history may be right if the priority queue returns the least item first. \
                      Then negate the items. If it must return the greatest first, use \
                      --model priority-queue";
@@ -38,10 +40,11 @@ pub fn undeclared(
     let may_count = kinds.contains(&ModelKind::Mutex)
         && history.ops().all(|op| fits_semaphore(op) && token(&op).is_none_or(|n| n == op.input()))
         && history.ops().any(counts_or_tries);
-    if may_count || kinds.contains(&ModelKind::Semaphore) {
+    let is_checked = kinds.contains(&ModelKind::Semaphore);
+    if may_count || is_checked {
         let partition = history.by_key();
         let has_permits = partition.groups().any(|group| begins_with_acquire(&group));
-        return has_permits.then_some(PERMITS);
+        return has_permits.then_some(PERMITS).or((!is_checked).then_some(STATUS));
     }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
     history.ops().filter(|op| op.verb() != "insert" && op.output().is_some()).nth(TAKES_MIN - 1)?;

@@ -72,7 +72,7 @@ impl Deadlines {
             Variant::Plain => None,
             Variant::Strict => Some(Deadlines::of(history, |_, crash| Some(crash))),
             Variant::Durable => clients
-                .filter(|clients| is_part(history) || is_numbered_for(history, *clients))
+                .filter(|clients| is_numbered_for(history, *clients))
                 .map(|clients| Deadlines::durable(history, clients)),
         }
     }
@@ -125,9 +125,7 @@ impl Deadlines {
             first.iter().map(|(process, at)| (*at, *process)).collect();
         let mut highest: BTreeSet<u64> = BTreeSet::new();
         for process in by_begin.values() {
-            if highest.last() < Some(process) {
-                highest.insert(*process);
-            }
+            highest.insert(*process.max(highest.last().unwrap_or(process)));
         }
         let mut has_others = false;
         let deadlines = Deadlines::of(history, |process, crash| {
@@ -165,13 +163,17 @@ fn is_part(history: &History) -> bool {
 }
 
 /// Returns whether each of these clients changes its process only after a crash, to a higher one.
+/// A selection of operations may lack the crash, but a contiguous excerpt does not.
 fn is_numbered_for(history: &History, clients: u64) -> bool {
+    let is_selection = history.has_gaps() || history.is_marked_complete() && is_part(history);
     let mut latest: BTreeMap<u64, OpView<'_>> = BTreeMap::new();
     history.ops().filter(|op| op.complete.is_some()).all(|op| {
         let Process::Client(process) = op.process() else { return true };
         let last = latest.insert(process.checked_rem(clients).unwrap_or(process), op);
         last.filter(|last| last.process() != op.process()).is_none_or(|last| {
-            crash(last).is_some_and(|(crashed, at)| crashed < process && at < op.invoke.index.0)
+            (is_selection || last.outcome == EventType::Info)
+                && last.process() < op.process()
+                && last.complete.is_some_and(|end| end.index < op.invoke.index)
         })
     })
 }

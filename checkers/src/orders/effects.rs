@@ -28,7 +28,8 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
 /// Names a change in a ledger by a step that orders do not have.
 pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
     let mut effects = facts.orders.values().flat_map(|order| &order.effects);
-    let effect = effects.find(|effect| effect.change != 0 && done(effect.step) == effect.step)?;
+    let effect =
+        effects.find(|it| it.change != 0 && it.refused.is_none() && done(it.step) == it.step)?;
     Some(format!("order {} has the unknown step `{}`", effect.order, effect.step))
 }
 
@@ -104,6 +105,8 @@ pub(super) fn done(step: &str) -> &str {
         "refund" => "refunded",
         "ship" => "shipped",
         "recall" => "recalled",
+        "capture" => "captured",
+        "pick" => "picked",
         other => other,
     }
 }

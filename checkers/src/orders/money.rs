@@ -53,7 +53,7 @@ fn below_zero<'a>(facts: &'a OrderHistory<'_>) -> impl Iterator<Item = Violation
                 order: Some(entry.order.to_owned()),
                 explanation: format!(
                     "The {} of {} fell to {} when order {} was {}",
-                    if entry.step == "charge" { "balance" } else { "stock" },
+                    if entry.service == MONEY.service { "balance" } else { "stock" },
                     entry.account,
                     entry.after,
                     entry.order,

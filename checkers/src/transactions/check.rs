@@ -127,7 +127,9 @@ fn expect_certain(
         if rest.valid == Valid::False { Ok(rest) } else { Err(why.to_owned()) }
     };
     let is_doubted = may_rest_on_retries(report, workload, options);
-    let clean = if is_doubted { table.without_reads_of_retries() } else { None };
+    // A read of a value that both attempts overwrote is intermediate, whichever of them it saw.
+    let only_last = report.anomalies.iter().all(|it| it.kind == AnomalyKind::G1b.name());
+    let clean = if is_doubted { table.without_reads_of_retries(only_last) } else { None };
     let mut rest = clean.as_ref().map(|clean| recheck(clean, UNLESS_DIRTY)).transpose()?;
     let table = clean.as_ref().unwrap_or(table);
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
@@ -237,7 +239,7 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     let models = vec![Model::StrongSessionReadCommitted];
     let options = Options { models, everything: false, ..Options::default() };
     let mut order = check_until(history, &options, stop);
-    if shows(&order, AnomalyKind::IncompatibleOrder) {
+    if order.anomalies.iter().any(|it| it.kind == AnomalyKind::IncompatibleOrder.name()) {
         order.anomalies.retain(no_merge_explains);
         let Some(first) = order.anomalies.first() else {
             let why = "Some reads of a list are not prefixes of each other. Whether that is causal \
@@ -267,10 +269,6 @@ fn no_merge_explains(anomaly: &Anomaly) -> bool {
         (Some(AnomalyKind::IncompatibleOrder), _) => anomaly.evidence.more.contains_key("value'"),
         _ => false,
     }
-}
-
-fn shows(report: &CheckerReport, kind: AnomalyKind) -> bool {
-    report.anomalies.iter().any(|anomaly| anomaly.kind == kind.name())
 }
 
 /// Returns the position of each transaction in an order that the history records in `field`.

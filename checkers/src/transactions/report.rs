@@ -213,13 +213,8 @@ impl Report<'_, '_> {
         if self.stop.has_stopped() {
             return Some(LATE.to_owned());
         }
-        if self.found.gave_up {
-            return Some(format!(
-                "The search for cycles gave up after {} steps.",
-                self.options.steps
-            ));
-        }
-        None
+        let steps = self.options.steps;
+        self.found.gave_up.then(|| format!("The search for cycles gave up after {steps} steps."))
     }
 
     /// Returns whether any of these kinds depends on real time although that is unknown.

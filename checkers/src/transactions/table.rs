@@ -390,15 +390,19 @@ impl Table {
     }
 
     /// Returns a copy without the results of reads that may have seen either an aborted write or
-    /// its retry, or `None` if no write was retried.
-    pub(super) fn without_reads_of_retries(&self) -> Option<Table> {
+    /// its retry, or `None` if no write was retried. `only_last` ignores intermediate writes that
+    /// were aborted.
+    pub(super) fn without_reads_of_retries(&self, only_last: bool) -> Option<Table> {
         let writes = |aborted: bool| -> BTreeSet<(KeyId, ValueId)> {
             let ids = self.ids().filter(|id| (self.txn(*id).outcome == Outcome::Fail) == aborted);
-            let write = |op: &MicroOp| match op.action {
-                Action::Write(value) | Action::Append(value) => Some((op.key, value)),
+            let write = |(id, op): (TxnId, &MicroOp)| match op.action {
+                Action::Write(value) | Action::Append(value) => Some((id, (op.key, value))),
                 _ => None,
             };
-            ids.flat_map(|id| self.ops(id)).filter_map(write).collect()
+            let all = ids.flat_map(|id| self.ops(id).iter().rev().map(move |op| (id, op)));
+            let (all, mut seen) = (all.filter_map(write), BTreeSet::new());
+            let all = all.filter(|(id, it)| !(aborted && only_last) || seen.insert((*id, it.0)));
+            all.map(|(_, it)| it).collect()
         };
         let retried = &writes(true) & &writes(false);
         let mut table = (!retried.is_empty()).then(|| self.clone())?;

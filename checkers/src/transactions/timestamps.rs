@@ -85,23 +85,21 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
             replay.commit(id, &times);
         }
     }
+    if sessions {
+        replay.sessions(&times);
+    }
     if replay.count == 0 && replay.unsure > 0 {
         let registers = ReadsFrom::new(&table);
         if let Err((key, (value, id))) = rewind(&registers, &times) {
-            let read =
-                format!("{} reads {} = {}", table.name(id), table.key(key), table.value(value));
+            let (name, key, value) = (table.name(id), table.key(key), table.value(value));
+            let but = format!("{name} reads {key} = {value}, but");
             if registers.ambiguous() > 0 {
-                let why =
-                    "but values repeat, and no order of the commits was found that explains it";
-                return CheckerReport::unknown(format!("{read}, {why}."));
+                let why = "values repeat, and no order of the commits was found that explains it";
+                return CheckerReport::unknown(format!("{but} {why}."));
             }
-            let text =
-                format!("{read}, but no order of the commits fits this and the other snapshots");
+            let text = format!("{but} no order of the commits fits this and the other snapshots");
             replay.anomaly("stale-snapshot-read", text, &[id]);
         }
-    }
-    if sessions {
-        replay.sessions(&times);
     }
     replay.unsure += parse::skipped(history, Workload::Register).count();
     replay.report(&times, sessions)
@@ -170,14 +168,15 @@ fn rewind(registers: &ReadsFrom<'_>, times: &Times) -> Result<(), (KeyId, Needed
     let is_stamped =
         |node: Node| node == INITIAL || times.of[registers.row(node).0 as usize].is_some();
     let mut readers = vec![0_u32; registers.len()];
-    let reads =
-        nodes.iter().filter(|node| is_stamped(**node)).flat_map(|node| registers.reads(*node));
-    for writer in reads.filter_map(|read| read.writer()) {
+    let stamped = nodes.iter().filter(|node| is_stamped(**node));
+    for writer in stamped.flat_map(|node| registers.reads(*node)).filter_map(|it| it.writer()) {
         readers[writer as usize] += 1;
     }
     let mut needed: Vec<Option<Needed>> = vec![None; table.keys()];
     // The keys of the writers that are running, and the writers that no earlier snapshot contains.
     let (mut locked, mut ready) = (vec![false; table.keys()], Vec::<Node>::new());
+    // For each key the ready writers that cannot commit until another transaction writes it.
+    let mut waiting = vec![Vec::<Node>::new(); table.keys()];
     let expect = |key: u32, later: Option<Needed>, value: ValueId| {
         later.filter(|it| it.0 != value).map_or(Ok(()), |it| Err((KeyId(key), it)))
     };
@@ -187,6 +186,7 @@ fn rewind(registers: &ReadsFrom<'_>, times: &Times) -> Result<(), (KeyId, Needed
             let is_exact = kind != STEP || group.len() == 1;
             for &Write { key, value } in registers.writes(node) {
                 locked[key as usize] = kind == COMMITS;
+                ready.append(&mut waiting[key as usize]);
                 if kind != STARTS {
                     expect(key, needed[key as usize].take().filter(|_| is_exact), value)?;
                 }
@@ -201,13 +201,17 @@ fn rewind(registers: &ReadsFrom<'_>, times: &Times) -> Result<(), (KeyId, Needed
                 }
             }
         }
-        while let Some(at) = ready.iter().position(|node| {
-            registers.writes(*node).iter().all(|&Write { key, value }| {
-                !locked[key as usize] && expect(key, needed[key as usize], value).is_ok()
-            })
-        }) {
-            for write in registers.writes(ready.swap_remove(at)) {
+        while let Some(node) = ready.pop() {
+            let is_held = |&&Write { key, value }: &&Write| {
+                locked[key as usize] || expect(key, needed[key as usize], value).is_err()
+            };
+            if let Some(write) = registers.writes(node).iter().find(is_held) {
+                waiting[write.key as usize].push(node);
+                continue;
+            }
+            for write in registers.writes(node) {
                 needed[write.key as usize] = None;
+                ready.append(&mut waiting[write.key as usize]);
             }
         }
     }
@@ -279,7 +283,7 @@ impl<'t> Replay<'t> {
                     if value != there && is_open() {
                         self.unsure += 1;
                     } else if value != there {
-                        self.wrong_read(id, op.key.0, value, there, mine);
+                        self.wrong_read(id, op.key, value, there, mine);
                     }
                     self.own[key] = (Some(id), value);
                 }
@@ -289,13 +293,8 @@ impl<'t> Replay<'t> {
     }
 
     /// Returns whether a snapshot has this value in some order of the writers whose timestamps tie.
-    fn fits_tie(
-        &self,
-        (time, kind, id): Moment,
-        key: KeyId,
-        value: ValueId,
-        times: &Times,
-    ) -> bool {
+    fn fits_tie(&self, at: Moment, key: KeyId, value: ValueId, times: &Times) -> bool {
+        let (time, kind, id) = at;
         let versions = self.versions.get_or_init(|| versions(self.table, times));
         let has_value = |writes: &BTreeSet<(ValueId, TxnId)>| {
             let mut same = writes.range((value, TxnId(0))..=(value, TxnId(u32::MAX)));
@@ -370,8 +369,8 @@ impl<'t> Replay<'t> {
         }
     }
 
-    fn wrong_read(&mut self, id: TxnId, key: u32, value: ValueId, there: ValueId, mine: bool) {
-        let key = self.table.key(KeyId(key));
+    fn wrong_read(&mut self, id: TxnId, key: KeyId, value: ValueId, there: ValueId, mine: bool) {
+        let key = self.table.key(key);
         let (value, there) = (self.table.value(value), self.table.value(there));
         let (kind, place) = if mine {
             ("internal", "its own previous operation implies")

@@ -135,6 +135,10 @@ fn snapshots_agree_on_writers_without_timestamps() {
     check(&[first, open, sees, running], Valid::False, &["stale-snapshot-read"]);
     let (again, back) = ((4, first.1, ""), (3, r#"[["r","x",1]]"#, r#","start-ts":8"#));
     check(&[first, open, sees, again, back], Valid::Unknown, &[]);
+    let stale = (0, r#"[["r","z",null]]"#, r#","start-ts":4"#);
+    check(&[first, open, sees, again, back, stale], Valid::False, &["stale-snapshot"]);
+    let (hidden, late) = ((3, r#"[["w","x",3],["w","z",3]]"#, ""), r#"[["r","x",2],["r","z",3]]"#);
+    check(&[first, open, sees, hidden, (4, late, r#","start-ts":8"#)], Valid::True, &[]);
 }
 
 #[test]

@@ -269,6 +269,32 @@ fn durable_verdict_is_unknown_if_processes_are_not_numbered_as_in_jepsen() {
 }
 
 #[test]
+fn parts_of_a_misnumbered_history_have_no_deadlines() {
+    let options = Options { variant: Variant::Durable, clients: Some(2), ..Options::default() };
+    let text = "0 read null null; 1 write 1 ?; 2 read null null; 2 read null 1";
+    let mut events = successive(text).events().to_vec();
+    for (event, index) in events.iter_mut().zip(100..) {
+        event.extra = Some(Box::new([("original-index".into(), Value::Int(index))]));
+    }
+    let excerpt = History::from_events(events).unwrap();
+    assert_eq!(check(&excerpt, ModelKind::Register, &options).valid, Valid::Unknown);
+    let late = "1 write 1 ?; 3 read null null; 3 read null 1";
+    let whole = successive(&format!("{late}; 0 write 5 5; 2 write 6 6; 0 read null 5"));
+    let small = minimize(&whole, ModelKind::Register, &options).unwrap();
+    assert_eq!(check(&small, ModelKind::Register, &Options::default()).valid, Valid::False);
+}
+
+#[test]
+fn minimizing_with_deadlines_does_not_wait_for_the_search_without_them() {
+    let crash = |p: u32| format!("{p} enqueue {} ?; 99 dequeue null null", p % 11);
+    let crashes = (0..12).map(crash).collect::<Vec<_>>().join("; ");
+    let (add, take) = ("; 99 enqueue 20 20".repeat(2), "; 99 dequeue null 20".repeat(3));
+    let strict = Options { variant: Variant::Strict, ..Options::default() };
+    let small = minimize(&successive(&format!("{crashes}{add}{take}")), ModelKind::Queue, &strict);
+    assert!(small.unwrap().operations().len() <= 5);
+}
+
+#[test]
 fn a_late_operation_remains_in_explanations_and_minimal_histories() {
     let strict = Options { variant: Variant::Strict, ..Options::default() };
     for (kind, text) in [
@@ -562,6 +588,7 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 2 lock "a" ?; 0 lock "b" "a"; 1 lock "c" "a"; 3 unlock "a" "a"
     - null Unknown 0 lock "a" "a"; 0 unlock "a" "a"; 1 lock "b" "b"; 0 unlock "a" "a"
     - null Unknown 0 lock null 5; 0 unlock null null; 0 lock null -1
+    - null True 0 lock null 5; 0 unlock 5 5; 1 lock null 6; 1 unlock 6 6
     - null Unknown 0 lock 1 1; 0 unlock 1 1; 1 lock 2 2; 0 unlock 1 1; 0 lock 1 1
     - null Unknown 0 add 5 0; 0 add 6 1; 0 read null [6]
     - null Unknown 0 enqueue 1 1; 0 dequeue -1 1; 0 dequeue -1 -1
@@ -604,6 +631,7 @@ fn undeclared_permits_and_reversed_priorities_are_no_violations() {
         ("0 acquire 2 2; 1 acquire 3 3; 0 release 2 2", Valid::Unknown),
         (r#"0 acquire 2 "OK"; 1 acquire 3 "OK"; 0 release 2 "OK""#, Valid::Unknown),
         (r#"0 acquire null "OK"; 1 acquire null "OK"; 0 release null false"#, Valid::Unknown),
+        (r#"0 acquire 2 ?; 1 release 2 2; 1 release 2 2; 2 acquire 2 "OK""#, Valid::Unknown),
         ("0 acquire null 5; 0 release null true; 1 acquire null 3", Valid::False),
         ("0 release 1 1; 0 acquire 1 1; 1 acquire 1 1", Valid::False),
         (&rising.join("; "), Valid::Unknown),

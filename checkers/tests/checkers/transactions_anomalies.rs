@@ -693,6 +693,18 @@ fn only_dirty_reads_may_disagree_on_the_order_of_a_list() {
 }
 
 #[test]
+fn a_read_is_intermediate_if_both_attempts_overwrote_its_value() {
+    let anomalies = KindSet::EMPTY.with(Kind::G1b);
+    let options =
+        Options { anomalies, if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
+    let (first, both) = (r#"["w",1,1]"#, r#"["w",1,1],["w",1,2]"#);
+    for (aborted, valid) in [(both, Valid::False), (first, Valid::Unknown)] {
+        let text = format!("0 fail {aborted}\n0 ok {both}\n1 ok [\"r\",1,1]");
+        assert_eq!(check(&history(&text), &options).valid, valid, "{text}");
+    }
+}
+
+#[test]
 fn doubts_about_dirty_reads_add_up() {
     let disputed = r#"0 ok ["append",1,1],["append",2,1]
         1 ok ["append",1,2],["append",2,2]

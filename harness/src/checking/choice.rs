@@ -264,7 +264,9 @@ fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Erro
         && names.iter().any(is_causal)
         && (is_transactional(history) || consistency::is_lists(history))
     {
-        return usage_error("for this history, `causal` must be the only model; remove the others");
+        return usage_error(
+            "this history cannot be checked for `causal` together with these models",
+        );
     }
     usage_error(format!(
         "`{name}` is a model for {of}, but this history contains other operations: {}",

@@ -98,11 +98,7 @@ impl Comparison {
         };
         if has_models {
             let about = "the strongest models that are satisfied";
-            add("strongest", about, &|column| {
-                let is_open = column.cells.values().any(|cell| cell.valid == Valid::Unknown);
-                let names = column.strongest_names().join(", ");
-                Some(if names.is_empty() && is_open { "unknown".to_owned() } else { names })
-            });
+            add("strongest", about, &Column::describe_strongest);
         }
         if self.columns.iter().any(|column| column.staleness.is_some()) {
             let about = "every read sees one of the k latest writes";

@@ -508,7 +508,12 @@ fn may_have_tuples(history: &History) -> bool {
     let names_key = |op: OpView<'_>| is_read(op) && !is_cut(&op) && has_tuple(op);
     let fits = history.ops().all(has_tuple)
         || history.ops().any(names_key) && history.ops().all(|op| is_read(op) || has_tuple(op));
-    fits && history.ops().any(is_read) && !history.ops().all(is_read)
+    let has_swap = |op: OpView<'_>| {
+        let is_nested = |key: &Value, both| !key.is_null() && !is_pair(key) && is_pair(both);
+        op.verb() == "cas"
+            && matches!(op.input().as_list(), Some([key, both]) if is_nested(key, both))
+    };
+    fits && history.ops().any(|op| is_read(op) || has_swap(op)) && !history.ops().all(is_read)
 }
 
 /// Checks whether the keys of registers may be in the arguments in another form: each write has a

@@ -34,6 +34,7 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     let linearizable = claims.objects.first().and_then(|kind| {
         let certain = (!request.starts_empty).then(|| certain_reading(history));
         linearizable::minimize(certain.as_ref().unwrap_or(history), *kind, &options)
+            .filter(|part| is_beyond_doubt(when_written(part), request, verdict, &stop) || stop())
     });
     // Reads of initial items alone show no violation, although they stay in a part that does.
     let is_initial = |it: &&Anomaly| it.evidence.doubted && UNCAUSED.contains(&it.kind.as_str());

@@ -47,7 +47,7 @@ fn transaction(op: &OpView<'_>, name: Option<&str>) -> Option<Vec<String>> {
     let mut lines = vec![format!("-- {name}client {}, at {begin}", op.process())];
     lines.push("begin;".to_owned());
     for step in steps {
-        lines.push(statement(step)?);
+        lines.push(statement(step, op.outcome == EventType::Ok)?);
     }
     lines.push(match op.outcome {
         EventType::Ok => "commit;".to_owned(),
@@ -57,10 +57,11 @@ fn transaction(op: &OpView<'_>, name: Option<&str>) -> Option<Vec<String>> {
     Some(lines)
 }
 
-fn statement(step: &Value) -> Option<String> {
+fn statement(step: &Value, is_ok: bool) -> Option<String> {
     let [kind, key, value] = step.as_list()? else { return None };
     let key = literal(key);
     Some(match kind.as_str()? {
+        "r" if !is_ok => format!("select v from kv where k = {key};"),
         "r" => format!("select v from kv where k = {key};  -- {}", result(value)),
         "w" => format!("update kv set v = {} where k = {key};", literal(value)),
         "append" => {
@@ -75,12 +76,9 @@ fn result(value: &Value) -> String {
         return if value.is_null() { "no row".to_owned() } else { literal(value) };
     };
     let from = list.len().saturating_sub(ELEMENTS_MAX);
-    let shown: Vec<String> = list[from..].iter().map(literal).collect();
-    match (list.is_empty(), from) {
-        (true, _) => "no row".to_owned(),
-        (_, 0) => shown.join(","),
-        _ => format!("…,{}", shown.join(",")),
-    }
+    let dots = (from > 0).then(|| "…".to_owned());
+    let shown: Vec<String> = dots.into_iter().chain(list[from..].iter().map(literal)).collect();
+    if list.is_empty() { "no row".to_owned() } else { shown.join(",") }
 }
 
 fn literal(value: &Value) -> String {
@@ -97,7 +95,7 @@ mod tests {
     #[test]
     fn operations_become_sql_statements() {
         let step = |kind: &str, key: Value, value: Value| {
-            statement(&Value::list([Value::str(kind), key, value]))
+            statement(&Value::list([Value::str(kind), key, value]), true)
         };
         let list: Vec<Value> = (1..8).map(Value::Int).collect();
         let read = step("r", 3.into(), list.into()).unwrap();

@@ -162,7 +162,9 @@ fn parts_of_a_valid_history_are_not_misread() {
     let indented = "0 :invoke :write 1\n0 :ok :write 1\n2 :invoke :read nil\n\
                     2 :fail :read nil timeout\n  1 :invoke :read nil\n  1 :ok :read nil\n";
     let cases = [(session.as_str(), 2), (tuples, 0), (failed, 0), (unpaired, 254), (indented, 1)];
-    for (text, code) in cases {
+    let summary = "0 :invoke :write 1\n0 :ok :write 1\nINFO jepsen.core - Results:\n  1 ok\n";
+    let set = "# set\ninsert 1 1 2\ncontains_true 1 3 4\nremove 1 5 6\ncontains_false 1 7 8\n";
+    for (text, code) in cases.into_iter().chain([(summary, 0), (set, 0)]) {
         expect(&with_stdin(bench.path(), &["check", "-"], text), code);
     }
 }

@@ -103,7 +103,7 @@ fn causal_lists_may_have_linearizable_keys() {
         fs::write(&path, txn(0, "[:append 1 1]") + &txn(1, &format!("[:r 1 {seen}]"))).unwrap();
         expect(&path, &["-m", "causal"], 0, "VALID");
         expect(&path, &["-m", "causal", "--linearizable-keys"], code, "VALID");
-        expect(&path, &["-m", "causal", "-m", "read-committed"], 254, "must be the only model");
+        expect(&path, &["-m", "causal", "-m", "read-committed"], 254, "together with");
     }
 }
 
@@ -893,6 +893,7 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         ("-q", 1, "INVALID", "write 1 1; read nil [1]; write 2 2; read nil [2]; read nil [1,2]"),
         ("-q", 254, "cannot infer", "write 1 1; write 2 2; read nil [2,2]"),
         ("-q", 254, "cannot infer", "write 10 10; write 20 20; read nil [20,2]"),
+        ("-q", 254, "cannot infer", "write 10 10; write 20 20; read nil [20,2]; read nil [20,2,5]"),
         ("-q", 2, "--initial", "read nil [7]; write 1 1; read nil [7,1]"),
         ("-q", 2, "--initial", "write 1 1; read nil [7,1]; write 2 2; read nil [7,1,2]"),
         ("-q", 1, "invalid", "add 5 1; add 5 0; add 6 1; read nil [5,6]; read nil [5]"),

@@ -187,11 +187,12 @@ mod tests {
 
     #[test]
     fn added_invocations_do_not_hide_a_gap() {
-        for (last, has_gaps) in [(3, false), (5, false), (6, true)] {
+        let cases = [(1, 3, false), (1, 5, false), (1, 6, true), (0, 2, false), (0, 3, true)];
+        for (first, last, has_gaps) in cases {
             let ok = |(index, process): (u32, u32)| {
                 format!("{{:index {index} :process {process} :type :ok :f :write :value 1}}\n")
             };
-            let text = [(1, 0), (2, 1), (last, 1)].map(ok).concat();
+            let text = [(first, 0), (first + 1, 1), (last, 1)].map(ok).concat();
             let options = Options { synthesise: true, ..Options::default() };
             let loaded = read(text.as_bytes(), "test", Format::Edn, options).unwrap();
             assert_eq!(loaded.history.has_gaps(), has_gaps, "{text}");

@@ -136,6 +136,14 @@ impl Column {
         self.strongest.iter().map(|model| model.name().to_owned()).collect()
     }
 
+    /// Describes the strongest satisfied models, or returns `None` if no model applies.
+    pub fn describe_strongest(&self) -> Option<String> {
+        self.satisfies_strongest()?;
+        let is_open = self.cells.values().any(|cell| cell.valid == Valid::Unknown);
+        let names = self.strongest_names().join(", ");
+        Some(if names.is_empty() && is_open { "unknown".to_owned() } else { names })
+    }
+
     /// Describes how stale reads were, in versions and in time.
     pub fn describe_staleness(&self) -> Option<(String, String)> {
         let (versions, time) = self.staleness.as_ref()?;

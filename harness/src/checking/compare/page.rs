@@ -54,6 +54,7 @@ pub fn render(comparison: &Comparison) -> String {
 /// Names the difference, or else what the columns have in common.
 fn headline(comparison: &Comparison) -> String {
     let words = |column: &Column| match column.strongest[..] {
+        [] if column.cells.is_empty() => "has operations that no model applies to".to_owned(),
         [] if column.cells.values().any(|cell| cell.valid == Valid::Unknown) => {
             "is not known to satisfy any model".to_owned()
         }
