@@ -224,7 +224,9 @@ fn crashed_change(
         (whole, _) => whole != new,
     };
     // Otherwise the argument of a `cas` may be `[key,[old,new]]`.
-    let is_like = |from: &Value, to: &Value| from.as_list().is_some() || to.as_list().is_none();
+    let is_like = |from: &Value, to: &Value| {
+        from.is_null() || from.as_list().is_some() || to.as_list().is_none()
+    };
     for op in crashed {
         match op.verb() {
             // The argument of `inc` or `dec` is not what it adds.

@@ -29,7 +29,7 @@ struct Call {
 /// Reads the text. An error has the offset of its line in bytes.
 pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     let mut calls = Vec::new();
-    let (mut begin, is_set) = (0, text.split_whitespace().take(2).eq(["#", "set"]));
+    let (mut begin, is_set) = (0, text.trim_start().lines().next().map(str::trim) == Some("# set"));
     for line in text.split_inclusive('\n') {
         let at = begin;
         begin += line.len();
@@ -65,7 +65,8 @@ fn call(at: usize, line: &str, is_set: bool) -> Result<Call, String> {
     }
     let mut numbers = values.iter().map(|word| number(word)).collect::<Result<Vec<i64>, _>>()?;
     // In the sets of fastlin, the name of the method has the result.
-    numbers.extend((is_set && words[0] == method).then_some(i64::from(method != "contains_false")));
+    let result = i64::from(!method.eq_ignore_ascii_case("contains_false"));
+    numbers.extend((is_set && words[0] == method).then_some(result));
     let (f, input, output) = meaning(&method.to_lowercase(), &numbers).ok_or_else(|| {
         format!("unknown method `{method}`, or wrong number of values: {}", values.len())
     })?;

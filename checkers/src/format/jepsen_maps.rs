@@ -233,6 +233,7 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
         let ends = |it: &Draft| matches!(it.kind, EventType::Ok | EventType::Fail);
         let skips = drafts.last().and_then(|it| it.index) >= Some(drafts.len() as u32);
         if skips && drafts.first().is_some_and(|it| it.index == Some(0) && ends(it)) {
+            declared.retain(|(name, _)| name.as_str() != EXCERPT);
             declared.push((EXCERPT.into(), Value::Bool(true)));
         }
     } else {

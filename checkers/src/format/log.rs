@@ -109,9 +109,10 @@ fn event_begin(line: &str) -> Option<usize> {
     let is_keyword = |word: &str| word.starts_with(':') && line.starts_with(first);
     let is_process = is_keyword(first) || first == ":nemesis" || first.parse::<u64>().is_ok();
     // A line of a message may begin with a number, too.
-    let colon = if line.starts_with(first) { "" } else { ":" };
-    let is_name = |name: &str| fields::kind_of(name).is_ok();
-    let is_type = |word: &str| is_keyword(word) || word.strip_prefix(colon).is_some_and(is_name);
+    let is_whole = line.starts_with(first) || rest.split_whitespace().nth(2).is_some();
+    let is_name = |word: &str| fields::kind_of(word.trim_start_matches(':')).is_ok();
+    let is_type =
+        |word: &str| is_keyword(word) || is_name(word) && (is_whole || word.starts_with(':'));
     if is_process && rest.split_whitespace().next().is_some_and(is_type) {
         return Some(0);
     }

@@ -97,7 +97,10 @@ impl Bank {
             }
         };
         let rivals = || opens().filter(|other| other.outcome == op.outcome);
-        let differs = |name| rivals().any(|other| other.input().get(name) != open.get(name));
+        let differs = |name| {
+            let given = rivals().filter_map(|other| other.input().get(name));
+            given.filter(|it| !it.is_null()).any(|it| Some(it) != open.get(name))
+        };
         if total.is_none() && differs("total")
             || rules.negative.is_none() && differs("negative")
             || differs("accounts")

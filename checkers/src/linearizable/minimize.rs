@@ -48,7 +48,8 @@ const CORE_STEPS: u64 = 1 << 14;
 pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Option<History> {
     // A part must not fail by deadlines that the process numbers of the whole leave open.
     let deadlines = Deadlines::certain(history, options.variant, options.clients);
-    let variant = deadlines.map_or(Variant::Plain, |_| options.variant);
+    let asked = options.variant;
+    let variant = deadlines.map_or(Variant::Plain, |_| asked);
     let options = &Options { variant, ..*options };
     let report = check(history, kind, options);
     if report.valid != Valid::False {
@@ -79,7 +80,10 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     if !has_sums || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
     }
-    smaller.merge_processes();
+    // Other process numbers could give the part deadlines.
+    if variant == asked {
+        smaller.merge_processes();
+    }
     if kind == ModelKind::MultiRegister {
         let initial = initial_value(history, smaller.best.ops());
         smaller.best.set_initial(initial);

@@ -25,11 +25,10 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     found
 }
 
-/// Names a change in a ledger by a step that orders do not have.
+/// Names an effect in a ledger of a step that orders do not have.
 pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
     let mut effects = facts.orders.values().flat_map(|order| &order.effects);
-    let effect =
-        effects.find(|it| it.change != 0 && it.refused.is_none() && done(it.step) == it.step)?;
+    let effect = effects.find(|it| it.refused.is_none() && done(it.step) == it.step)?;
     Some(format!("order {} has the unknown step `{}`", effect.order, effect.step))
 }
 

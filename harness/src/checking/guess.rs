@@ -1,6 +1,5 @@
 //! Guesses from the operations of a history what it should be checked against.
 
-use super::doubts::is_excerpt;
 use super::{ModelOptions, Request};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
@@ -140,7 +139,7 @@ fn reports_changes(history: &History) -> bool {
 
 /// Checks whether each read returns distinct values that may have been written or there at first.
 /// Otherwise its list may be a value and its version, unless a longer list has two such values and
-/// the lists differ in length or the history is an excerpt.
+/// the lists differ in length.
 fn reads_whole_rows(history: &History) -> bool {
     let (reads, writes): (Vec<_>, Vec<_>) = history.ops().partition(|op| op.verb() == "read");
     let initial = history.initial().as_items().unwrap_or_default();
@@ -152,8 +151,7 @@ fn reads_whole_rows(history: &History) -> bool {
     let lists = || reads.iter().filter_map(|op| op.output()?.as_items());
     let lengths: BTreeSet<_> = lists().map(<[Value]>::len).filter(|it| *it > 0).collect();
     let has_two = |rows: &[Value]| rows.iter().filter(|row| known.contains(row)).nth(1).is_some();
-    let may_be_older = (lengths.len() > 1 || is_excerpt(history))
-        && lists().any(|rows| rows.len() > 2 && has_two(rows));
+    let may_be_older = lengths.len() > 1 && lists().any(|rows| rows.len() > 2 && has_two(rows));
     lists().all(|rows| {
         BTreeSet::from_iter(rows).len() == rows.len()
             && (may_be_older || rows.iter().all(|row| known.contains(row)))

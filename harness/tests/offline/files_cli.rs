@@ -164,7 +164,10 @@ fn parts_of_a_valid_history_are_not_misread() {
     let cases = [(session.as_str(), 2), (tuples, 0), (failed, 0), (unpaired, 254), (indented, 1)];
     let summary = "0 :invoke :write 1\n0 :ok :write 1\nINFO jepsen.core - Results:\n  1 ok\n";
     let set = "# set\ninsert 1 1 2\ncontains_true 1 3 4\nremove 1 5 6\ncontains_false 1 7 8\n";
-    for (text, code) in cases.into_iter().chain([(summary, 0), (set, 0)]) {
+    let aligned = "10 invoke write 1\n10 ok write 1\n 9 invoke read nil\n 9 ok read nil\n";
+    let queue = "# set of calls\nenq 1 1 2\ndeq 1 3 4\n";
+    for (text, code) in cases.into_iter().chain([(summary, 0), (set, 0), (aligned, 1), (queue, 0)])
+    {
         expect(&with_stdin(bench.path(), &["check", "-"], text), code);
     }
 }
