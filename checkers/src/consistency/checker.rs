@@ -47,7 +47,7 @@ pub struct ConsistencyChecker<'h, 'o> {
     options: Options<'o>,
 }
 
-/// The limit on steps for linearizability if the caller did not request it.
+/// The limit on steps of a search that the caller did not request.
 const STEPS_FEW: u64 = 100_000;
 
 /// The order of the checks: cheap ones first, and each before those that its result can decide.
@@ -79,7 +79,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         // leaves few orders. The weaker ones need a long search if it is unclear which write some
         // reads saw, and much time if there are many crashed clients.
         if !models.contains(&Model::Linearizable) {
-            results.push(self.linearizable(STEPS_FEW));
+            results.push(self.linearizable(self.few_steps()));
         }
         for model in ORDER.into_iter().filter(|model| models.contains(model)) {
             let result = match implied(model, &results) {
@@ -115,7 +115,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     /// Returns the result for all weak models at once, if there is one: a sequentially consistent
     /// history satisfies them all, and a read of a value that nobody wrote violates them all.
     pub(crate) fn for_all_models(&self) -> Option<ModelResult> {
-        let linearizable = self.linearizable(STEPS_FEW);
+        let linearizable = self.linearizable(self.few_steps());
         if linearizable.valid == Valid::True {
             return Some(linearizable);
         }
@@ -132,6 +132,12 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         let found =
             (is_whole && registers.ambiguous() > 0).then(|| sequential::check(registers, &options));
         (found?.valid() == Valid::True).then(|| holds(Model::Sequential))
+    }
+
+    /// Returns the limit on steps for linearizability if the caller did not request it. It grows
+    /// with the history, because even an easy search takes some steps for each event.
+    fn few_steps(&self) -> u64 {
+        STEPS_FEW + Options::default().patience * self.history.events().len() as u64
     }
 
     fn linearizable(&self, steps: u64) -> ModelResult {

@@ -1,9 +1,11 @@
 //! Checks whole histories in a readable notation: valid ones pass, and violations are explained.
 
+use quorate_checkers::consistency::ConsistencyChecker;
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process};
 use quorate_checkers::linearizable::{
     ModelKind, Options, Variant, check, check_each, guess, minimize, undeclared,
 };
+use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
 
@@ -308,6 +310,21 @@ fn a_late_operation_remains_in_explanations_and_minimal_histories() {
     let history = successive("1 write 2 ?; 0 write 2 2; 0 write 4 4; 0 read null 2");
     let small = minimize(&history, ModelKind::Register, &strict).unwrap();
     assert_eq!(check(&small, ModelKind::Register, &Options::default()).valid, Valid::True);
+}
+
+#[test]
+fn a_long_linearizable_history_is_sequential() {
+    let refused = |old: i32| {
+        format!("0 invoke cas [{old},0]\n0 fail cas [{old},0] [\"precondition-failed\"]\n")
+    };
+    let round = |n| {
+        let write = format!("0 invoke write {n}\n0 ok write {n}\n");
+        format!("{write}1 invoke write -{n}\n{}1 ok write -{n}\n", refused(n))
+    };
+    let rounds: String = (1..=60_000).map(round).collect();
+    let long = history(&format!("2 invoke write 0\n2 info write 0\n{rounds}{}", refused(-60_000)));
+    let results = ConsistencyChecker::new(&long, Options::default()).all(&[Model::Sequential]);
+    assert_eq!(results[0].valid, Valid::True);
 }
 
 #[test]
