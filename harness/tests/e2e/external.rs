@@ -100,7 +100,8 @@ fn repeated_runs_stop_at_the_first_violation() {
 fn an_ordinary_user_can_run_a_target_file() {
     const NOBODY: u32 = 65_534;
     let bench = with_example();
-    let mut command = bench.command(&["run", "store.toml", "-t", "3s", "--nemesis-interval", "1s"]);
+    // The README's run. With other seeds, faults may leave no time for a `cas` to succeed.
+    let mut command = bench.command(&["run", "store.toml", "-t", "5", "--seed", "3"]);
     if nix::unistd::geteuid().is_root() {
         chown(bench.folder.path(), Some(NOBODY), Some(NOBODY)).unwrap();
         // The binary may be in a folder that only root can read.
