@@ -266,26 +266,22 @@ fn options<'a>(case: &Case<'a>) -> linearizable::Options<'a> {
 fn linearizable(case: &Case<'_>) -> CheckerReport {
     let objects = &case.claims.objects;
     let mut report = linearizable::check_each(case.history, objects, &options(case));
-    if case.claims.staleness && case.history.has_real_time() {
-        let (why, measured) = match objects[..] {
-            [ModelKind::Register, ..] if case.claims.variant != Variant::Plain => {
-                let why = "not measured: staleness applies only to plain linearizability";
-                (Some(why.to_owned()), serde_json::json!({ "why": why }))
-            }
-            [ModelKind::Register, ..] => {
-                let staleness = linearizable::staleness(case.history, &options(case));
-                (Some(staleness.to_string()), staleness.to_json())
-            }
-            [other, ..] => {
-                let why = "not measured: staleness applies only to registers, and this is";
-                let why = format!("{why} {}", other.with_article());
-                (Some(why.clone()), serde_json::json!({ "why": why }))
-            }
-            [] => (None, serde_json::Value::Null),
-        };
-        report.figures.staleness = why;
-        report.details.insert("staleness".into(), measured);
-    }
+    let is_wanted = case.claims.staleness && case.history.has_real_time();
+    let Some(object) = objects.first().filter(|_| is_wanted) else { return report };
+    let only = |scope: &str| {
+        let why = format!("not measured: staleness applies only to {scope}");
+        (why.clone(), serde_json::json!({ "why": why }))
+    };
+    let (text, measured) = match (object, case.claims.variant) {
+        (ModelKind::Register, Variant::Plain) => {
+            let staleness = linearizable::staleness(case.history, &options(case));
+            (staleness.to_string(), staleness.to_json())
+        }
+        (ModelKind::Register, _) => only("plain linearizability"),
+        (other, _) => only(&format!("registers, and this is {}", other.with_article())),
+    };
+    report.figures.staleness = Some(text);
+    report.details.insert("staleness".into(), measured);
     report
 }
 

@@ -197,9 +197,7 @@ fn within_bounds(
             let sums = match begun {
                 0 => "no add had started by then".to_owned(),
                 1 => format!("the one add that had started by then gives {low} or {high}"),
-                many => {
-                    format!("the {many} adds that had started by then give {low} to {high}")
-                }
+                n => format!("the {n} adds that had started by then give {low} to {high}"),
             };
             let is_gap = begun > 1 && (low..=high).contains(&count);
             let gap = if is_gap { ", and no combination of them gives this sum" } else { "" };
@@ -233,20 +231,17 @@ impl Possible {
         let what = read.key().map_or_else(|| "the counter".to_owned(), key_text);
         let Possible { certain, crashed, .. } = self;
         let [low, high] = self.sums.bounds();
-        let mut text = format!(
-            "the last read of {what}{} returned {seen}, but the acknowledged adds bring it to \
-             {certain}",
-            at(node)
-        );
         let doubt = match crashed {
             0 => ", and all outcomes are known.".to_owned(),
             1 => format!(", and one with an unknown outcome makes it {low} or {high}."),
             n => format!(", and {n} with unknown outcomes make it {low} to {high}."),
         };
-        text += &doubt;
-        if (low..=high).contains(&count) {
-            text += " No combination of them gives this sum.";
-        }
-        text
+        let is_gap = (low..=high).contains(&count);
+        let gap = if is_gap { " No combination of them gives this sum." } else { "" };
+        format!(
+            "the last read of {what}{} returned {seen}, but the acknowledged adds bring it to \
+             {certain}{doubt}{gap}",
+            at(node)
+        )
     }
 }

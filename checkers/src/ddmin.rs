@@ -31,9 +31,6 @@ pub fn ddmin<S, T: Clone, E>(
             return Ok(());
         }
         size = if reduced { size.min(items.len()) } else { size.div_ceil(2) }.max(1);
-        if size == 1 && items.len() <= 1 {
-            return Ok(());
-        }
     }
 }
 

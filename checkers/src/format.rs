@@ -29,6 +29,8 @@ mod log;
 mod maps;
 mod sessions;
 
+pub use sessions::cobra::read as read_cobra;
+
 use crate::history::{History, OpIndex, ParsedHistory, Process, ReadError, ReadErrorKind, jsonl};
 use crate::value;
 use jepsen_maps::Notes;
@@ -229,13 +231,6 @@ pub fn read(
     result.map_err(|(at, fault)| with_position(text, at, fault, origin))
 }
 
-/// Reads Cobra's logs, each with the number of its session and its file name in errors.
-pub fn read_cobra<R: Read>(
-    logs: impl IntoIterator<Item = (u64, String, R)>,
-) -> Result<ParsedHistory, ReadError> {
-    sessions::cobra::read(logs).map_err(|(origin, _, fault)| fault.at(&origin, 1))
-}
-
 /// Writes a whole history. Returns notes about data that the format cannot represent but that
 /// does not affect the meaning, such as times in a log. Anything that would change the meaning is
 /// an error.
@@ -303,16 +298,17 @@ fn text_of<'a>(bytes: &'a [u8], origin: &str) -> Result<&'a str, ReadError> {
     })
 }
 
+/// Returns an error of syntax. [`with_position`] corrects its column.
+fn syntax(problem: impl Into<String>) -> ReadErrorKind {
+    ReadErrorKind::Syntax { column: 1, field: None, problem: problem.into() }
+}
+
 /// Adds the line to a fault, and the column if it has one.
-fn with_position(text: &str, at: usize, fault: ReadErrorKind, origin: &str) -> ReadError {
-    let (line, column) = line_and_column(&text.as_bytes()[..at.min(text.len())]);
-    let fault = match fault {
-        ReadErrorKind::Syntax { field, problem, .. } => {
-            ReadErrorKind::Syntax { column, field, problem }
-        }
-        ReadErrorKind::Torn { field, .. } => ReadErrorKind::Torn { column, field },
-        other => other,
-    };
+fn with_position(text: &str, at: usize, mut fault: ReadErrorKind, origin: &str) -> ReadError {
+    let (line, place) = line_and_column(&text.as_bytes()[..at.min(text.len())]);
+    if let ReadErrorKind::Syntax { column, .. } | ReadErrorKind::Torn { column, .. } = &mut fault {
+        *column = place;
+    }
     fault.at(origin, line)
 }
 

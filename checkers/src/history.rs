@@ -35,7 +35,9 @@ mod partition;
 mod read_error;
 mod tables;
 
-pub(crate) use declarations::{EXCERPT, INITIAL, ORIGINAL_INDEX, ORIGINAL_TIME, REAL_TIME, TIES};
+pub(crate) use declarations::{
+    EXCERPT, INHERITED, INITIAL, ORIGINAL_INDEX, ORIGINAL_TIME, REAL_TIME, TIES, set_field,
+};
 pub use error::HistoryError;
 pub use event_view::{EventIter, EventView, Events};
 pub(crate) use jsonl::Names;

@@ -69,10 +69,8 @@ pub fn longest(history: &History) -> Option<InDoubtLock> {
 
 /// Returns the error text that identifies the lock, if an in-doubt transaction held it.
 fn lock<'a>(op: &OpView<'a>) -> Option<&'a str> {
-    if op.outcome != EventType::Fail {
-        return None;
-    }
-    op.complete?.error_detail()?.as_str().filter(|text| text.ends_with(IN_DOUBT))
+    let refusal = op.complete.filter(|_| op.outcome == EventType::Fail)?;
+    refusal.error_detail()?.as_str().filter(|text| text.ends_with(IN_DOUBT))
 }
 
 /// Reports the longest in-doubt lock. The report is always valid.

@@ -157,7 +157,7 @@ fn run<M: Model<Input: Clone + Send, Output: Clone + Send>>(
 }
 
 /// Applies `work` to all items in parallel, on as many threads as the options allow. Each thread
-/// gets an equal share of the memory budget.
+/// with work gets an equal share of the memory budget.
 pub(crate) fn in_parallel<T: Send, R: Send>(
     options: &Options<'_>,
     items: Vec<T>,
@@ -169,6 +169,6 @@ pub(crate) fn in_parallel<T: Send, R: Send>(
     let Some(Ok(pool)) = is_parallel.then(start) else {
         return items.into_iter().map(|item| work(item, options.bytes)).collect();
     };
-    let share = options.bytes / pool.current_num_threads().max(1);
+    let share = options.bytes / pool.current_num_threads().clamp(1, items.len());
     pool.install(|| items.into_par_iter().map(|item| work(item, share)).collect())
 }

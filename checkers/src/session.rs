@@ -46,7 +46,7 @@ use crate::history::History;
 use crate::linearizable::{Unknown, same_initial};
 use crate::models::Model;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
-use cycle::Graph;
+use cycle::{Graph, Labelled};
 use demand::Demand;
 use sessions::Sessions;
 use std::collections::{BTreeMap, BTreeSet};
@@ -180,7 +180,7 @@ fn cycles(
     chosen: impl Fn(&Demand) -> bool,
 ) -> Vec<Vec<Demand>> {
     let edges = (0..).zip(demands).filter(|(_, demand)| chosen(demand));
-    let edges = edges.map(|(number, demand)| (demand.older, demand.newer, number)).collect();
+    let edges = edges.map(|(number, it)| (it.older, Labelled(it.newer, number))).collect();
     let versions = sessions.versions();
     let graph = Graph::new(versions, versions + sessions.reads(), edges);
     let found = graph.cycles(|version| sessions.key_of(version)).into_iter();

@@ -52,6 +52,7 @@ pub use graph::DependencyKind;
 pub use intern::Interner;
 pub use kind::{AnomalyKind, KindSet};
 pub use options::{CHECKER, IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
+pub(crate) use parse::is_transaction;
 pub use parse::{Malformed, is_transactional};
 pub use predicate::Predicate;
 pub use table::{

@@ -97,10 +97,10 @@ pub fn undecided(why: String) -> Verdict {
 }
 
 fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + Sync)) -> Verdict {
-    let mut verdict = Verdict::merge(run_checkers(history, request, stop));
+    let mut verdict = run_checkers(history, request, stop);
     simplest::sort_for_display(history, &mut verdict.anomalies);
     if verdict.valid == Valid::False && !request.starts_empty {
-        let recheck = |reading: &History| Verdict::merge(run_checkers(reading, request, stop));
+        let recheck = |reading: &History| run_checkers(reading, request, stop);
         let siblings = guess::siblings(history, request, &verdict);
         let doubt = || doubts::doubt(history, &request.claims, &mut verdict, recheck);
         let undeclared = || {
@@ -134,7 +134,7 @@ fn with_likely_initial(
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<(History, Verdict)> {
     let (earlier, likely) = (!request.starts_empty).then(|| likely_beginnings(history))??;
-    let certain = Verdict::merge(run_checkers(&earlier, request, stop));
+    let certain = run_checkers(&earlier, request, stop);
     let remaining = doubts::Remaining::of(&earlier, &certain);
     // With an initial value, an excerpt would count as complete, and its missing writes as faults.
     let is_excerpt = doubts::is_excerpt(history);
@@ -170,26 +170,20 @@ fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String
     (!likely.is_empty()).then_some((earlier, likely))
 }
 
-/// Returns the reports of all checkers that apply, by name.
-fn run_checkers(
-    history: &History,
-    request: &Request,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Vec<(String, CheckerReport)> {
+/// Returns the merged reports of all checkers that apply.
+fn run_checkers(history: &History, request: &Request, stop: &(dyn Fn() -> bool + Sync)) -> Verdict {
     let threads = request.threads.unwrap_or(0);
     let run = |claims: &Claims| checker::run(checkers(), &Case { history, claims, threads, stop });
-    if !lacks_operations(history, &request.claims) {
-        let mut reports = run(&request.claims);
-        if lacks_answers(history) {
-            reports.push((HISTORY.into(), CheckerReport::unknown(NO_SUCCESS.into())));
-        }
-        return reports;
-    }
-    // The checks of the run may explain why there are none: perhaps no node started.
-    let Claims { expected_events, min_success_share, .. } = request.claims;
-    let mut reports = run(&Claims { expected_events, min_success_share, ..Claims::default() });
-    reports.push((HISTORY.into(), CheckerReport::unknown(NO_OPERATIONS.into())));
-    reports
+    let (mut reports, why) = if lacks_operations(history, &request.claims) {
+        // The checks of the run may explain why there are none: perhaps no node started.
+        let Claims { expected_events, min_success_share, .. } = request.claims;
+        let of_run = Claims { expected_events, min_success_share, ..Claims::default() };
+        (run(&of_run), Some(NO_OPERATIONS))
+    } else {
+        (run(&request.claims), lacks_answers(history).then_some(NO_SUCCESS))
+    };
+    reports.extend(why.map(|why| (HISTORY.into(), CheckerReport::unknown(why.into()))));
+    Verdict::merge(reports)
 }
 
 /// Checks whether the history has too few operations for a verdict.

@@ -79,13 +79,13 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         // leaves few orders. The weaker ones need a long search if it is unclear which write some
         // reads saw, and much time if there are many crashed clients.
         if !models.contains(&Model::Linearizable) {
-            results.push(self.linearizable(self.few_steps()));
+            results.push(self.linearizable(&self.options.brief(STEPS_FEW, self.history)));
         }
         for model in ORDER.into_iter().filter(|model| models.contains(model)) {
             let result = match implied(model, &results) {
                 Some(result) => result,
                 None => match &registers {
-                    _ if model == Model::Linearizable => self.linearizable(u64::MAX),
+                    _ if model == Model::Linearizable => self.linearizable(&self.options),
                     _ if (self.object, model) == (ModelKind::AppendList, Model::Causal) => {
                         self.causal_lists()
                     }
@@ -115,7 +115,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     /// Returns the result for all weak models at once, if there is one: a sequentially consistent
     /// history satisfies them all, and a read of a value that nobody wrote violates them all.
     pub(crate) fn for_all_models(&self) -> Option<ModelResult> {
-        let linearizable = self.linearizable(self.few_steps());
+        let linearizable = self.linearizable(&self.options.brief(STEPS_FEW, self.history));
         if linearizable.valid == Valid::True {
             return Some(linearizable);
         }
@@ -134,15 +134,8 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         (found?.valid() == Valid::True).then(|| holds(Model::Sequential))
     }
 
-    /// Returns the limit on steps for linearizability if the caller did not request it. It grows
-    /// with the history, because even an easy search takes some steps for each event.
-    fn few_steps(&self) -> u64 {
-        STEPS_FEW + Options::default().patience * self.history.events().len() as u64
-    }
-
-    fn linearizable(&self, steps: u64) -> ModelResult {
-        let options = Options { steps: self.options.steps.min(steps), ..self.options };
-        let mut report = linearizable::check(self.history, self.object, &options);
+    fn linearizable(&self, options: &Options<'_>) -> ModelResult {
+        let mut report = linearizable::check(self.history, self.object, options);
         ModelResult {
             model: Model::Linearizable,
             valid: report.valid,
@@ -252,10 +245,8 @@ fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolatio
     let part = reduce::smallest(registers, &broken.causes, |part| breaks(part, model));
     let part = part.as_ref().map(ReadsFrom::new);
     let small = part.as_ref().filter(|part| part.len() <= reduce::OPERATIONS_MAX);
-    let explanation = small.and_then(|part| {
-        let session = first_broken(part, model);
-        explain::explain(part, model, session)
-    });
+    let explanation =
+        small.and_then(|part| explain::explain(part, model, first_broken(part, model)));
     let ops = match &part {
         Some(part) => part.events(1..part.len() as Node),
         None => registers.events(broken.causes.iter().copied()),

@@ -185,10 +185,8 @@ impl Explainer<'_, '_> {
         let (a, b) = (name(edge.from), name(edge.to));
         match &edge.reason {
             Reason::Process => {
-                format!(
-                    "{a} comes before {b}, because client {} executed it first",
-                    self.process(edge.to)
-                )
+                let process = self.process(edge.to);
+                format!("{a} comes before {b}, because client {process} executed it first")
             }
             Reason::Reads => format!("{a} comes before {b}, which reads its value"),
             Reason::Seen { reader, .. } => {
@@ -202,34 +200,26 @@ impl Explainer<'_, '_> {
 
     /// Lists all operations with their letters.
     fn list_operations(&self) -> String {
-        let nodes = 1..self.registers.len() as Node;
-        let lines: Vec<String> = nodes
-            .map(|node| {
-                let ops = self.registers.table().ops(self.registers.row(node));
-                let process = self.process(node);
-                format!("{}: client {process} {}", name(node), self.describe_ops(ops))
-            })
-            .collect();
+        let line = |node| {
+            let ops = self.registers.table().ops(self.registers.row(node));
+            format!("{}: client {} {}", name(node), self.process(node), self.describe_ops(ops))
+        };
+        let lines: Vec<String> = (1..self.registers.len() as Node).map(line).collect();
         format!("{}.", lines.join("; "))
     }
 
     fn describe_ops(&self, ops: &[MicroOp]) -> String {
         let table = self.registers.table();
-        let texts: Vec<String> = ops
-            .iter()
-            .map(|op| {
-                let key = match table.key(op.key) {
-                    crate::value::Value::Null => "the register".to_owned(),
-                    key => key.to_string(),
-                };
-                match op.action {
-                    Action::Read(value) => format!("reads {key} = {}", table.value(value)),
-                    Action::Write(value) => format!("writes {key} = {}", table.value(value)),
-                    _ => format!("accesses {key}"),
-                }
-            })
-            .collect();
-        texts.join(" and ")
+        let text = |op: &MicroOp| {
+            let key = table.key(op.key);
+            let key = if key.is_null() { "the register".to_owned() } else { key.to_string() };
+            match op.action {
+                Action::Read(value) => format!("reads {key} = {}", table.value(value)),
+                Action::Write(value) => format!("writes {key} = {}", table.value(value)),
+                _ => format!("accesses {key}"),
+            }
+        };
+        ops.iter().map(text).collect::<Vec<_>>().join(" and ")
     }
 
     fn process(&self, node: Node) -> u64 {

@@ -346,16 +346,8 @@ impl Watch {
                 let changes = list(message.events.as_ref(), Change::value);
                 let output = Value::list([message.revision.into(), changes]);
                 let (process, times, input) = (client.into(), [time; 2], input.clone());
-                Call {
-                    place,
-                    process,
-                    times,
-                    f: "watch",
-                    input,
-                    outcome: EventType::Ok,
-                    output,
-                    member: None,
-                }
+                let outcome = EventType::Ok;
+                Call { place, process, times, f: "watch", input, outcome, output, member: None }
             })
     }
 }

@@ -14,6 +14,14 @@ use crate::history::{
 use crate::value::Value;
 use std::collections::BTreeMap;
 
+/// The collections that the first line may name, with their operations.
+const OBJECTS: [(&str, [&str; 3]); 4] = [
+    ("queue", ["enqueue", "dequeue", "peek"]),
+    ("stack", ["push", "pop", "peek"]),
+    ("priorityqueue", ["insert", "poll", "peek"]),
+    ("set", ["add", "remove", "contains"]),
+];
+
 /// One call.
 struct Call {
     /// The offset of its line in bytes.
@@ -29,7 +37,8 @@ struct Call {
 /// Reads the text. An error has the offset of its line in bytes.
 pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     let mut calls = Vec::new();
-    let (mut begin, is_set) = (0, text.trim_start().lines().next().map(str::trim) == Some("# set"));
+    let header = text.trim_start().lines().next().unwrap_or_default().to_lowercase();
+    let (mut begin, object) = (0, header.trim_start_matches('#').trim());
     for line in text.split_inclusive('\n') {
         let at = begin;
         begin += line.len();
@@ -37,15 +46,14 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        let wrong = |problem| (at, ReadErrorKind::Syntax { column: 0, field: None, problem });
-        calls.push(call(at, line, is_set).map_err(wrong)?);
+        calls.push(call(at, line, object).map_err(|problem| (at, super::syntax(problem)))?);
     }
     let notes =
         vec!["process numbers are unreliable in this format, so clients were renumbered".into()];
     Ok(ParsedHistory { history: history(&calls)?, notes })
 }
 
-fn call(at: usize, line: &str, is_set: bool) -> Result<Call, String> {
+fn call(at: usize, line: &str, object: &str) -> Result<Call, String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let number =
         |word: &str| word.parse::<i64>().map_err(|_| format!("expected a number, found `{word}`"));
@@ -66,10 +74,14 @@ fn call(at: usize, line: &str, is_set: bool) -> Result<Call, String> {
     let mut numbers = values.iter().map(|word| number(word)).collect::<Result<Vec<i64>, _>>()?;
     // In the sets of fastlin, the name of the method has the result.
     let result = i64::from(!method.eq_ignore_ascii_case("contains_false"));
-    numbers.extend((is_set && words[0] == method).then_some(result));
+    numbers.extend((object == "set" && words[0] == method).then_some(result));
     let (f, input, output) = meaning(&method.to_lowercase(), &numbers).ok_or_else(|| {
         format!("unknown method `{method}`, or wrong number of values: {}", values.len())
     })?;
+    // Only the operations tell the checkers what the object is.
+    if OBJECTS.iter().any(|(name, operations)| *name == object && !operations.contains(&f)) {
+        return Err(format!("a {object} has no method `{method}` with these values"));
+    }
     Ok(Call { at, process: words[0].parse().ok(), begin, end, f, input, output })
 }
 
@@ -164,8 +176,9 @@ mod tests {
 
     #[test]
     fn invalid_lines_are_rejected_with_their_position() {
-        for text in ["# queue\nenq 2 0\n", "# queue\nenq 2 1 0\n", "# queue\nbow 2 0 1\n"] {
-            assert_eq!(read(text).err().map(|(at, _)| at), Some(8), "{text}");
+        for line in ["enq 2 0", "enq 2 1 0", "bow 2 0 1", "push 2 0 1"] {
+            let text = format!("# queue\n{line}\n");
+            assert_eq!(read(&text).err().map(|(at, _)| at), Some(8), "{text}");
         }
     }
 }

@@ -28,11 +28,11 @@ mod tuples;
 
 pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 
-use super::Options;
+use super::{Options, syntax};
 use crate::history::fields::{self, F, NODE, PROCESS, TYPE};
 use crate::history::{
-    Builder, EXCERPT, Event, EventType, INITIAL, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_TIME,
-    ParsedHistory, Process, REAL_TIME, ReadErrorKind, TIES,
+    Builder, EXCERPT, Event, EventType, INHERITED, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_TIME,
+    ParsedHistory, Process, REAL_TIME, ReadErrorKind, TIES, set_field,
 };
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,26 +105,27 @@ pub(super) fn draft(
     names: &mut Names,
     notes: &mut Notes,
 ) -> Result<Draft, ReadErrorKind> {
-    let problem = |problem: String| ReadErrorKind::Syntax { column: 0, field: None, problem };
     let pairs = match value {
         Value::Map(pairs) => pairs,
         Value::Tagged(tagged) if tagged.1.as_map().is_some() => {
             return draft(at, tagged.1, names, notes);
         }
-        other => return Err(problem(format!("expected a map, found {}", other.kind()))),
+        other => return Err(syntax(format!("expected a map, found {}", other.kind()))),
     };
-    let (mut kind, mut f, mut extra) = (None, None, Vec::new());
+    let (mut kind, mut f) = (None, None);
     let mut draft = Draft::new(at, EventType::Invoke, names.get("txn"));
     for (field, value) in pairs {
         let Some(field) = field.as_str() else {
-            return Err(problem(format!("expected a field's name, found {field}")));
+            return Err(syntax(format!("expected a field's name, found {field}")));
         };
         match field {
             "index" if !value.is_null() => draft.index = Some(fields::index(&value)?),
             "time" if value.as_int().is_some_and(|time| time < -1) => {
-                extra.push((names.get(ORIGINAL_TIME), value));
+                draft.extra.push((names.get(ORIGINAL_TIME), value));
             }
-            "time" => draft.time = time(&value)?,
+            // Jepsen writes -1 if the time is unknown.
+            "time" if matches!(value, Value::Null | Value::Int(-1)) => {}
+            "time" => draft.time = Some(fields::time(&value)?),
             "process" if !value.is_null() => draft.process = Some(fields::process(&value)?),
             "type" => kind = Some(fields::kind(&value)?),
             "f" if !value.is_null() => f = Some(value),
@@ -137,7 +138,7 @@ pub(super) fn draft(
                 None if value.is_null() => {}
                 None => return Err(fields::wrong("node", NODE, &value)),
             },
-            other => extra.push((names.get(other), value)),
+            other => draft.extra.push((names.get(other), value)),
         }
     }
     draft.kind = kind.ok_or(ReadErrorKind::Missing { field: "type", expected: TYPE })?;
@@ -148,7 +149,6 @@ pub(super) fn draft(
         }
         None => return Err(ReadErrorKind::Missing { field: "f", expected: F }),
     }
-    draft.extra = extra;
     Ok(draft)
 }
 
@@ -162,14 +162,6 @@ pub(super) fn operation_name(
         Some(text) => Ok(names.get(text)),
         None if process == Some(Process::Nemesis) => Ok(names.get(&f.to_string())),
         None => Err(fields::wrong("f", F, f)),
-    }
-}
-
-/// Parses a time. Jepsen writes -1 if the time is unknown.
-fn time(value: &Value) -> Result<Option<Nanos>, ReadErrorKind> {
-    match value {
-        Value::Null | Value::Int(-1) => Ok(None),
-        other => fields::time(other).map(Some),
     }
 }
 
@@ -227,31 +219,30 @@ pub(super) fn assemble(
 fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)> {
     // What the first event says about the whole history also holds if another becomes the first.
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
-    declared.retain(|(name, _)| [REAL_TIME, INITIAL, TIES, EXCERPT].contains(&name.as_str()));
+    declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
     if drafts.is_sorted_by(|a, b| a.index < b.index) {
-        // If event 0 is a completion, invocations have no indices, so added ones fill no gap.
-        let ends = |it: &Draft| matches!(it.kind, EventType::Ok | EventType::Fail);
-        let skips = drafts.last().and_then(|it| it.index) >= Some(drafts.len() as u32);
-        if skips && drafts.first().is_some_and(|it| it.index == Some(0) && ends(it)) {
-            declared.retain(|(name, _)| name.as_str() != EXCERPT);
-            declared.push((EXCERPT.into(), Value::Bool(true)));
+        // If completions leave no indices for their invocations, added ones fill no gap.
+        let ends = drafts.iter().filter(|it| matches!(it.kind, EventType::Ok | EventType::Fail));
+        let skips = !drafts.iter().filter_map(|it| it.index).is_sorted_by(|a, b| a + 1 == *b);
+        if skips && ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n)) {
+            set_field(&mut declared, EXCERPT, Some(true.into()));
         }
     } else {
         let is_excerpt = skips_indices(drafts);
         merge_by_index(drafts, notes);
+        // After the merge, the events of other parts would seem to fill the gaps in a part.
+        detach_unfinished(drafts, false, notes);
         let has_ties = merge_by_time(drafts, notes);
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
         // If the indices rise now, the first and the last show what is missing.
         if is_excerpt && !drafts.iter().filter_map(|draft| draft.index).is_sorted_by(|a, b| a < b) {
-            declared.retain(|(name, _)| name.as_str() != EXCERPT);
-            declared.push((EXCERPT.into(), Value::Bool(true)));
+            set_field(&mut declared, EXCERPT, Some(true.into()));
         }
         if has_unordered_parts(drafts) {
             notes.add("the file consists of parts without times, so their order is unknown");
-            declared.retain(|(name, _)| name.as_str() != REAL_TIME);
-            declared.push((REAL_TIME.into(), Value::Bool(false)));
+            set_field(&mut declared, REAL_TIME, Some(false.into()));
         }
     }
     declared
@@ -273,8 +264,7 @@ fn keep_index(draft: &mut Draft, new: u32, notes: &mut Notes) {
     let older = draft.extra.iter().find(|(name, _)| name.as_str() == ORIGINAL_INDEX);
     if older.and_then(|(_, older)| older.as_int()) < Some(old) {
         notes.count("got a new index; the old one is in the field `original-index`");
-        draft.extra.retain(|(name, _)| name.as_str() != ORIGINAL_INDEX);
-        draft.extra.push((ORIGINAL_INDEX.into(), Value::Int(old)));
+        set_field(&mut draft.extra, ORIGINAL_INDEX, Some(old.into()));
     }
 }
 

@@ -65,7 +65,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
                 }
                 _ => {
                     let problem = format!("expected `INFO  {MARK} - ` or a process and a type");
-                    return Err((at, ReadErrorKind::Syntax { column: 0, field: None, problem }));
+                    return Err((at, super::syntax(problem)));
                 }
             }
             continue;

@@ -1,10 +1,10 @@
 //! Reads and writes histories as maps with Jepsen's fields, in EDN and in the JSON that elle-cli
 //! reads.
 
-use super::Options;
 use super::edn::{self, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes, TORN_TAIL, TUPLES};
 use super::json::{self, Problem};
+use super::{Options, syntax};
 use crate::history::{EventView, History, Names, ParsedHistory, Process, ReadErrorKind};
 use crate::value::{Value, write_json as write_json_value, write_string};
 use std::fmt::Write as _;
@@ -49,10 +49,6 @@ impl Reading<'_> {
         }
         jepsen_maps::assemble(self.drafts, options, self.notes)
     }
-}
-
-fn syntax(problem: impl Into<String>) -> ReadErrorKind {
-    ReadErrorKind::Syntax { column: 0, field: None, problem: problem.into() }
 }
 
 /// Reads maps in EDN, either one after the other or in one vector or list.
@@ -190,13 +186,10 @@ fn fields(event: EventView<'_>, no_tuples: bool) -> Vec<(&str, Value)> {
     let mut fields = Vec::with_capacity(8);
     fields.push(("value", event.value().clone()));
     fields.extend(event.key().map(|key| ("key", key.clone())));
-    fields.push((
-        "process",
-        match event.process() {
-            Process::Client(number) => Value::from(number),
-            Process::Nemesis => Value::str("nemesis"),
-        },
-    ));
+    fields.push(match event.process() {
+        Process::Client(number) => ("process", number.into()),
+        Process::Nemesis => ("process", "nemesis".into()),
+    });
     fields.push(("time", Value::from(event.time().0)));
     fields.push(("index", Value::Int(event.index.0.into())));
     fields.extend(event.error().map(|error| ("error", error.clone())));

@@ -117,7 +117,7 @@ impl Recording {
                 }
             }
         }
-        if !self.zeros.is_empty() && self.zero_is_initial {
+        if !self.zeros.is_empty() {
             let count = self.zeros.len();
             self.notes.push(format!(
                 "0 means the initial value, except for keys to which it is written ({count})"

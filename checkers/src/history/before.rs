@@ -11,7 +11,7 @@ use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
 use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
-use crate::transactions::is_transactional;
+use crate::transactions::{is_transaction, is_transactional};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,10 +109,20 @@ impl History {
         }
     }
 
+    /// Returns the operations except for an `init` of Jepsen that does not record what it wrote,
+    /// and for others among transactions, which no violation is based on.
+    fn accessing_ops(&self) -> impl Iterator<Item = OpView<'_>> {
+        let has_transactions = is_transactional(self);
+        self.ops().filter(move |op| match op.verb() {
+            "init" => !op.input().is_null(),
+            _ => !has_transactions || is_transaction(op),
+        })
+    }
+
     /// Returns the elements that each list had at first, or `None` if there are other objects.
     fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
-        for op in self.ops().filter(|op| !is_setup(op)) {
+        for op in self.accessing_ops() {
             for step in op.output().unwrap_or(op.input()).as_list()? {
                 let [name, key, value] = step.as_list()? else { return None };
                 match (name.as_str()?, value.as_items()) {
@@ -146,7 +156,7 @@ impl History {
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
-        for op in self.ops().filter(|op| !is_setup(op)) {
+        for op in self.accessing_ops() {
             collect(&op, has_lists, &mut accesses)?;
         }
         // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
@@ -241,11 +251,6 @@ fn old_values<'a>(accesses: &[Access<'a>], known: &BTreeSet<Value>) -> Vec<&'a V
     let mut seen = BTreeSet::new();
     values.retain(|value| seen.insert(*value));
     values
-}
-
-/// Returns whether an operation is an `init` of Jepsen that does not record what it wrote.
-fn is_setup(op: &OpView<'_>) -> bool {
-    op.verb() == "init" && op.input().is_null()
 }
 
 /// The key of an operation, and the object that it accesses within a transaction.

@@ -1,7 +1,7 @@
 //! Fields of the first event that concern the whole history, and that its parts inherit.
 
 use super::{Event, EventType, EventView, History, Nanos, OpIndex, OpView, Process};
-use crate::value::Value;
+use crate::value::{Name, Value};
 use std::collections::BTreeMap;
 
 /// The field that shows whether the order of events is that of real time.
@@ -19,6 +19,14 @@ const FROM_START: &str = "from-start";
 pub(crate) const ORIGINAL_INDEX: &str = "original-index";
 /// The field of any event whose recorded time did not fit its place in the file.
 pub(crate) const ORIGINAL_TIME: &str = "original-time";
+/// The fields that parts of a history inherit.
+pub(crate) const INHERITED: [&str; 4] = [REAL_TIME, INITIAL, TIES, EXCERPT];
+
+/// Sets or removes one of the extra fields of an event.
+pub(crate) fn set_field(extra: &mut Vec<(Name, Value)>, field: &str, value: Option<Value>) {
+    extra.retain(|(name, _)| name.as_str() != field);
+    extra.extend(value.map(|value| (field.into(), value)));
+}
 
 impl History {
     /// Returns a history of only these operations and events of the nemesis. What the first event
@@ -44,7 +52,7 @@ impl History {
     pub(super) fn with_events(&self, events: impl Iterator<Item = Event>) -> History {
         let events = events.zip(0..).map(|(event, at)| Event { index: OpIndex(at), ..event });
         let mut history = History::collect(events).unwrap_or_default();
-        for field in [REAL_TIME, INITIAL, TIES, EXCERPT] {
+        for field in INHERITED {
             history.declare(field, self.declared(field).cloned());
         }
         history
@@ -80,8 +88,13 @@ impl History {
     /// Returns whether the indices show that events are missing, such as those of other clients,
     /// and nothing says that the objects of the history are complete.
     pub fn has_gaps(&self) -> bool {
+        self.skips_events() && !self.is_marked_complete()
+    }
+
+    /// Returns whether events may be missing between the first one and the last.
+    pub(crate) fn skips_events(&self) -> bool {
         if self.declared(EXCERPT) == Some(&Value::Bool(true)) {
-            return !self.is_marked_complete();
+            return true;
         }
         let events = self.events();
         let index = |event: Option<EventView<'_>>| event?.field(ORIGINAL_INDEX)?.as_int();
@@ -93,7 +106,7 @@ impl History {
         // Invocations that were added before the first index cannot fill a gap after it.
         let count = events.len() - first.map_or(0, |_| added);
         let span = usize::try_from(last.saturating_sub(first.unwrap_or(0)));
-        span.is_ok_and(|span| span >= count) && !self.is_marked_complete()
+        span.is_ok_and(|span| span >= count)
     }
 
     /// Returns whether the history has the field `from-start`, and all events that it counts.
@@ -124,8 +137,7 @@ impl History {
     fn declare(&mut self, field: &str, value: Option<Value>) {
         let Some(first) = self.rows.first_mut() else { return };
         let mut extra = self.tables.extra(first.body).to_vec();
-        extra.retain(|(name, _)| name.as_str() != field);
-        extra.extend(value.map(|value| (field.into(), value)));
+        set_field(&mut extra, field, value);
         first.body = self.tables.with_extra(first.body, extra);
     }
 

@@ -68,12 +68,11 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
 impl Bank {
     /// Determines the properties. Returns an error if `open` or the initial value is malformed.
     fn of(group: &KeyGroup<'_>, rules: &Rules) -> Result<Bank, String> {
-        let total = rules.total;
         let opens = || group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
         let (usual, opened) = usual_total(group);
         let Some(op) = opens().min_by_key(|op| op.output().is_none()) else {
             let initial = group.history().initial();
-            let total = match (total, initial) {
+            let total = match (rules.total, initial) {
                 (Some(total), _) => i128::from(total),
                 (None, Value::Null) => usual,
                 // With several banks, a map may have a number for each of them.
@@ -96,19 +95,18 @@ impl Bank {
                 Err(format!("event {index} has the {name} {other}, which is not an integer"))
             }
         };
-        let rivals = || opens().filter(|other| other.outcome == op.outcome);
-        let differs = |name| {
-            let given = rivals().filter_map(|other| other.input().get(name));
-            given.filter(|it| !it.is_null()).any(|it| Some(it) != open.get(name))
-        };
-        if total.is_none() && differs("total")
+        let total = rules.total.or(number("total")?);
+        let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
+        let rivals = || opens().filter(|it| it.outcome == op.outcome && !it.input().is_null());
+        let others = |name| rivals().map(move |it| it.input().get(name).unwrap_or(&Value::Null));
+        let differs = |name| others(name).any(|it| !it.is_null() && Some(it) != open.get(name));
+        // An `open` with other arguments than a total may add an account, and money with it.
+        if rules.total.is_none() && others("total").any(|it| it.as_int() != Some(total))
             || rules.negative.is_none() && differs("negative")
             || differs("accounts")
         {
             return Err(format!("event {index} and another `open` define different banks"));
         }
-        let total = total.or(number("total")?);
-        let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
         let negative = match open.get("negative").filter(|_| rules.negative.is_none()) {
             None | Some(Value::Null) => None,
             Some(Value::Bool(negative)) => Some(*negative),
@@ -295,6 +293,21 @@ mod tests {
         assert_eq!(anomalies("info", r#"{"0":null,"1":null}"#), 0);
         assert_eq!(anomalies("info", r#"{"0":null,"1":0}"#), 1, "half of them");
         assert_eq!(anomalies("ok", r#"{"0":null,"1":null}"#), 1);
+    }
+
+    #[test]
+    fn a_null_field_does_not_define_another_bank() {
+        for (accounts, valid) in [("null", Valid::True), ("3", Valid::Unknown)] {
+            let report = check(&history(&[
+                r#"0 invoke open - {"total":10,"accounts":2}"#,
+                "0 ok open - null",
+                &format!(r#"0 invoke open - {{"total":10,"accounts":{accounts}}}"#),
+                "0 ok open - null",
+                "1 invoke read - null",
+                r#"1 ok read - {"0":4,"1":6}"#,
+            ]));
+            assert_eq!(report.valid, valid, "{accounts}");
+        }
     }
 
     #[test]

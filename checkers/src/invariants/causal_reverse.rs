@@ -57,7 +57,7 @@ pub fn check(history: &History) -> CheckerReport {
         let mut last: Option<OpView<'_>> = None;
         for row in rows.difference(&initial) {
             match table.insertions.get(row) {
-                Some(op) if is_possible(op, &read) => {
+                Some(op) if op.outcome != EventType::Fail && !read.precedes(op) => {
                     last = last.filter(|last| last.invoke.index > op.invoke.index).or(Some(*op));
                 }
                 Some(op) => findings.add("unexpected-row", [*op, read], || {
@@ -112,12 +112,6 @@ fn tables(history: &History) -> BTreeMap<Option<&Value>, Table<'_>> {
         }
     }
     tables
-}
-
-/// Returns whether a read can show the row of an insertion.
-fn is_possible(insertion: &OpView<'_>, read: &OpView<'_>) -> bool {
-    let end = read.complete.unwrap_or(read.invoke).index;
-    insertion.outcome != EventType::Fail && insertion.invoke.index < end
 }
 
 /// Describes a read without listing its many rows.

@@ -19,6 +19,9 @@ pub fn check(history: &History) -> CheckerReport {
     let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
     let mut unexplained = BTreeSet::new();
     for (op, rows) in results(history.ops(), "read") {
+        if rows.as_items().is_none() && !rows.is_null() {
+            findings.undecided(|| format!("event {} read no list of rows", op.invoke.index));
+        }
         unexplained.extend(rows.as_items().unwrap_or_default().iter().map(|row| (op.key(), row)));
     }
     for op in inserts().filter(is_granted) {
@@ -49,10 +52,8 @@ pub fn check(history: &History) -> CheckerReport {
             });
         }
     }
-    let mut tried = history.ops().filter(|op| op.f().as_str() == "insert");
-    if let Some(op) = tried.find(|op| unexplained.contains(&(op.key(), op.input()))) {
-        findings
-            .undecided(|| format!("the row of event {} was refused, but read", op.invoke.index));
+    if let Some((_, row)) = unexplained.first() {
+        findings.undecided(|| format!("row {row} was read, but no insert into its group added it"));
     }
     findings.detail("groups", first.len());
     findings.report(inserted, "no insertion succeeded")

@@ -12,8 +12,8 @@
 //! If it may be that of a crashed holder, and another has got the lock since, the verdict is
 //! unknown.
 //!
-//! If a lock returns numbers, these are fencing tokens, which must rise. Only 0 and 1 may also be
-//! a status; if that matters, the verdict is unknown.
+//! If a lock returns numbers, these are fencing tokens, which must rise. If they may also be a
+//! status, such as 0, 1 or -1, and that matters, the verdict is unknown.
 //!
 //! Sections are sorted by their start, and each is compared with the earlier one of another
 //! process that ended last.
@@ -86,9 +86,8 @@ pub fn check(history: &History) -> CheckerReport {
             }
             latest.push(section);
             latest.sort_by_key(|section| std::cmp::Reverse(section.span()[1].index));
-            let first = latest[0].acquire.process();
-            let other = latest.iter().position(|section| section.acquire.process() != first);
-            latest = [Some(0), other].into_iter().flatten().map(|at| latest[at]).collect();
+            latest.dedup_by_key(|section| section.acquire.process());
+            latest.truncate(2);
         }
     }
     for group in history.by_key().groups() {

@@ -107,10 +107,9 @@ impl<'a> Counter<'a> {
         let is_again = first.position != op.position;
         if is_again {
             findings.add("duplicate-increment", [first, op], || {
+                let [one, other] = [first, op].map(|op| describe(&op));
                 format!(
-                    "{} and {} both set the counter to {value}: one increment was lost.",
-                    describe(&first),
-                    describe(&op)
+                    "{one} and {other} both set the counter to {value}: one increment was lost."
                 )
             });
         }
@@ -176,21 +175,13 @@ fn compare(
     increment: bool,
     findings: &mut Findings,
 ) -> bool {
-    let below = |shown: LastResult<'_>| {
-        shown.is_some_and(|(most, _)| value < most || (increment && value == most))
-    };
-    let (kind, shown) = match (below(floor.own), below(floor.all)) {
-        (true, _) => ("non-monotonic", floor.own),
-        (false, true) => ("stale-read", floor.all),
-        (false, false) => return false,
-    };
-    let Some((most, before)) = shown else { return false };
+    let is_above = |(most, _): &(i64, _)| value < *most || (increment && value == *most);
+    let own = floor.own.filter(is_above);
+    let Some((most, before)) = own.or(floor.all.filter(is_above)) else { return false };
+    let kind = if own.is_some() { "non-monotonic" } else { "stale-read" };
     findings.add(kind, [before, op], || {
-        format!(
-            "{} returned {value}, although {} had already returned {most}.",
-            describe(&op),
-            describe(&before)
-        )
+        let [now, before] = [op, before].map(|op| describe(&op));
+        format!("{now} returned {value}, although {before} had already returned {most}.")
     });
     true
 }

@@ -17,11 +17,8 @@ pub fn check(history: &History) -> CheckerReport {
         let earlier = *first.entry((op.key(), id)).or_insert(op);
         if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {
-                format!(
-                    "The id {id} was generated twice: by {} and by {}.",
-                    describe(&earlier),
-                    describe(&op)
-                )
+                let [one, other] = [earlier, op].map(|op| describe(&op));
+                format!("The id {id} was generated twice: by {one} and by {other}.")
             });
         }
     }

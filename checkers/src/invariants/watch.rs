@@ -99,8 +99,7 @@ pub fn check(history: &History) -> CheckerReport {
         }
     }
     let looks = history.ops().filter(|op| op.f().as_str() == "watch");
-    let looks = looks.map(|op| (op, op.output().map(messages)));
-    let looks: Vec<(OpView<'_>, Option<Option<Vec<Message<'_>>>>)> = looks.collect();
+    let looks: Vec<_> = looks.map(|op| (op, op.output().map(messages))).collect();
     let mut by_end: Vec<_> = looks.iter().collect();
     by_end.sort_by_key(|(op, _)| op.complete.map(|event| event.index));
     for (op, messages) in by_end {
@@ -211,14 +210,13 @@ impl<'a> Store<'a> {
             let process = by.process();
             format!("The watch of client {process} reported change {revision} of {key} to {value}")
         };
-        let end = by.complete.map(|event| event.index);
         let rival = self.rivals.get(&change).filter(|(other, _)| *other != value);
         if let Some((known, shown_by)) = rival.or(self.changes.get(&change)) {
             if *known != value {
                 findings.add("unexpected-change", [*shown_by, by], || {
                     format!("{}, but this change wrote {known}.", what())
                 });
-            } else if Some(shown_by.invoke.index) > end {
+            } else if by.precedes(shown_by) {
                 findings.add("unexpected-change", [by, *shown_by], || {
                     format!("{} before it was written.", what())
                 });
@@ -235,7 +233,7 @@ impl<'a> Store<'a> {
         let is_early = self.puts.first_key_value().is_none_or(|(first, _)| revision < *first);
         if !is_early || failed.is_some() && crashed.is_empty() {
             let next = crashed.get(*used).copied();
-            let Some(put) = next.filter(|put| Some(put.invoke.index) < end) else {
+            let Some(put) = next.filter(|put| !by.precedes(put)) else {
                 let explain = || format!("{}, but no put can have written it.", what());
                 let ops = next.or(*failed).into_iter().chain([by]);
                 return findings.add("unexpected-change", ops, explain);

@@ -129,14 +129,7 @@ mod tests {
         let event = |index: u32, process: u64, kind| Event {
             index: OpIndex(index),
             time: Nanos(u64::from(index)),
-            process: Process::Client(process),
-            kind,
-            f: "acquire".into(),
-            key: None,
-            value: Value::Null,
-            error: None,
-            node: None,
-            extra: None,
+            ..Event::new(Process::Client(process), kind, "acquire".into(), Value::Null)
         };
         let (invoke, ok) = (EventType::Invoke, EventType::Ok);
         let events =

@@ -88,23 +88,18 @@ fn with_sums(
         let CounterInput::Add(delta) = calls.calls[at].input else { return None };
         Some((at, delta, op(at).output()?.as_int()?))
     };
-    let mut results: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
-    // Without a read, nothing shows whether increments that all return 1 were lost.
-    let is_alike =
-        |(at, _, result): &(usize, i64, i64)| op(*at).input().is_null() && *result == results[0].2;
-    let is_read = calls.calls.iter().any(|call| call.input == CounterInput::Read);
-    if !is_read && results.len() > 1 && results.iter().all(is_alike) {
-        let why = "all increments return the same number, and no read shows whether it is the sum";
-        return Some(undecided(Algorithm::Levels, Unknown::Input(why.into())));
-    }
+    let all: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
     // One function may return sums while another repeats its argument.
-    let differs =
-        |(_, delta, result): &&(usize, i64, i64)| delta.unsigned_abs() != result.unsigned_abs();
-    let names: BTreeSet<&str> =
-        results.iter().filter(differs).map(|(at, ..)| op(*at).f().as_str()).collect();
-    results.retain(|(at, ..)| names.contains(op(*at).f().as_str()));
-    // A number that never changes is a status, such as the number of changed rows.
-    if results.windows(2).all(|pair| pair[0].2 == pair[1].2) {
+    let differing = all.iter().filter(|(_, delta, sum)| delta.unsigned_abs() != sum.unsigned_abs());
+    let names: BTreeSet<&str> = differing.map(|(at, ..)| op(*at).f().as_str()).collect();
+    let results: Vec<_> =
+        all.iter().copied().filter(|(at, ..)| names.contains(op(*at).f().as_str())).collect();
+    // A number that never changes is a status, such as the number of changed rows. But without a
+    // read, only these numbers can show whether increments were lost.
+    let is_status = results.windows(2).all(|pair| pair[0].2 == pair[1].2);
+    let is_read = calls.calls.iter().any(|call| call.input == CounterInput::Read);
+    let has_amount = all.iter().any(|(at, ..)| !op(*at).input().is_null());
+    if is_status && (is_read || has_amount || all.len() < 2) {
         let size = |call: &Call<CounterInput, _>| match call.input {
             CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
             CounterInput::Read => 0,
@@ -115,7 +110,7 @@ fn with_sums(
         return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));
     }
     let mut check = |is_before: bool| {
-        for (at, delta, result) in &results {
+        for (at, delta, result) in if is_status { &all } else { &results } {
             calls.calls[*at].output = Some(result.checked_add(if is_before { *delta } else { 0 }));
         }
         counter_by_search(context, &calls)
@@ -124,6 +119,10 @@ fn with_sums(
     // If neither meaning fits, the one that fails later blames the right operation.
     let end = |report: &KeyReport| report.anomaly.as_ref()?.ops.last().copied();
     Some(match (&after.outcome, &before.outcome) {
+        (Outcome::Violation, Outcome::Violation) if is_status => {
+            let why = "the results are not the sums, and no read shows whether they are a status";
+            undecided(Algorithm::Levels, Unknown::Input(why.into()))
+        }
         (Outcome::Violation, Outcome::Violation) if end(&before) > end(&after) => before,
         (Outcome::Linearizable, _) | (_, Outcome::Violation) => after,
         _ => before,

@@ -81,18 +81,9 @@ pub fn history_of(calls: &[Call<Request, Value>]) -> Result<History, HistoryErro
             (Some(output), true) => (EventType::Ok, output.clone()),
             (None, true) => (EventType::Info, call.input.value.clone()),
         };
-        builder.push(Event {
-            index: OpIndex(at as u32),
-            time: Nanos(time),
-            process: Process::Client(call.process),
-            kind,
-            f: names.get(call.input.f),
-            key: call.input.key.clone(),
-            value,
-            error: None,
-            node: None,
-            extra: None,
-        })?;
+        let event = Event::new(Process::Client(call.process), kind, names.get(call.input.f), value);
+        let (index, key) = (OpIndex(at as u32), call.input.key.clone());
+        builder.push(Event { index, time: Nanos(time), key, ..event })?;
     }
     Ok(builder.finish())
 }

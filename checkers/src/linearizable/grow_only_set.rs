@@ -50,25 +50,27 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     if context.must_search {
         return search(context);
     }
-    let anomaly = decide(context, added_nothing)?.map(|(kind, ops, text)| {
-        let ops: Vec<OpView<'_>> = ops.iter().map(|op| context.op(*op as usize)).collect();
-        context.anomaly(kind, &ops, &text)
-    });
-    let is_unclear = anomaly.is_none() && context.group.ops().any(|op| added_nothing(&op));
+    let mut found = decide(context, added_nothing)?;
+    let is_unclear = found.is_none() && context.group.ops().any(|op| added_nothing(&op));
     if is_unclear && decide(context, |_| false)?.is_some() {
         let why = "an add returned false before its element was in the set; if false means that \
                    the add was refused, record it as fail";
         return Err(Unknown::Input(why.into()));
     }
-    if anomaly.is_some()
-        && numeric_functions(&context.group).get("add") == Some(&[true, true])
-        && (decide(context, |op| bit(op) == Some(false))?.is_none()
-            || decide(context, |op| bit(op) == Some(true))?.is_none())
-    {
-        let why = "adds return 0 and 1, and the verdict depends on whether one of these means \
-                   that the add was refused; record such adds as fail";
-        return Err(Unknown::Input(why.into()));
+    if found.is_some() && numeric_functions(&context.group).get("add") == Some(&[true, true]) {
+        let without_zeros = decide(context, |op| bit(op) == Some(false))?;
+        let Some(both) = without_zeros.zip(decide(context, |op| bit(op) == Some(true))?) else {
+            let why = "adds return 0 and 1, and the verdict depends on whether one of these means \
+                       that the add was refused; record such adds as fail";
+            return Err(Unknown::Input(why.into()));
+        };
+        // A number is no refusal if reads show elements that only such additions added.
+        found = [both.0, both.1].into_iter().find(|(kind, ..)| *kind != "phantom").or(found);
     }
+    let anomaly = found.map(|(kind, ops, text)| {
+        let ops: Vec<OpView<'_>> = ops.iter().map(|op| context.op(*op as usize)).collect();
+        context.anomaly(kind, &ops, &text)
+    });
     Ok(decided(Algorithm::Levels, anomaly))
 }
 

@@ -3,7 +3,7 @@
 //! So no algorithm has to know about initial contents. Only registers have an initial value of
 //! their own.
 
-use super::{ModelKind, Options, check};
+use super::ModelKind;
 use crate::evidence::Evidence;
 use crate::final_phase::key_text;
 use crate::history::{Event, EventType, History, Nanos, OpIndex, OpView};
@@ -47,10 +47,11 @@ pub(crate) fn same_initial(history: &History) -> Result<(), String> {
 }
 
 /// Checks a history after the operations that fill its objects; `None` if they start empty.
+/// `check` also gets the number of events that were added.
 pub(super) fn check_filled(
     history: &History,
     kind: ModelKind,
-    options: &Options<'_>,
+    check: impl Fn(&History, u32) -> CheckerReport,
 ) -> Option<CheckerReport> {
     let (f, values) = filling(history, kind);
     // Other checkers take a map for the items of each key, so it must not count as one item here.
@@ -94,7 +95,7 @@ pub(super) fn check_filled(
         event.index = OpIndex(at as u32);
     }
     let mut report = match History::from_events(events) {
-        Ok(filled) => check(&filled, kind, options),
+        Ok(filled) => check(&filled, added),
         Err(error) => return Some(CheckerReport::unknown(error.to_string())),
     };
     report.details.insert("operations".into(), history.operations().len().into());

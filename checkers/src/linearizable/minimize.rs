@@ -18,10 +18,11 @@
 
 use super::initial::filling;
 use super::kind::ModelKind;
-use super::objects::success;
+use super::objects::{outcome, success};
 use super::options::Options;
 use super::register::refusal;
 use super::report::check;
+use super::strings::as_lists;
 use super::transactional::initial_value;
 use super::values::ValueGroups;
 use super::variant::{Deadlines, Variant};
@@ -48,8 +49,9 @@ const CORE_STEPS: u64 = 1 << 14;
 pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Option<History> {
     // A part must not fail by deadlines that the process numbers of the whole leave open.
     let deadlines = Deadlines::certain(history, options.variant, options.clients);
-    let asked = options.variant;
-    let variant = deadlines.map_or(Variant::Plain, |_| asked);
+    // The deadlines of a part, and the owner of a lock, depend on the processes.
+    let may_merge = options.variant == Variant::Plain && kind != ModelKind::OwnedLock;
+    let variant = deadlines.map_or(Variant::Plain, |_| options.variant);
     let options = &Options { variant, ..*options };
     let report = check(history, kind, options);
     if report.valid != Valid::False {
@@ -80,8 +82,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     if !has_sums || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
     }
-    // Other process numbers could give the part deadlines.
-    if variant == asked {
+    if may_merge {
         smaller.merge_processes();
     }
     if kind == ModelKind::MultiRegister {
@@ -232,8 +233,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
     /// Returns whether a part is linearizable without deadlines. That search can be far harder than
     /// the one with deadlines, so its budget is small.
     fn is_linearizable(&self, part: &History) -> bool {
-        let steps = CORE_STEPS + Options::default().patience * part.events().len() as u64;
-        let plain = Options { variant: Variant::Plain, steps, ..*self.options };
+        let plain = Options { variant: Variant::Plain, ..self.options.brief(CORE_STEPS, part) };
         check(part, self.kind, &plain).valid == Valid::True
     }
 
@@ -285,9 +285,6 @@ impl<'a, 'b> Minimizer<'a, 'b> {
 
     /// Moves the remaining operations to as few processes as possible.
     fn merge_processes(&mut self) {
-        if matches!(self.kind, ModelKind::OwnedLock) || self.options.variant != Variant::Plain {
-            return; // Here the verdict depends on the processes.
-        }
         let mut events = self.best.events().to_vec();
         let mut free: Vec<u64> = Vec::new();
         let mut next = 0..;
@@ -385,16 +382,21 @@ fn observers(history: &History, _: ModelKind) -> Vec<Option<u32>> {
 }
 
 /// Puts each operation into a group of its own, except the latest source of each thing that the
-/// last one found. For sets and transactions, the type of anomaly does not show that it is missing.
+/// last one found, as often as it found it. The type of anomaly may not show that one is missing.
 fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
+    if let Some(lists) = (kind == ModelKind::AppendString).then(|| as_lists(history)).flatten() {
+        return singles(&lists, ModelKind::AppendList);
+    }
     let mut groups: Vec<_> = (0..history.operations().len() as u32).map(Some).collect();
     let last = history.events().last().and_then(|event| history.op_at(event.index));
-    let mut latest = BTreeMap::new();
-    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
-        latest.extend(contents(&op, kind, true).into_iter().map(|given| (given, op.position)));
+    let mut sources: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for op in history.ops().filter(|op| outcome(op) != EventType::Fail) {
+        for given in contents(&op, kind, true) {
+            sources.entry(given).or_default().push(op.position);
+        }
     }
     for found in last.iter().flat_map(|last| contents(last, kind, false)) {
-        if let Some(&source) = latest.get(&found) {
+        if let Some(source) = sources.get_mut(&found).and_then(Vec::pop) {
             groups[source] = None;
         }
     }
@@ -412,7 +414,8 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
 
 /// Returns the elements, or the registers with their values, that an operation `writes` or found.
 fn contents<'a>(op: &OpView<'a>, kind: ModelKind, writes: bool) -> Vec<&'a [Value]> {
-    let adds = matches!(op.f().as_str(), "add" | "insert");
+    use ModelKind::{AppendList, GrowOnlySet};
+    let adds = matches!(op.f().as_str(), "add" | "insert" | "append");
     let is_present = success(op) == Some(!adds);
     let has_element = if writes { adds && !is_present } else { is_present };
     let access = |step: &'a Value| {
@@ -421,9 +424,10 @@ fn contents<'a>(op: &OpView<'a>, kind: ModelKind, writes: bool) -> Vec<&'a [Valu
     };
     match (kind, op.output().unwrap_or(op.input()).as_list()) {
         (ModelKind::Set, _) if has_element => vec![std::slice::from_ref(op.input())],
-        (ModelKind::GrowOnlySet, _) if writes && adds => vec![std::slice::from_ref(op.input())],
-        (ModelKind::GrowOnlySet, _) if !writes && !adds => {
-            op.output().and_then(Value::as_items).unwrap_or_default().chunks(1).collect()
+        (GrowOnlySet | AppendList, _) if writes && adds => vec![std::slice::from_ref(op.input())],
+        (GrowOnlySet | AppendList, _) if !adds && writes == (op.verb() == "write") => {
+            let whole = if writes { Some(op.input()) } else { op.output() };
+            whole.and_then(Value::as_items).unwrap_or_default().chunks(1).collect()
         }
         (ModelKind::MultiRegister, Some(steps)) => steps.iter().filter_map(access).collect(),
         _ => Vec::new(),

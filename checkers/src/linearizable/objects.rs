@@ -35,14 +35,12 @@ pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<C
                 let delta = delta(op)?.checked_neg().ok_or_else(|| malformed_input(op, INTEGER))?;
                 Some((CounterInput::Add(delta), Some(None)))
             }
-            // A counter that nobody touched does not exist yet.
-            ("read", _) if op.output().is_some_and(Value::is_null) => {
-                Some((CounterInput::Read, Some(Some(0))))
+            ("read", EventType::Ok) => {
+                // A counter that nobody touched does not exist yet.
+                let sum = op.output().filter(|sum| !sum.is_null()).map_or(Some(0), Value::as_int);
+                let sum = sum.ok_or_else(|| malformed_output(op, INTEGER))?;
+                Some((CounterInput::Read, Some(Some(sum))))
             }
-            ("read", EventType::Ok) => match op.output().and_then(Value::as_int) {
-                Some(result) => Some((CounterInput::Read, Some(Some(result)))),
-                None => return Err(malformed_output(op, INTEGER)),
-            },
             ("read", _) => None,
             _ => return Err(unsupported(op, "a counter")),
         })

@@ -2,7 +2,7 @@
 
 use super::describe::Millis;
 use super::variant::Variant;
-use crate::history::Nanos;
+use crate::history::{History, Nanos};
 use std::fmt;
 
 /// Limits and settings of a check. All limits apply to the whole check, not to each key.
@@ -46,6 +46,12 @@ impl Default for Options<'_> {
 }
 
 impl Options<'_> {
+    /// Limits the search to `steps` and some more for each event, which even an easy search takes.
+    pub(crate) fn brief(&self, steps: u64, history: &History) -> Self {
+        let steps = steps + Options::default().patience * history.events().len() as u64;
+        Options { steps: self.steps.min(steps), ..*self }
+    }
+
     /// Returns whether the caller wants the check to end.
     pub(crate) fn is_stopped(&self) -> bool {
         self.stop.is_some_and(|stop| stop())
@@ -99,16 +105,11 @@ pub struct Span {
 }
 
 impl Unknown {
-    /// Limits the reason to a part of the history.
-    pub(crate) fn within(self, span: Span) -> Unknown {
-        Unknown::Segment(Box::new((span, self)))
-    }
-
-    /// Returns whether a larger budget of steps might have led to a verdict.
-    pub(crate) fn is_short_of_steps(&self) -> bool {
+    /// Returns whether a larger budget of steps or bytes might have led to a verdict.
+    pub(crate) fn is_over_budget(&self) -> bool {
         match self {
-            Unknown::Steps(_) => true,
-            Unknown::Segment(part) => part.1.is_short_of_steps(),
+            Unknown::Steps(_) | Unknown::Bytes(_) => true,
+            Unknown::Segment(part) => part.1.is_over_budget(),
             _ => false,
         }
     }

@@ -37,16 +37,6 @@ pub fn check(history: &History, kind: ModelKind, options: &Options<'_>) -> Check
         let why = "the history has no real-time order, so linearizability does not apply";
         return CheckerReport::unknown(why.into());
     }
-    if let Some(report) = initial::check_filled(history, kind, options) {
-        return report;
-    }
-    if kind == ModelKind::AppendString
-        && let Some(lists) = strings::as_lists(history)
-    {
-        let mut report = check(&lists, ModelKind::AppendList, options);
-        report.details.insert("model".into(), json!(kind.to_string()));
-        return report;
-    }
     let deadlines = Deadlines::certain(history, options.variant, options.clients);
     let mut report = check_until(history, kind, options, deadlines.as_ref());
     if options.variant == Variant::Plain {
@@ -108,6 +98,19 @@ fn check_until(
     options: &Options<'_>,
     deadlines: Option<&Deadlines>,
 ) -> CheckerReport {
+    let check_filled = |filled: &History, added: u32| {
+        check_until(filled, kind, options, deadlines.map(|all| all.after(added)).as_ref())
+    };
+    if let Some(report) = initial::check_filled(history, kind, check_filled) {
+        return report;
+    }
+    if kind == ModelKind::AppendString
+        && let Some(lists) = strings::as_lists(history)
+    {
+        let mut report = check_until(&lists, ModelKind::AppendList, options, deadlines);
+        report.details.insert("model".into(), json!(kind.to_string()));
+        return report;
+    }
     let partition = history.by_key();
     let budget = SharedBudget::new(options);
     let groups: Vec<KeyGroup<'_>> = partition.groups().collect();
@@ -125,7 +128,7 @@ fn check_until(
     let mut reports = in_parallel(options, all, |at, bytes| decide(at, bytes, first));
     if groups.len() > 1 && reports.iter().all(|report| report.outcome != Outcome::Violation) {
         let long = |at: &usize| match &reports[*at].outcome {
-            Outcome::Unknown(why) => why.is_short_of_steps(),
+            Outcome::Unknown(why) => why.is_over_budget(),
             _ => false,
         };
         let hard: Vec<usize> = (0..groups.len()).filter(long).collect();

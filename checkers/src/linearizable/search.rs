@@ -143,6 +143,8 @@ const EVENTS_FREE: u64 = 64;
 const TURN_STEPS: u64 = 256;
 /// With more configurations, each completion checks whether the time is up.
 const FRONTIER_LARGE: usize = 16;
+/// Trying this many classes of crashed calls counts as one more step.
+const CLASSES_PER_STEP: usize = 256;
 
 /// How far a search has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -287,12 +289,17 @@ impl<'a, const N: usize> Search<'a, N> {
                 // If another configuration dominates this one by now, that one is expanded
                 // instead.
                 let Some(reached) = self.met[usize::from(idle)].get(at) else { continue };
-                meter.step(self.bytes())?;
+                self.count_step(meter)?;
                 self.expand(&reached, slot, idle)?;
             }
             level += 1;
         }
         Ok(true)
+    }
+
+    /// Counts an expansion. It tries each class of crashed calls, so it may count as many steps.
+    fn count_step(&self, meter: &mut Meter<'_>) -> Result<(), Unknown> {
+        (0..=self.slots.crashed.len() / CLASSES_PER_STEP).try_for_each(|_| meter.step(self.bytes()))
     }
 
     /// Moves the frontier past the end of the call in `slot`. Returns false and keeps the frontier

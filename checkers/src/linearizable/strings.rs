@@ -57,15 +57,9 @@ struct Pieces<'a>(Vec<(&'a str, Option<usize>)>);
 impl<'a> Pieces<'a> {
     fn of(group: &KeyGroup<'a>) -> Option<Pieces<'a>> {
         let mut pieces = BTreeSet::new();
-        for op in group.ops() {
-            if matches!(op.verb(), "append" | "write") {
-                let piece = text(op.input())?;
-                let nothing = piece.is_empty();
-                if nothing && op.verb() == "append" {
-                    return None;
-                }
-                pieces.extend((!nothing).then_some(piece));
-            }
+        for op in group.ops().filter(|op| matches!(op.verb(), "append" | "write")) {
+            let piece = text(op.input()).filter(|it| !it.is_empty() || op.verb() == "write")?;
+            pieces.extend((!piece.is_empty()).then_some(piece));
         }
         let mut this = Pieces(Vec::with_capacity(pieces.len()));
         for piece in pieces {
@@ -124,6 +118,7 @@ fn text(value: &Value) -> Option<&str> {
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendString>>, Unknown> {
         let owned = |value| text(value).map(str::to_owned);
+        let input = || owned(op.input()).ok_or_else(|| malformed_input(op, "a string"));
         Ok(match (op.verb(), outcome(op)) {
             (_, EventType::Fail) | ("read", EventType::Info | EventType::Invoke) => None,
             ("read", EventType::Ok) => {
@@ -131,14 +126,8 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
                 let seen = seen.ok_or_else(|| malformed_output(op, "a string"))?;
                 Some((StringInput::Get, Some(Some(seen))))
             }
-            ("append", _) => {
-                let piece = owned(op.input()).ok_or_else(|| malformed_input(op, "a string"))?;
-                Some((StringInput::Append(piece), Some(None)))
-            }
-            ("write", _) => {
-                let text = owned(op.input()).ok_or_else(|| malformed_input(op, "a string"))?;
-                Some((StringInput::Put(text), Some(None)))
-            }
+            ("append", _) => Some((StringInput::Append(input()?), Some(None))),
+            ("write", _) => Some((StringInput::Put(input()?), Some(None))),
             _ => return Err(unsupported(op, "a string")),
         })
     };

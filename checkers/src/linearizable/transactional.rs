@@ -47,16 +47,10 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknow
             continue;
         }
         let (accesses, _) = micro_operations(&op, op.input())?;
-        let output = match op.output() {
-            None => None,
-            Some(output) => {
-                let (done, seen) = micro_operations(&op, output)?;
-                if done != accesses {
-                    return Err(unsupported(&op, "several registers"));
-                }
-                Some(seen)
-            }
-        };
+        let (done, output) = op.output().map(|it| micro_operations(&op, it)).transpose()?.unzip();
+        if done.is_some_and(|done| done != accesses) {
+            return Err(unsupported(&op, "several registers"));
+        }
         let Some(group) = tie(&mut ties, &accesses) else { continue };
         calls.push((group, at as u32, (accesses, output)));
     }
@@ -81,15 +75,13 @@ fn micro_operations(op: &OpView<'_>, value: &Value) -> Result<(Accesses, Vec<Val
     }
     let (mut accesses, mut seen) = (Vec::new(), Vec::new());
     for access in value.as_list().ok_or_else(no)? {
-        match access.as_list() {
-            Some([f, key, value]) => match f.as_str() {
-                Some("r" | "read") => {
-                    accesses.push(Access::Read(key.clone()));
-                    seen.push(value.clone());
-                }
-                Some("w" | "write") => accesses.push(Access::Write(key.clone(), value.clone())),
-                _ => return Err(no()),
-            },
+        let Some([f, key, value]) = access.as_list() else { return Err(no()) };
+        match f.as_str() {
+            Some("r" | "read") => {
+                accesses.push(Access::Read(key.clone()));
+                seen.push(value.clone());
+            }
+            Some("w" | "write") => accesses.push(Access::Write(key.clone(), value.clone())),
             _ => return Err(no()),
         }
     }

@@ -147,6 +147,12 @@ impl Deadlines {
         has_any.then(|| (deadlines, confirmed.into_iter().filter(|_| !has_others).collect()))
     }
 
+    /// Returns the deadlines for the same history after this many events of completed operations.
+    pub(super) fn after(&self, events: u32) -> Deadlines {
+        let own = self.0.iter().map(|last| last.saturating_add(events));
+        Deadlines(std::iter::repeat_n(NEVER, events as usize / 2).chain(own).collect())
+    }
+
     /// Returns the last event at which the operation at this position may take effect, if it has a
     /// deadline.
     pub(crate) fn get(&self, position: usize) -> Option<u32> {
@@ -165,7 +171,7 @@ fn is_part(history: &History) -> bool {
 /// Returns whether each of these clients changes its process only after a crash, to a higher one.
 /// A selection of operations may lack the crash, but a contiguous excerpt does not.
 fn is_numbered_for(history: &History, clients: u64) -> bool {
-    let is_selection = history.has_gaps() || history.is_marked_complete() && is_part(history);
+    let is_selection = history.skips_events();
     let mut latest: BTreeMap<u64, OpView<'_>> = BTreeMap::new();
     history.ops().filter(|op| op.complete.is_some()).all(|op| {
         let Process::Client(process) = op.process() else { return true };

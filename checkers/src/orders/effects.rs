@@ -2,15 +2,10 @@
 //! all.
 
 use super::Violation;
-use super::history::{Order, OrderHistory, Stage};
-use crate::history::{EventType, OpView};
+use super::history::{COMPENSATIONS, FINAL_STEPS, Order, OrderHistory, Stage};
 use crate::value::Value;
 use std::cmp::Ordering::{Equal, Greater};
 use std::collections::BTreeMap;
-
-/// Steps with their compensations.
-const COMPENSATIONS: [(&str, &str); 3] =
-    [("reserve", "release"), ("charge", "refund"), ("ship", "recall")];
 
 /// The tolerance for the clocks of services, in nanoseconds.
 const CLOCK_TOLERANCE: i64 = 100_000_000;
@@ -27,8 +22,10 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
 
 /// Names an effect in a ledger of a step that orders do not have.
 pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
+    let undoable = COMPENSATIONS.iter().flat_map(|(step, undo, _)| [*step, *undo]);
+    let known: Vec<&str> = undoable.chain(FINAL_STEPS).collect();
     let mut effects = facts.orders.values().flat_map(|order| &order.effects);
-    let effect = effects.find(|it| it.refused.is_none() && done(it.step) == it.step)?;
+    let effect = effects.find(|it| it.refused.is_none() && !known.contains(&it.step))?;
     Some(format!("order {} has the unknown step `{}`", effect.order, effect.step))
 }
 
@@ -61,13 +58,13 @@ fn partial(
     {
         // A delayed message may have created the order after the book was read.
         let read = i64::try_from(book.invoke.time().0).unwrap_or(i64::MAX) - CLOCK_TOLERANCE;
-        let is_sent = |op: &OpView<'_>| op.f().as_str() == "place" && op.outcome != EventType::Fail;
-        if (facts.is_excerpt || order.ops.iter().any(is_sent))
+        if (facts.is_excerpt || order.placed().next().is_some())
             && order.effects.iter().all(|effect| effect.at > read)
         {
             return None;
         }
-        let (step, undo) = COMPENSATIONS.iter().find(|(step, undo)| count(step) != count(undo))?;
+        let (step, undo, _) =
+            COMPENSATIONS.iter().find(|(did, undo, _)| count(did) != count(undo))?;
         let did = done(if count(step) > count(undo) { step } else { undo });
         let what = format!("was {did}, but there is no such order");
         return Some(violation("orphan-effect", id, order, &what));
@@ -76,8 +73,7 @@ fn partial(
         return None;
     }
     let last = order.last?;
-    let audited = COMPENSATIONS.into_iter().zip(["inventory", "payments", "shipping"]);
-    for ((step, undo), _) in audited.filter(|(_, service)| facts.audits.contains_key(service)) {
+    for (step, undo, _) in COMPENSATIONS.iter().filter(|(.., by)| facts.audits.contains_key(by)) {
         let (end, did, undid) = (last.name(), done(step), done(undo));
         let (kind, what) = match (last == Stage::Confirmed, count(step).cmp(&count(undo))) {
             (true, Greater) | (false, Equal) => continue,
@@ -118,6 +114,5 @@ fn of(order: &Order<'_>) -> String {
 }
 
 fn violation(kind: &'static str, id: &str, order: &Order<'_>, what: &str) -> Violation {
-    let ops = order.ops.iter().map(|op| op.invoke.index).take(8).collect();
-    Violation::of(kind, id, format!("Order {id} {what}{}", of(order)), ops)
+    Violation::of(kind, id, format!("Order {id} {what}{}", of(order)), order.first_ops())
 }

@@ -4,6 +4,16 @@ use crate::history::{EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
+/// The steps that can be undone, each with its compensation and its service.
+pub(super) const COMPENSATIONS: [(&str, &str, &str); 3] = [
+    ("reserve", "release", "inventory"),
+    ("charge", "refund", "payments"),
+    ("ship", "recall", "shipping"),
+];
+
+/// The steps that make a charge and a reservation final, if there are semantic locks.
+pub(super) const FINAL_STEPS: [&str; 2] = ["capture", "pick"];
+
 crate::named_enum! {
     /// The stages of an order as clients read them, in the order in which they follow each other.
     pub(super) enum Stage {
@@ -107,10 +117,19 @@ impl Order<'_> {
 
     /// Returns whether any step was undone.
     pub(super) fn is_compensated(&self) -> bool {
-        let undo = |effect: &Effect<'_>| {
-            ["recall", "refund", "release"].contains(&effect.step) && effect.refused.is_none()
-        };
-        self.effects.iter().any(undo)
+        let mut done = self.effects.iter().filter(|effect| effect.refused.is_none());
+        done.any(|effect| COMPENSATIONS.iter().any(|(_, undo, _)| *undo == effect.step))
+    }
+
+    /// Returns the invocations that may have placed the order.
+    pub(super) fn placed(&self) -> impl Iterator<Item = OpIndex> {
+        let sent = self.ops.iter().filter(|op| op.outcome != EventType::Fail);
+        sent.filter(|op| op.f().as_str() == "place").map(|op| op.invoke.index)
+    }
+
+    /// Returns the invocations that a violation shows.
+    pub(super) fn first_ops(&self) -> Vec<OpIndex> {
+        self.ops.iter().map(|op| op.invoke.index).take(8).collect()
     }
 }
 
@@ -173,10 +192,7 @@ impl<'h> OrderHistory<'h> {
                         facts.read_book(earlier)?;
                     }
                 }
-                "audit" => {
-                    let service = op.output().map(|output| text(output, "service"));
-                    service.map(|service| audits.insert(service, op));
-                }
+                "audit" => audits.extend(op.output().map(|audit| (text(audit, "service"), op))),
                 _ => {}
             }
         }

@@ -6,18 +6,12 @@
 
 use super::Violation;
 use super::history::{OrderHistory, Stage};
-use crate::history::EventType;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = facts.orders.iter().filter_map(|(id, order)| {
         let stage = order.last.filter(|stage| !stage.is_end())?;
         // Only a drain after its last request says anything about this order.
-        let sent = order
-            .ops
-            .iter()
-            .rfind(|op| op.f().as_str() == "place" && op.outcome != EventType::Fail);
-        let sent = sent.map(|op| op.invoke.index);
-        if let Some(drained) = facts.drained.filter(|at| Some(*at) > sent)
+        if let Some(drained) = facts.drained.filter(|at| Some(*at) > order.placed().max())
             && !order.seen.iter().any(|seen| seen.stage.is_some() && seen.end < drained)
         {
             return None;
@@ -29,8 +23,7 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
         let verb = if since.is_empty() { "is still" } else { "has been" };
         let explanation =
             format!("Order {id} never completed: it {verb} {}{since}", Stage::name(stage));
-        let ops = order.ops.iter().map(|op| op.invoke.index).take(8).collect();
-        Some(Violation::of("stuck-saga", id, explanation, ops))
+        Some(Violation::of("stuck-saga", id, explanation, order.first_ops()))
     });
     open.collect()
 }

@@ -5,7 +5,7 @@
 
 use super::Violation;
 use super::effects::done;
-use super::history::{Audit, Order, OrderHistory, Stage};
+use super::history::{Audit, Effect, Order, OrderHistory, Stage};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,23 +44,15 @@ fn below_zero<'a>(facts: &'a OrderHistory<'_>) -> impl Iterator<Item = Violation
         explanation: format!("The {} of {account} fell to {amount}", op.f()),
         ops: vec![op.invoke.index],
     });
-    let audits = facts.audits.values();
-    let entries = audits.flat_map(|audit| {
+    let entries = facts.audits.values().flat_map(|audit| {
         audit.entries.values().filter_map(move |entries| {
-            let entry = entries.iter().find(|entry| entry.after < 0)?;
-            Some(Violation {
-                kind: "below-zero",
-                order: Some(entry.order.to_owned()),
-                explanation: format!(
-                    "The {} of {} fell to {} when order {} was {}",
-                    if entry.service == MONEY.service { "balance" } else { "stock" },
-                    entry.account,
-                    entry.after,
-                    entry.order,
-                    done(entry.step)
-                ),
-                ops: vec![audit.op.invoke.index],
-            })
+            let Effect { service, order, step, account, after, .. } =
+                entries.iter().find(|entry| entry.after < 0)?;
+            let quantity = if *service == MONEY.service { MONEY.quantity } else { GOODS.quantity };
+            let did = done(step);
+            let explanation =
+                format!("The {quantity} of {account} fell to {after} when order {order} was {did}");
+            Some(Violation::of("below-zero", order, explanation, vec![audit.op.invoke.index]))
         })
     });
     entries.chain(reads)
@@ -70,15 +62,13 @@ fn by_ledger<'a>(audit: &'a Audit<'_>) -> impl Iterator<Item = Violation> + 'a {
     audit.accounts.iter().filter_map(|(account, left)| {
         let mut sum = i128::from(audit.initial);
         let entries = audit.entries.get(account).map(Vec::as_slice).unwrap_or_default();
-        for entry in entries {
-            sum += i128::from(entry.change);
-            if sum != i128::from(entry.after) {
-                let (step, order) = (entry.step, entry.order);
+        for Effect { step, order, change, after, .. } in entries {
+            let before = sum;
+            sum += i128::from(*change);
+            if sum != i128::from(*after) {
                 let explanation = format!(
-                    "{account} had {} before the {step} of order {order} changed it by {}, but {} after",
-                    sum - i128::from(entry.change),
-                    entry.change,
-                    entry.after
+                    "{account} had {before} before the {step} of order {order} changed it by \
+                     {change}, but {after} after"
                 );
                 return Some(not_conserved(audit, Some(order), explanation));
             }

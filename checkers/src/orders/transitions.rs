@@ -4,7 +4,6 @@
 
 use super::Violation;
 use super::history::{Order, OrderHistory, SeenStage, Stage};
-use crate::history::EventType;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     facts.orders.iter().filter_map(|(id, order)| of_order(id, order)).collect()
@@ -16,8 +15,7 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     begun.sort_by_key(|seen| seen.op.invoke.index);
     let mut ended: Vec<&SeenStage<'_>> = order.seen.iter().collect();
     ended.sort_by_key(|seen| seen.end);
-    let placed = order.ops.iter().filter(|op| op.f().as_str() == "place");
-    let placed = placed.filter(|op| op.outcome != EventType::Fail).map(|op| op.invoke.index).min();
+    let placed = order.placed().min();
     // For each stage, the first operation to end that showed it, among those that ended before the
     // current operation began.
     let mut shown = [None; Stage::ALL.len()];
@@ -46,14 +44,6 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     None
 }
 
-fn kind_of(before: Option<Stage>, now: Option<Stage>) -> &'static str {
-    match (before, now) {
-        (_, None) => "lost-order",
-        (Some(before), _) if before.is_end() => "changed-after-end",
-        _ => "went-back",
-    }
-}
-
 fn conflict(id: &str, before: &SeenStage<'_>, now: &SeenStage<'_>) -> Violation {
     let explanation = format!(
         "Order {id} was {}, but later it was {}. These are the results of {} and {}.",
@@ -62,8 +52,12 @@ fn conflict(id: &str, before: &SeenStage<'_>, now: &SeenStage<'_>) -> Violation 
         by(before),
         by(now)
     );
-    let shown = [before.op.invoke.index, now.op.invoke.index];
-    Violation::of(kind_of(before.stage, now.stage), id, explanation, shown.to_vec())
+    let kind = match (before.stage, now.stage) {
+        (_, None) => "lost-order",
+        (Some(before), _) if before.is_end() => "changed-after-end",
+        _ => "went-back",
+    };
+    Violation::of(kind, id, explanation, vec![before.op.invoke.index, now.op.invoke.index])
 }
 
 fn state(stage: Option<Stage>) -> &'static str {

@@ -24,8 +24,7 @@ impl ExpectedModel {
         }
         let objects = guess(history);
         if objects.is_empty() {
-            let names = history.names();
-            let names: Vec<&str> = names.into_iter().collect();
+            let names = Vec::from_iter(history.names());
             return ExpectedModel::None(format!(
                 "no known object supports all of these operations: {}",
                 names.join(", ")

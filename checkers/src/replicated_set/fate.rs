@@ -167,6 +167,7 @@ pub(super) fn explain(
         [node] => format!("the last read at {node}"),
         nodes => format!("the last reads at {}", nodes.join(", ")),
     };
+    let (present, absent) = (list(&fate.present), list(&fate.absent));
     let op = |index: Option<OpIndex>| history.op_at(index?);
     let removed = op(element.sure_remove).and_then(|remove| remove.complete);
     let removed = removed.map(moment).unwrap_or_default();
@@ -181,23 +182,16 @@ pub(super) fn explain(
         None => "It was never added".to_owned(),
     };
     match fate.fate {
-        Fate::Missing => {
-            format!(
-                "{value} was added to {set}, but only some nodes have it. {added}. It is in {}, but \
-                 not in {}.",
-                list(&fate.present),
-                list(&fate.absent)
-            )
-        }
+        Fate::Missing => format!(
+            "{value} was added to {set}, but only some nodes have it. {added}. It is in {present}, \
+             but not in {absent}."
+        ),
         Fate::Lost => format!(
-            "{value} was added to {set}, but it is gone. {added}, and is missing from {}.",
-            list(&fate.absent)
+            "{value} was added to {set}, but it is gone. {added}, and is missing from {absent}."
         ),
         Fate::Resurrected => format!(
             "{value} was removed from {set}, but it is back. {added}, and its removal was \
-             acknowledged at {}. It is in {}.",
-            removed,
-            list(&fate.present)
+             acknowledged at {removed}. It is in {present}."
         ),
         Fate::Unexpected if element.adds.first.is_some() => {
             format!("A read of {set} returned {value} before it was added. {added}.")

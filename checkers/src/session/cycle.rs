@@ -18,8 +18,8 @@ pub(super) struct Graph {
 }
 
 /// The target of an edge, and its label.
-#[derive(Clone, Copy, Debug)]
-struct Labelled(Version, u32);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Labelled(pub(super) Version, pub(super) u32);
 
 impl graph::Arc for Labelled {
     fn target(&self) -> u32 {
@@ -27,18 +27,13 @@ impl graph::Arc for Labelled {
     }
 }
 
-/// The source, the target and the label of an edge.
-pub(super) type Edge = (Version, Version, u32);
-
 /// The maximum number of versions of a component from which a search for a short cycle starts.
 const BEGINNINGS_MAX: usize = 64;
 
 impl Graph {
     /// Creates a graph with this number of versions, and this number of nodes in total.
-    pub(super) fn new(versions: usize, nodes: usize, mut edges: Vec<Edge>) -> Graph {
+    pub(super) fn new(versions: usize, nodes: usize, mut edges: Vec<(Version, Labelled)>) -> Graph {
         edges.sort_unstable();
-        let edges: Vec<(u32, Labelled)> =
-            edges.into_iter().map(|(from, to, label)| (from, Labelled(to, label))).collect();
         Graph { versions, edges: graph::Graph::new(nodes, &edges) }
     }
 

@@ -1,14 +1,10 @@
 //! Derives the demands of the guarantees on the order of versions.
 
-use super::sessions::{Sessions, Step, Version};
+use super::sessions::{FxMap, Sessions, Step, Version};
 use crate::history::OpIndex;
 use crate::linearizable::{Options, Unknown};
 use crate::models::Model;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, BTreeSet};
-
-type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
 /// The reason for a demand, which names the older version first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

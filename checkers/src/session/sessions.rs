@@ -8,7 +8,7 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
 
-type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
+pub(super) type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
 /// A version of a key: the initial value, or the value of one write. Numbers above those of all
 /// versions are *horizons*. A horizon represents everything that a session had read of a key by
@@ -204,15 +204,11 @@ impl<'a> Sessions<'a> {
 
     /// Formats a version for explanations.
     pub(super) fn shown(&self, version: Version) -> String {
-        match self.written(version) {
-            None => "the initial value".to_owned(),
-            Some((session, step)) => {
-                let step = self.steps[session as usize][step as usize];
-                self.history
-                    .op_at(step.index)
-                    .map_or_else(String::new, |op| op.written().to_string())
-            }
-        }
+        let Some((session, step)) = self.written(version) else {
+            return "the initial value".to_owned();
+        };
+        let write = self.history.op_at(self.steps[session as usize][step as usize].index);
+        write.map_or_else(String::new, |op| op.written().to_string())
     }
 
     /// Formats a key for explanations.

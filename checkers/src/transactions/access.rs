@@ -58,7 +58,7 @@ impl Accesses {
     /// Records in `scratch` which access wrote or appended each value of a key. Returns for each
     /// access whether the same transaction wrote the key again later. Fails with the value if one
     /// value was written twice. A transaction that aborted does not count if another one, such as
-    /// a retry, wrote the same value.
+    /// a retry, wrote the same value. Of several that aborted, one that left the value counts.
     pub(super) fn find_writers(
         table: &Table,
         accesses: &[Access],
@@ -66,19 +66,17 @@ impl Accesses {
     ) -> Result<Vec<bool>, ValueId> {
         let aborted = |at: usize| table.txns()[accesses[at].txn as usize].outcome == Outcome::Fail;
         let mut intermediate = vec![false; accesses.len()];
-        let mut last: Option<usize> = None;
         for (at, access) in accesses.iter().enumerate() {
             let (Action::Write(value) | Action::Append(value)) = access.action else { continue };
+            let mut later = accesses[at + 1..].iter().take_while(|it| it.txn == access.txn);
+            intermediate[at] =
+                later.any(|it| matches!(it.action, Action::Write(_) | Action::Append(_)));
             let entry = scratch.entry(value);
-            if entry.writer == NONE || aborted(entry.writer as usize) {
-                entry.writer = at as u32;
-            } else if !aborted(at) {
+            let rank = |at: usize| (!aborted(at), !intermediate[at]);
+            if entry.writer != NONE && !aborted(entry.writer as usize) && !aborted(at) {
                 return Err(value);
-            }
-            if let Some(last) = last.replace(at)
-                && accesses[last].txn == access.txn
-            {
-                intermediate[last] = true;
+            } else if entry.writer == NONE || rank(at) >= rank(entry.writer as usize) {
+                entry.writer = at as u32;
             }
         }
         Ok(intermediate)

@@ -126,10 +126,9 @@ fn expect_certain(
         let rest = check(table);
         if rest.valid == Valid::False { Ok(rest) } else { Err(why.to_owned()) }
     };
-    let is_doubted = may_rest_on_retries(report, workload, options);
-    // A read of a value that both attempts overwrote is intermediate, whichever of them it saw.
-    let only_last = report.anomalies.iter().all(|it| it.kind == AnomalyKind::G1b.name());
-    let clean = if is_doubted { table.without_reads_of_retries(only_last) } else { None };
+    let is_doubted =
+        workload != Workload::ClosedPredicate && may_rest_on_retries(report, table, options);
+    let clean = if is_doubted { table.without_reads_of_retries() } else { None };
     let mut rest = clean.as_ref().map(|clean| recheck(clean, UNLESS_DIRTY)).transpose()?;
     let table = clean.as_ref().unwrap_or(table);
     let is_searched = options.if_order_unknown == IfOrderUnknown::Search;
@@ -148,7 +147,7 @@ fn expect_certain(
         if !disputed.is_empty() || stop.has_stopped() {
             let why = "Some reads of a list show a cycle, but others show another order of the \
                        same appends. Either may have been dirty reads.";
-            recheck(&table.without_reads_of(&disputed), why)?;
+            recheck(&table.without_reads(|op| disputed.binary_search(&op.key).is_ok()), why)?;
         }
     }
     if workload != Workload::ClosedPredicate {
@@ -214,16 +213,22 @@ fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
 
 /// Returns whether all violations depend on who wrote a value, while dirty reads are allowed. The
 /// inference credits a retry, but a read may have seen the aborted attempt.
-fn may_rest_on_retries(report: &CheckerReport, workload: Workload, options: &Options) -> bool {
+fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options) -> bool {
     use AnomalyKind::{CyclicVersions, FutureRead, G1a, G1b};
     let forbidden = options.forbidden();
-    // All more basic kinds show in the values alone, unless they count only as lost updates.
-    let needs_writers = |kind: AnomalyKind| {
-        kind >= FutureRead || matches!(kind, CyclicVersions | G1b) || !forbidden.contains(kind)
+    let is_left_by_aborted = |(key, value): &(serde_json::Value, serde_json::Value)| {
+        let aborted = table.ids().filter(|id| table.txn(*id).outcome == Outcome::Fail);
+        let left = |id| table.writes(id).filter(|it| table.key_json(it.0) == *key).last();
+        aborted.filter_map(left).any(|it| table.value_json(it.1) == *value)
     };
-    workload != Workload::ClosedPredicate
-        && !forbidden.contains(G1a)
-        && report.anomalies.iter().all(|it| AnomalyKind::of(it).is_some_and(needs_writers))
+    let needs_writers = |anomaly: &Anomaly| match AnomalyKind::of(anomaly) {
+        // A read of a value that all attempts overwrote is intermediate, whichever of them it saw.
+        Some(G1b) => anomaly.evidence.subject.as_ref().is_some_and(is_left_by_aborted),
+        // All more basic kinds show in the values alone, unless they count only as lost updates.
+        Some(kind) => kind >= FutureRead || kind == CyclicVersions || !forbidden.contains(kind),
+        None => false,
+    };
+    !forbidden.contains(G1a) && report.anomalies.iter().all(needs_writers)
 }
 
 /// Checks lists for causal consistency: first which elements each read returned, then their order.

@@ -214,9 +214,8 @@ impl Universe {
     /// Returns the last write of a transaction to a row.
     fn last_write(&self, key: KeyId, txn: u32) -> Option<RowWrite> {
         let written = &self.row(key).written;
-        let first = written.partition_point(|written| written.txn < txn);
-        let own = written[first..].iter().take_while(|written| written.txn == txn);
-        own.last().copied()
+        let end = written.partition_point(|written| written.txn <= txn);
+        written[..end].last().filter(|written| written.txn == txn).copied()
     }
 }
 

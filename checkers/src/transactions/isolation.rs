@@ -64,8 +64,7 @@ pub fn is_registers(history: &History) -> bool {
     if parse::shows(history, &others) || parse::has_initial_rows(history) {
         return false;
     }
-    let table = table(history);
-    table.is_some_and(|(table, _)| {
+    table(history).is_some_and(|(table, _)| {
         let register = |action: &Action| match action {
             Action::Write(_) | Action::ReadUnknown => true,
             Action::Read(value) => {
@@ -83,11 +82,8 @@ fn table(history: &History) -> Option<(Table, bool)> {
     if Table::others(history) == 0 || parse::is_transactional(history) {
         let is_whole = parse::skipped(history, Workload::Register).next().is_none();
         let table = is_whole.then(|| Table::from_history(history))?.ok()?;
-        return if parse::shows(history, &[Workload::Append]) {
-            Some((elements::as_registers(&table)?, false))
-        } else {
-            Some((table, false))
-        };
+        let has_lists = parse::shows(history, &[Workload::Append]);
+        return Some((if has_lists { elements::as_registers(&table)? } else { table }, false));
     }
     let operations = Operations::of(history).ok()?;
     let has_omissions = operations.has_omissions();
@@ -181,14 +177,9 @@ fn goal(model: Model) -> Option<Goal> {
 
 fn add(report: &mut CheckerReport, model: Model, findings: Conclusion, effort: Option<Effort>) {
     let valid = findings.valid();
-    let why = match (valid, &findings.undecided) {
-        (Valid::True, _) => None,
-        (Valid::Unknown, why) => why.clone(),
-        (Valid::False, _) => findings.anomalies.first().map(|anomaly| anomaly.explanation.clone()),
-    };
-    let why = why.map(|why| format!("{}: {why}", model.name()));
     if valid < report.valid {
-        report.why = why;
+        let first = findings.anomalies.first().map(|anomaly| &anomaly.explanation);
+        report.why = first.or(findings.undecided.as_ref()).map(|why| format!("{model}: {why}"));
     }
     if (model, valid) == (Model::StrictSerializable, Valid::True) {
         report.details.insert("strongest".into(), json!([model.name()]));

@@ -303,12 +303,9 @@ impl Key<'_> {
                 && let elements = self.by_others(access.txn, self.table.list(list), scratch)
                 && !self.is_prefix(elements)
             {
-                for element in elements {
-                    let entry = *scratch.entry(*element);
-                    if entry.place == NONE && entry.writer != NONE {
-                        shown.push(self.accesses[entry.writer as usize].txn);
-                    }
-                }
+                let entries = elements.iter().map(|element| *scratch.entry(*element));
+                let unplaced = entries.filter(|entry| entry.place == NONE);
+                shown.extend(unplaced.filter_map(|entry| self.writer(entry.writer)));
             }
         }
         shown.sort_unstable();
@@ -323,9 +320,7 @@ impl Key<'_> {
         elements: &'e [ValueId],
         scratch: &mut Scratch,
     ) -> &'e [ValueId] {
-        let is_own = |element: &&ValueId| {
-            self.writer(scratch.entry(**element).writer).is_some_and(|writer| writer == reader)
-        };
+        let is_own = |it: &&ValueId| self.writer(scratch.entry(**it).writer) == Some(reader);
         let own = elements.iter().rev().take_while(is_own).count();
         &elements[..elements.len() - own]
     }

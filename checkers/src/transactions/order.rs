@@ -10,7 +10,7 @@
 //! three for each transaction.
 
 use super::graph::{Arc, DependencyKind, Graph, NODES_MAX};
-use super::table::{Outcome, Table};
+use super::table::{Outcome, Table, Txn};
 use rayon::slice::ParallelSliceMut;
 
 /// The begin and end of each transaction, as positions in the history.
@@ -27,16 +27,12 @@ impl Intervals {
     /// Returns the intervals of a table. Transactions for which `takes_part` returns false are
     /// concurrent with all others.
     pub(super) fn of(table: &Table, takes_part: impl Fn(usize) -> bool) -> Intervals {
-        let rows = table.txns().iter().enumerate();
-        let counted = rows.map(|(at, txn)| (takes_part(at), txn));
-        let (begin, end) = counted
-            .map(|(part, txn)| {
-                let begin = txn.invoke.filter(|_| part).map_or(0, |index| index.0);
-                let ok = part && txn.outcome == Outcome::Ok;
-                let end = txn.complete.filter(|_| ok).map_or(Self::NEVER, |index| index.0);
-                (begin, end)
-            })
-            .unzip();
+        let interval = |(at, txn): (usize, &Txn)| {
+            let begin = txn.invoke.filter(|_| takes_part(at));
+            let end = txn.complete.filter(|_| takes_part(at) && txn.outcome == Outcome::Ok);
+            (begin.map_or(0, |index| index.0), end.map_or(Self::NEVER, |index| index.0))
+        };
+        let (begin, end) = table.txns().iter().enumerate().map(interval).unzip();
         Intervals { begin, end }
     }
 

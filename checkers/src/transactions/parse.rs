@@ -114,11 +114,6 @@ fn not_named_txn(history: &History) -> impl Iterator<Item = OpView<'_>> {
     ops.into_iter().flatten().filter(|op| op.f().as_str() != "txn")
 }
 
-/// Returns a parallel iterator over all operations of a history.
-fn ops(history: &History) -> impl ParallelIterator<Item = OpView<'_>> {
-    (0..history.operations().len()).into_par_iter().map(|position| history.op(position))
-}
-
 /// Converts the transactions among some operations. Only histories of rows have `rows`.
 fn part(
     history: &History,
@@ -191,7 +186,7 @@ pub fn is_transactional(history: &History) -> bool {
 }
 
 /// Returns whether an operation is a transaction, according to its name or its input.
-fn is_transaction(op: &OpView<'_>) -> bool {
+pub(crate) fn is_transaction(op: &OpView<'_>) -> bool {
     op.f().as_str() == "txn" || has_micro_ops(op)
 }
 
@@ -214,7 +209,8 @@ pub(super) fn shows(history: &History, workloads: &[Workload]) -> bool {
             fits(name, step.get(2).unwrap_or(&Value::Null))
         })
     };
-    history.may_have_step(&NAMES, fits) && ops(history).filter(is_transaction).any(is_one)
+    let ops = (0..history.operations().len()).into_par_iter().map(|at| history.op(at));
+    history.may_have_step(&NAMES, fits) && ops.filter(is_transaction).any(is_one)
 }
 
 /// Returns the workload that a micro-operation belongs to, if it is typical of one.

@@ -378,11 +378,11 @@ impl Table {
         table
     }
 
-    /// Returns a copy in which the results of all reads of these sorted lists are unknown.
-    pub(super) fn without_reads_of(&self, keys: &[KeyId]) -> Table {
+    /// Returns a copy in which the results of these reads are unknown.
+    pub(super) fn without_reads(&self, is_doubted: impl Fn(&MicroOp) -> bool) -> Table {
         let mut table = self.clone();
-        for op in table.ops.iter_mut().filter(|op| keys.binary_search(&op.key).is_ok()) {
-            if self.list_read(op.action).is_some() {
+        for op in &mut table.ops {
+            if matches!(op.action, Action::Read(_) | Action::ReadList(_)) && is_doubted(op) {
                 op.action = Action::ReadUnknown;
             }
         }
@@ -390,29 +390,25 @@ impl Table {
     }
 
     /// Returns a copy without the results of reads that may have seen either an aborted write or
-    /// its retry, or `None` if no write was retried. `only_last` ignores intermediate writes that
-    /// were aborted.
-    pub(super) fn without_reads_of_retries(&self, only_last: bool) -> Option<Table> {
+    /// its retry, or `None` if no write was retried.
+    pub(super) fn without_reads_of_retries(&self) -> Option<Table> {
         let writes = |aborted: bool| -> BTreeSet<(KeyId, ValueId)> {
             let ids = self.ids().filter(|id| (self.txn(*id).outcome == Outcome::Fail) == aborted);
-            let write = |(id, op): (TxnId, &MicroOp)| match op.action {
-                Action::Write(value) | Action::Append(value) => Some((id, (op.key, value))),
-                _ => None,
-            };
-            let all = ids.flat_map(|id| self.ops(id).iter().rev().map(move |op| (id, op)));
-            let (all, mut seen) = (all.filter_map(write), BTreeSet::new());
-            let all = all.filter(|(id, it)| !(aborted && only_last) || seen.insert((*id, it.0)));
-            all.map(|(_, it)| it).collect()
+            ids.flat_map(|id| self.writes(id)).collect()
         };
         let retried = &writes(true) & &writes(false);
-        let mut table = (!retried.is_empty()).then(|| self.clone())?;
-        for op in &mut table.ops {
-            let seen = self.values_read(&op.action);
-            if seen.iter().any(|value| retried.contains(&(op.key, *value))) {
-                op.action = Action::ReadUnknown;
-            }
-        }
-        Some(table)
+        let is_doubted = |op: &MicroOp| {
+            self.values_read(&op.action).iter().any(|value| retried.contains(&(op.key, *value)))
+        };
+        (!retried.is_empty()).then(|| self.without_reads(is_doubted))
+    }
+
+    /// Returns the values that a transaction wrote to registers or appended to lists, in order.
+    pub(super) fn writes(&self, id: TxnId) -> impl Iterator<Item = (KeyId, ValueId)> {
+        self.ops(id).iter().filter_map(|op| match op.action {
+            Action::Write(value) | Action::Append(value) => Some((op.key, value)),
+            _ => None,
+        })
     }
 
     /// Returns a copy with another action at a position of [`Table::all_ops`].

@@ -310,10 +310,8 @@ impl<'t> Replay<'t> {
     fn commit(&mut self, id: TxnId, times: &Times) {
         let Some((start, Some(commit))) = times.of[id.0 as usize] else { return };
         if commit < start {
-            let text = format!(
-                "{} committed at {commit}, before its snapshot of {start}",
-                self.table.name(id)
-            );
+            let name = self.table.name(id);
+            let text = format!("{name} committed at {commit}, before its snapshot of {start}");
             self.anomaly("time-goes-back", text, &[id]);
         }
         for op in self.table.ops(id) {

@@ -68,9 +68,7 @@ impl ModelVerdicts {
                 continue;
             }
             match possible.holds(model) {
-                Some(Answer::Yes) if whole => {
-                    self.note(model, Valid::True, Model::implies);
-                }
+                Some(Answer::Yes) if whole => self.note(model, Valid::True, Model::implies),
                 Some(Answer::No(anomaly)) => {
                     self.note(model, Valid::False, Model::implies);
                     against.push((model, *anomaly));

@@ -6,7 +6,7 @@ use crate::isolation_support::oracle::{self, PreservedOrder};
 use crate::isolation_support::random::{Op, Shape, Tx, history, show, table};
 use quorate_checkers::history::{History, OpIndex};
 use quorate_checkers::transactions::registers::ReadsFrom;
-use quorate_checkers::transactions::serial::{Goal, Options, check};
+use quorate_checkers::transactions::serial::{Goal, Options, check, check_with_effort};
 use quorate_checkers::transactions::{Action, KeyId, Outcome, Session, Table, ValueId};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
@@ -179,4 +179,20 @@ fn a_stronger_model_decides_if_it_is_easier_to_prove() {
             goal.model()
         );
     }
+}
+
+/// Each choice sorts all writers of a key, so one choice for each of them takes quadratic time.
+#[test]
+fn blind_writers_need_no_choices() {
+    let tx = |at: u32| Tx {
+        session: at as usize,
+        outcome: Outcome::Ok,
+        ops: vec![Op { write: true, key: 0, value: at.into() }],
+        begin: 2 * at,
+        end: 2 * at + 1,
+    };
+    let table = table(&(1..30).map(tx).collect::<Vec<Tx>>());
+    let (found, effort) =
+        check_with_effort(&ReadsFrom::new(&table), Goal::SnapshotIsolation, &Options::default());
+    assert_eq!((found.valid(), effort.decisions), (Valid::True, 0));
 }

@@ -280,10 +280,58 @@ fn parts_of_a_misnumbered_history_have_no_deadlines() {
     }
     let excerpt = History::from_events(events).unwrap();
     assert_eq!(check(&excerpt, ModelKind::Register, &options).valid, Valid::Unknown);
+    let mut declared = excerpt;
+    declared.set_initial(Value::Null);
+    assert_eq!(check(&declared, ModelKind::Register, &options).valid, Valid::Unknown);
     let late = "1 write 1 ?; 3 read null null; 3 read null 1";
     let whole = successive(&format!("{late}; 0 write 5 5; 2 write 6 6; 0 read null 5"));
     let small = minimize(&whole, ModelKind::Register, &options).unwrap();
     assert_eq!(check(&small, ModelKind::Register, &Options::default()).valid, Valid::False);
+    assert!(small.ops().any(|op| op.process() == Process::Client(2)), "numbers must stay");
+}
+
+#[test]
+fn initial_contents_do_not_fill_the_gaps_of_a_selection() {
+    let text = "0 read null [5]; 1 add 1 ?; 3 read null [5]; 2 read null [1,5]";
+    let mut events = successive(text).events().to_vec();
+    for (event, index) in events.iter_mut().zip([0, 1, 4, 5, 6, 7, 8, 9]) {
+        event.extra = Some(Box::new([("original-index".into(), Value::Int(index))]));
+    }
+    let mut selection = History::from_events(events).unwrap();
+    selection.set_initial(json("[5]"));
+    let options = Options { variant: Variant::Durable, clients: Some(2), ..Options::default() };
+    assert_eq!(check(&selection, ModelKind::GrowOnlySet, &options).valid, Valid::False);
+}
+
+/// Returns compare-and-sets from 0 to `last`, each of which crashes this many times.
+fn crashed_chain(key: &str, last: u32, tries: u32) -> String {
+    let cas = |p: u32| format!("{p} cas {key}[{},{}] ?; ", p / tries, p / tries + 1);
+    (0..last * tries).map(cas).collect()
+}
+
+#[test]
+fn a_long_chain_of_crashed_cas_needs_no_search() {
+    let chain = crashed_chain("", 100, 1);
+    let text = format!("0 write 0 0; 0 write 0 0; {chain}100 read null 100");
+    let options = Options { steps: 0, ..Options::default() };
+    assert_eq!(check(&successive(&text), ModelKind::Register, &options).valid, Valid::True);
+}
+
+#[test]
+fn thousands_of_crashed_cas_count_as_more_steps() {
+    let text = format!("0 write 0 0; {}9999 read null 1100", crashed_chain("", 1100, 2));
+    let options = Options { steps: 1500, ..Options::default() };
+    assert_eq!(check(&successive(&text), ModelKind::Register, &options).valid, Valid::Unknown);
+}
+
+#[test]
+fn one_hard_key_gets_all_the_memory() {
+    let write = |key: u32| format!("0 write k{key}/1 k{key}/1; ");
+    let easy: String = (0..16).map(write).collect();
+    let text =
+        format!("{easy}0 write a/0 a/0; {}999 read a/null a/200", crashed_chain("a/", 200, 2));
+    let options = Options { threads: 16, bytes: 8 << 20, ..Options::default() };
+    assert_eq!(check(&successive(&text), ModelKind::Register, &options).valid, Valid::True);
 }
 
 #[test]
@@ -495,6 +543,8 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null True 0 add 2 200; 0 add 3 200; 0 read null 5
     - null True 0 inc null 1; 0 add 5 5; 0 inc null 7
     - null Unknown 0 inc null 1; 1 inc null 1
+    - null Unknown 0 inc null 1; 1 inc null 1; 0 dec null 0
+    - null True 0 inc null 1; 0 dec null 0; 1 inc null 1; 1 dec null 0
     - null True 0 dec null false; 0 read null 0
     counter 5 Unknown 0 inc null 6; 0 inc null 6; 0 read null 7
     - null True 0 append 1 false; 0 read null []

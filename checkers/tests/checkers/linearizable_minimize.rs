@@ -96,6 +96,7 @@ fn a_long_history_is_reduced_to_its_stale_read() {
 fn a_part_keeps_the_operations_that_give_the_last_one_its_meaning() {
     for (kind, ops) in [
         (ModelKind::Set, "add 1 true; remove 1 true; contains 1 true"),
+        (ModelKind::AppendList, "write []; append 1; write []; read null [1]"),
         (ModelKind::MultiRegister, r#"txn [["w",1,1]]; txn [["w",1,2]]; txn [["r",1,1]]"#),
     ] {
         let mut text = String::new();
@@ -115,6 +116,9 @@ fn the_right_operation_is_blamed() {
         (ModelKind::Stack, "push 1 true; push 2 true; pop null 2; pop null", "at first 1"),
         (ModelKind::Counter, "inc null 0; inc null 1; inc null 1", "explains inc 1"),
         (ModelKind::Set, "add 1 true; contains 1 false", "explains contains 1 → false"),
+        (ModelKind::GrowOnlySet, "add 5 0; add 6 1; add 7 1; read null [6]", "add 7"),
+        (ModelKind::GrowOnlySet, "add 5 1; add 6 0; add 7 0; read null [6]", "add 7"),
+        (ModelKind::AppendList, "append 1; append 1; append 2; read null [1,2,1]", "[1,1,2]"),
         (ModelKind::Register, "cas [1,2]; read null 2; write 1; write 1", "read 2"),
         (ModelKind::Register, "cas [9,2]; read null 2; write 1; write 1", "never written"),
         (ModelKind::Register, "write 1; read null 5; write 5; read null 9", "returned 9"),

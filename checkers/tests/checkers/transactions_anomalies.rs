@@ -702,6 +702,17 @@ fn a_read_is_intermediate_if_both_attempts_overwrote_its_value() {
         let text = format!("0 fail {aborted}\n0 ok {both}\n1 ok [\"r\",1,1]");
         assert_eq!(check(&history(&text), &options).valid, valid, "{text}");
     }
+    for (a, b, valid) in
+        [(both, both, Valid::False), (first, both, Valid::True), (both, first, Valid::True)]
+    {
+        let text = format!("0 fail {a}\n0 fail {b}\n1 ok [\"r\",1,1]");
+        assert_eq!(check(&history(&text), &options).valid, valid, "{text}");
+    }
+    let after_retry = r#"0 fail ["append",1,1]
+        0 ok ["append",1,1]
+        1 ok ["append",1,2],["append",1,3]
+        2 ok ["r",1,[1,2]]"#;
+    assert_eq!(check(&history(after_retry), &options).valid, Valid::False);
 }
 
 #[test]

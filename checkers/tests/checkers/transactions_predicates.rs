@@ -208,6 +208,15 @@ fn a_cycle_that_a_dirty_read_explains_is_certain_only_if_both_are_forbidden() {
 }
 
 #[test]
+fn a_dirty_read_of_another_row_excuses_no_aborted_read() {
+    let text = r#"0 ok ["insert","x",1],["w","x",2]
+        1 fail ["insert","y",4]
+        2 ok ["r","y",4],["r","x",1]"#;
+    let anomalies = [AnomalyKind::G1a].into_iter().collect();
+    expect(&check(&history(text), &Options { anomalies, ..Options::default() }), &["G1a"]);
+}
+
+#[test]
 fn read_skew_that_the_search_finds_may_be_a_dirty_read_too() {
     for (aborted, expected) in [("x", Valid::Unknown), ("z", Valid::False)] {
         let text = format!(
@@ -310,6 +319,27 @@ fn wrong_single_reads() {
         )"#,
         &["G2-item", "lost-update"],
     );
+}
+
+#[test]
+fn a_read_after_a_write_is_checked_like_any_other() {
+    for (read, expected) in [
+        (r#"["r","x",9]"#, &["internal", "garbage-read"][..]),
+        (r#"["rp",true,{"x":1}]"#, &["internal", "G1a"]),
+        (r#"["r","x",2]"#, &["internal", "G1b"]),
+        (r#"["r","x",6],["w","x",6]"#, &["internal", "future-read"]),
+        (r#"["rp",true,{}]"#, &["internal", "predicate-read-miss"]),
+        (r#"["r","x",3]"#, &["internal"]),
+        (r#"["w","x",6],["r","x",4]"#, &["internal"]),
+    ] {
+        let text = format!(
+            r#"0 init {{"x":0}}
+            1 fail ["w","x",1]
+            2 ok ["w","x",2],["w","x",3]
+            3 ok ["w","x",4],{read}"#
+        );
+        check_kinds(&text, expected);
+    }
 }
 
 #[test]

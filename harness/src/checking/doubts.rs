@@ -15,6 +15,7 @@ use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
+use std::slice;
 
 const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
                     verdict may depend on the order of these events. Record times with a finer clock";
@@ -88,9 +89,12 @@ pub(super) struct Remaining<'a> {
 
 impl<'a> Remaining<'a> {
     pub(super) fn of(reading: &'a History, verdict: &'a Verdict) -> Remaining<'a> {
-        let ops = verdict.anomalies.iter().flat_map(|anomaly| reading.ops_at(&anomaly.ops));
-        let ops = ops.map(|op| (op.key(), op.input(), op.output())).collect();
-        Remaining { kinds: &verdict.anomaly_types, ops }
+        Remaining::new(reading, &verdict.anomaly_types, &verdict.anomalies)
+    }
+
+    fn new(reading: &'a History, kinds: &'a [String], anomalies: &[Anomaly]) -> Remaining<'a> {
+        let ops = anomalies.iter().flat_map(|anomaly| reading.ops_at(&anomaly.ops));
+        Remaining { kinds, ops: ops.map(|op| (op.key(), op.input(), op.output())).collect() }
     }
 
     /// Checks whether an anomaly of `history` is among them. For an effect without a cause, the
@@ -170,6 +174,19 @@ pub(super) fn doubt(
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
+}
+
+/// Returns what to show instead of an effect without a cause, if a reading has another violation.
+pub(super) fn substitute(
+    history: &History,
+    found: &Anomaly,
+    reading: &History,
+    other: &Anomaly,
+) -> Option<Anomaly> {
+    let remaining = Remaining::new(reading, slice::from_ref(&other.kind), slice::from_ref(other));
+    let why = format!("An anomaly {} {PARTLY}: {}.", found.kind, other.kind);
+    (UNCAUSED.contains(&found.kind.as_str()) && !remaining.has(history, found))
+        .then(|| Anomaly::of(&other.checker, &other.kind, why, Vec::new()))
 }
 
 /// Describes the violation that remains in a reading. A reading has other indices than the file, so
@@ -310,7 +327,7 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
     for event in history.events() {
         let Some(op) = history.op_at(event.index) else { continue };
         for (f, key, value) in accesses(&op, event.value()) {
-            let one = std::slice::from_ref(value);
+            let one = slice::from_ref(value);
             let values = match (event.kind(), f) {
                 (EventType::Invoke, "enqueue" | "push" | "insert") if !value.is_null() => one,
                 (EventType::Invoke, "add") if has_takes => one,
@@ -376,32 +393,25 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         let is_same = after_writes.as_ref().is_some_and(|(it, _)| added(it) == added(&both));
         Some((both, if is_same && of_order == TIES { TIES.to_owned() } else { why }))
     });
-    let attempts = history.with_earlier_attempts();
-    let after_attempts = attempts.as_ref().and_then(earlier);
+    let and_earlier = |reading: Option<History>, why: &str| {
+        let after_writes = reading.as_ref().and_then(earlier);
+        reading.map(|it| (it, why.to_owned())).into_iter().chain(after_writes)
+    };
     let excerpt = reordered.as_ref().filter(|_| history.lacks_beginning());
     let reordered_attempts = excerpt.and_then(|(history, _)| history.with_earlier_attempts());
-    let after_reordered_attempts = reordered_attempts.as_ref().and_then(earlier);
-    let unrefused = history.without_assumed_refusals();
-    let after_unrefused = unrefused.as_ref().and_then(earlier);
-    let readings = [
-        after_writes,
-        attempts.map(|history| (history, ATTEMPTS.to_owned())),
-        after_attempts,
-        unrefused.map(|history| (history, REFUSALS.to_owned())),
-        after_unrefused,
-        // Without arguments or keys, nothing is known to have happened.
-        unclear.map(|why| (History::default(), why)),
-        reordered,
-        both,
-        reordered_attempts.map(|history| (history, ATTEMPTS.to_owned())),
-        after_reordered_attempts,
-        initial_item(history, &claims.objects),
-    ];
-    let uncut = history.without_cut_line().into_iter().flat_map(|rest| {
-        let others = self::readings(&rest, claims);
-        [(rest, CUT.to_owned())].into_iter().chain(others)
-    });
-    readings.into_iter().flatten().chain(uncut).collect()
+    let mut all = Vec::from_iter(after_writes);
+    all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
+    all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
+    // Without arguments or keys, nothing is known to have happened.
+    all.extend(unclear.map(|why| (History::default(), why)));
+    all.extend(reordered.into_iter().chain(both));
+    all.extend(and_earlier(reordered_attempts, ATTEMPTS));
+    all.extend(initial_item(history, &claims.objects));
+    if let Some(rest) = history.without_cut_line() {
+        let others = readings(&rest, claims);
+        all.extend([(rest, CUT.to_owned())].into_iter().chain(others));
+    }
+    all
 }
 
 /// Returns the history of sets or lists with its initial number as their only item.

@@ -3,6 +3,7 @@
 use crate::checking::{claims, finding, stopped};
 use crate::plan::{Plan, SubjectKind};
 use crate::text;
+use quorate_checkers::linearizable::Variant;
 use quorate_checkers::models::Family;
 use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -52,6 +53,12 @@ pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
             "{target} ran with the bug {}, but no check detected it.",
             text::list(&bugs)
         );
+    }
+    // A history that violates a variant may still be linearizable.
+    let is_broken = |name: &String| verdict.models.get(name) == Some(&Valid::False);
+    let mut variants = [Variant::Strict, Variant::Durable].iter().map(Variant::to_string);
+    if let (Valid::False, Some(variant)) = (verdict.valid, variants.find(is_broken)) {
+        return format!("{target} is not {variant}: {}.", describe_anomalies(verdict));
     }
     match (verdict.valid, plan.and_then(guarantee)) {
         (Valid::True, Some(promise)) => format!("{target} showed no violation of {promise}."),

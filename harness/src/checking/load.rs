@@ -136,7 +136,7 @@ pub fn to_check(
 pub fn load_run(folder: &Path) -> Result<LoadedHistory> {
     // The last line of a run that crashed may be incomplete.
     let path = folder.join(file::HISTORY);
-    let (history, notes) = read(&path, Some(Format::Jsonl), true)?;
+    let ParsedHistory { history, notes } = read(&path, Some(Format::Jsonl), true)?;
     let torn = notes.into_iter().map(|note| format!("{}: {note}", path.display()));
     let mut missing: Vec<String> = torn.collect();
     let plan = folder.join(file::PLAN);
@@ -157,7 +157,7 @@ fn load_file(path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
     let (plan, mut missing) = (path.with_file_name(file::PLAN), Vec::new());
     let is_of_run = path.ends_with(file::HISTORY) && plan.is_file();
     let plan = if is_of_run { load_plan(&plan, &mut missing) } else { None };
-    let (history, notes) = read(path, format, false)?;
+    let ParsedHistory { history, notes } = read(path, format, false)?;
     Ok(LoadedHistory { history, plan, folder: None, notes, missing })
 }
 
@@ -416,15 +416,11 @@ impl<R: BufRead> Read for GzipReader<R> {
 /// Reads a history file, or a folder of Cobra or etcd. Without a `format`, the file's name and
 /// first bytes decide. If `torn_allowed` is set, the last line may be incomplete. Also returns
 /// notes for the user on how the file was read.
-pub fn read(
-    path: &Path,
-    format: Option<Format>,
-    torn_allowed: bool,
-) -> Result<(History, Vec<String>)> {
+pub fn read(path: &Path, format: Option<Format>, torn_allowed: bool) -> Result<ParsedHistory> {
     if path.is_dir()
-        && let Some(ParsedHistory { history, notes }) = read_folder(path)?
+        && let Some(parsed) = read_folder(path)?
     {
-        return Ok((history, notes));
+        return Ok(parsed);
     }
     let (mut source, origin) = Source::of(path)?;
     let options = format::Options { allow_torn_tail: torn_allowed, ..format::Options::default() };
@@ -447,7 +443,7 @@ pub fn read(
     if is_whole_key(path) {
         loaded.history.set_from_start();
     }
-    Ok((loaded.history, loaded.notes))
+    Ok(loaded)
 }
 
 fn parse(

@@ -83,7 +83,7 @@ fn by_checks(
     let guessed = request.source.as_ref().and_then(|_| own_checker(&when_written(history)));
     let written = if declares_initial(verdict, initial) { when_written } else { History::clone };
     let fails = |part: &History| {
-        let smaller = Verdict::merge(run_checkers(part, request, stop));
+        let smaller = run_checkers(part, request, stop);
         let is_known = |kind: &String| verdict.anomaly_types.contains(kind);
         let is_certain = |it: &Anomaly| !initial.contains(&identity(part, it));
         let mut findings = smaller.anomalies.iter().filter(needs_identity);
@@ -174,14 +174,14 @@ fn despite_first_reads(
     let applies = !request.starts_empty && request.claims.guarantees.is_empty();
     let (earlier, is_cut) = (applies.then(|| history.with_earlier_writes())?, is_excerpt(history));
     let earlier = earlier.as_ref().map(|(it, _)| it).or(is_cut.then_some(history))?;
-    let mut certain = Verdict::merge(run_checkers(earlier, request, stop));
+    let mut certain = run_checkers(earlier, request, stop);
     certain.anomaly_types.retain(|kind| !is_cut || !UNCAUSED.contains(&kind.as_str()));
     let remaining = Remaining::of(earlier, &certain);
     verdict.anomalies.iter().find(|anomaly| !remaining.has(history, anomaly))?;
     let fails = |part: &History| {
         let earlier = part.with_earlier_writes();
         let reading = earlier.as_ref().map_or(part, |(earlier, _)| earlier);
-        let smaller = Verdict::merge(run_checkers(reading, request, stop));
+        let smaller = run_checkers(reading, request, stop);
         let count = smaller.anomalies.iter().filter(|it| remaining.has(reading, it)).count();
         // Objects fail one by one, so the others vanish as the part shrinks.
         let needed = if request.claims.objects.is_empty() { smaller.anomalies.len() } else { 1 };

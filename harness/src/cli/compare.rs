@@ -73,7 +73,7 @@ pub(super) fn storms(runs: Vec<Run>, output: &Output) -> Result<ExitCode> {
     for (run, name) in runs.into_iter().zip(names) {
         ensure!(!interrupt::is_requested(), StartError::Interrupted);
         let FinishedRun { folder, history, plan, .. } = output.run(run)?;
-        columns.push(Column::of(name, folder.display().to_string(), &history, plan.limits.check)?);
+        columns.push(Column::of(name, folder.display().to_string(), &history, plan.limits.check));
     }
     show(columns, Some(&output.results.join("compare.html")), output.format)
 }
@@ -114,7 +114,7 @@ fn recorded(args: &Args, path: &Path) -> Result<Column> {
         None => path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned(),
     };
     let source = path.display().to_string();
-    Column::within(name, source, loaded.history, deadline)
+    Ok(Column::within(name, source, loaded.history, deadline))
 }
 
 /// Returns the name of a target with its bugs and options, without options that all others share.
@@ -278,7 +278,7 @@ fn carry_out(args: &Args, run: Run, name: String) -> Result<(FinishedRun, Column
     // The next run starts before this one is dropped.
     done.leftovers = Leftovers::default();
     let (source, deadline) = (done.folder.display().to_string(), Deadline::after(args.timeout));
-    let column = Column::within(name, source, done.history.clone(), deadline)?;
+    let column = Column::within(name, source, done.history.clone(), deadline);
     let consistent = column.satisfies_strongest().unwrap_or(done.verdict.valid);
     Ok((done, column, consistent))
 }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_checkers::format::{self, Format, WriteError};
-use quorate_checkers::history::History;
+use quorate_checkers::history::{History, ParsedHistory};
 use quorate_targets::names::UnknownName;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -53,7 +53,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         let file = args.output.display();
         return Err(usage_error(format!("IN and OUT are the same file, {file}; name another OUT")));
     }
-    let (history, notes) = load::read(&input, args.from, false)?;
+    let ParsedHistory { history, notes } = load::read(&input, args.from, false)?;
     for note in notes {
         errln!("{note}");
     }

@@ -26,7 +26,7 @@ pub(super) async fn compare(state: State, RawQuery(query): RawQuery) -> Response
         return problem(StatusCode::BAD_REQUEST, &what);
     };
     let column = |(name, folder): (String, PathBuf)| {
-        Column::of(text::label(&name), name, &load::load_run(&folder)?.history, TIMEOUT)
+        Ok(Column::of(text::label(&name), name, &load::load_run(&folder)?.history, TIMEOUT))
     };
     let compare = move || {
         let columns = named.into_iter().zip(folders).map(column).collect::<Result<_>>()?;

@@ -219,6 +219,7 @@ fn undecided_models_are_reported_and_implications_are_used() {
     for weaker in ["causal-memory ", "causal ", "session-guarantees ", "monotonic-reads "] {
         assert_eq!(row(weaker), ["yes", "yes (by sequential)", "unknown"], "{weaker}");
     }
+    assert_eq!(row("strongest ")[2], "unknown");
     assert_eq!(row("time behind "), ["unknown (1 key)", "unknown (1 key)", "·"]);
     assert!(text.contains("the history has no operations"), "{text}");
 }
@@ -568,4 +569,78 @@ fn an_undecided_model_is_not_explained_by_the_violation_of_another() {
     write(&folder.path().join("h.jsonl"), &[writes, reads]);
     let printed = expect(&quorate(folder.path(), &["compare", "h.jsonl"]), 0);
     assert!(printed.contains("no anomaly rules out monotonic-snapshot-read"), "{printed}");
+}
+
+/// Writes successive events `index process type f value`, with the index as their time.
+fn write_events(path: &Path, events: &str) {
+    let line = |event: &str| {
+        let words: Vec<&str> = event.split_whitespace().collect();
+        let [index, process, kind, f, value] = words[..] else { panic!("{event}") };
+        let place = format!(":index {index} :time {index} :process {process}");
+        format!("{{{place} :type :{kind} :f :{f} :value {value}}}\n")
+    };
+    fs::write(path, events.split(';').map(line).collect::<String>()).unwrap();
+}
+
+#[test]
+fn other_operations_do_not_change_what_first_reads_prove() {
+    let folder = tempfile::tempdir().unwrap();
+    let (read, failed) = ("0 0 invoke read nil; 1 0 ok read 1", "0 0 invoke x nil; 1 0 fail x nil");
+    let stale = "2 0 invoke txn [[:w,1,1]]; 3 0 ok txn [[:w,1,1]]; \
+                 4 0 invoke txn [[:r,1,nil]]; 5 0 ok txn [[:r,1,nil]]";
+    for (other, rest, model, code) in [
+        (read, "2 0 invoke txn [[:r,1,nil]]; 3 0 ok txn [[:r,1,[7]]]", "serializable", 2),
+        (failed, "2 0 invoke txn [[:r,1,nil]]; 3 0 ok txn [[:r,1,7]]", "serializable", 2),
+        (failed, "2 0 invoke read nil; 3 0 ok read 7; 4 0 invoke add 1", "counter", 2),
+        (read, stale, "strict-serializable", 1),
+    ] {
+        write_events(&folder.path().join("h.edn"), &format!("{other}; {rest}"));
+        expect(&quorate(folder.path(), &["check", "h.edn", "--model", model]), code);
+        expect(&quorate(folder.path(), &["compare", "h.edn"]), 0);
+    }
+}
+
+#[test]
+fn completions_alone_are_an_excerpt_if_invocations_cannot_fill_their_gaps() {
+    let folder = tempfile::tempdir().unwrap();
+    for ([a, b, c], code) in [([1, 2, 4], 2), ([0, 1, 3], 2), ([1, 2, 3], 1), ([1, 3, 5], 1)] {
+        let events = format!("{a} 0 ok write 1; {b} 0 ok write 2; {c} 0 ok read 3");
+        write_events(&folder.path().join("h.edn"), &events);
+        expect(&quorate(folder.path(), &["check", "h.edn"]), code);
+    }
+}
+
+#[test]
+fn a_comparison_does_not_blame_a_read_of_initial_items() {
+    let folder = tempfile::tempdir().unwrap();
+    let steps = [("read", json!([5])), ("add", json!(1)), ("read", json!([5]))];
+    write(&folder.path().join("h.jsonl"), &steps.map(|(f, value)| (0, f, "x", value)));
+    let printed = expect(&quorate(folder.path(), &["compare", "h.jsonl"]), 0);
+    assert!(printed.contains("remains: lost") && !printed.contains("never"), "{printed}");
+}
+
+#[test]
+fn the_smallest_history_fails_beyond_doubt() {
+    let folder = tempfile::tempdir().unwrap();
+    let lists = "9 1 invoke txn [[:r,1,nil],[:append,1,14]]; \
+                 12 2 invoke txn [[:r,1,nil],[:append,1,15]]; \
+                 13 1 ok txn [[:r,1,[5,11]],[:append,1,14]]; \
+                 18 2 ok txn [[:r,1,[5]],[:append,1,15]]; \
+                 22 0 invoke txn [[:r,1,nil]]; 24 0 ok txn [[:r,1,[5,11,14,15,16]]]; \
+                 31 0 invoke txn [[:append,1,22],[:r,1,nil]]; \
+                 32 0 ok txn [[:append,1,22],[:r,1,[5,22]]]";
+    let queue = "0 1 ok dequeue nil; 1 1 ok enqueue 12; 2 0 ok enqueue 11; 3 2 ok dequeue 11; \
+                 4 1 ok dequeue nil";
+    let stale = "0 0 invoke write 1; 1 0 ok write 1; 2 0 invoke read nil; 3 0 ok read nil";
+    for (events, said, finding) in [
+        (lists, "shrunk to", "incompatible-order"),
+        (queue, "fails", "INVALID"),
+        (stale, "nothing could be removed from 4 events", "stale-read"),
+    ] {
+        write_events(&folder.path().join("h.edn"), events);
+        let output = quorate(folder.path(), &["check", "h.edn", "--minimal", "small.jsonl"]);
+        assert!(String::from_utf8_lossy(&output.stderr).contains(said), "{output:?}");
+        let printed = expect(&quorate(folder.path(), &["check", "small.jsonl"]), 1);
+        assert!(printed.contains(finding), "{printed}");
+    }
 }

@@ -166,9 +166,26 @@ fn parts_of_a_valid_history_are_not_misread() {
     let set = "# set\ninsert 1 1 2\ncontains_true 1 3 4\nremove 1 5 6\ncontains_false 1 7 8\n";
     let aligned = "10 invoke write 1\n10 ok write 1\n 9 invoke read nil\n 9 ok read nil\n";
     let queue = "# set of calls\nenq 1 1 2\ndeq 1 3 4\n";
-    for (text, code) in cases.into_iter().chain([(summary, 0), (set, 0), (aligned, 1), (queue, 0)])
-    {
+    let no_read = "0 :ok :write [1 5]\n0 :ok :write [2 6]\n0 :ok :cas [2 [6 8]]\n";
+    let marked = "{:index 0 :process 0 :type :ok :f :write :value 1 :excerpt true}\n\
+                  {:index 2 :process 0 :type :ok :f :read :value 1}\n";
+    let more = [(summary, 0), (set, 0), (aligned, 1), (queue, 0), (no_read, 2), (marked, 0)];
+    for (text, code) in cases.into_iter().chain(more) {
         expect(&with_stdin(bench.path(), &["check", "-"], text), code);
+    }
+}
+
+#[test]
+fn a_concatenated_file_may_lack_a_completion() {
+    let line = |(index, time, process, kind): (u32, u32, u32, &str)| {
+        let place = format!(":index {index} :time {time} :process {process}");
+        format!("{{{place} :type :{kind} :f :write :value {process}}}\n")
+    };
+    for (next, code) in [(2, 0), (1, 254)] {
+        let first = [(0, 1, 0, "invoke"), (next, 5, 0, "invoke"), (next + 1, 6, 0, "ok")];
+        let text =
+            first.map(line).concat() + &[(0, 2, 1, "invoke"), (1, 3, 1, "ok")].map(line).concat();
+        expect(&with_stdin(bench().path(), &["check", "-"], &text), code);
     }
 }
 

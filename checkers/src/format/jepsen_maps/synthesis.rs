@@ -187,8 +187,9 @@ mod tests {
 
     #[test]
     fn added_invocations_do_not_hide_a_gap() {
-        let cases = [(1, 3, false), (1, 5, false), (1, 6, true), (0, 2, false), (0, 3, true)];
-        for (first, last, has_gaps) in cases {
+        // Completions 1 and 2 leave only one index for two invocations, so those have no indices.
+        let crowded = [(1, 3, false), (1, 5, true), (1, 6, true), (0, 2, false), (0, 3, true)];
+        for (first, last, has_gaps) in crowded.into_iter().chain([(2, 5, false), (2, 6, true)]) {
             let ok = |(index, process): (u32, u32)| {
                 format!("{{:index {index} :process {process} :type :ok :f :write :value 1}}\n")
             };

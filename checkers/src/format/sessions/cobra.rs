@@ -7,25 +7,23 @@
 //! the initial value. A transaction without `C` at the end of its log has an unknown outcome.
 
 use super::{Bytes, ParseResult, Recording};
-use crate::history::{EventType, ParsedHistory, ReadErrorKind};
+use crate::history::{EventType, ParsedHistory, ReadError, ReadErrorKind};
 use std::io::{BufReader, Read};
 
 /// The write ids that represent the initial value, and the two of the flag for garbage collection,
 /// which Cobra's verifier writes without logging it.
 const INITIAL_IDS: [i64; 4] = [0xbebe_ebee, 0xdead_beef, 0x2333_2333, 0x6666_6666];
 
-/// Reads the logs of all sessions, each with its number and its file name. An error names the
-/// log.
-pub(in crate::format) fn read<R: Read>(
+/// Reads Cobra's logs, each with the number of its session and its file name in errors.
+pub fn read<R: Read>(
     logs: impl IntoIterator<Item = (u64, String, R)>,
-) -> Result<ParsedHistory, (String, u64, ReadErrorKind)> {
+) -> Result<ParsedHistory, ReadError> {
     let mut recording = Recording::new(false);
     for (session, name, input) in logs {
         let mut bytes = Bytes { input: BufReader::new(input), at: 0 };
-        let result = log(session, &mut bytes, &mut recording);
-        result.map_err(|(at, fault)| (name, at, fault))?;
+        log(session, &mut bytes, &mut recording).map_err(|(_, fault)| fault.at(&name, 1))?;
     }
-    recording.finish().map_err(|error| (String::new(), 0, ReadErrorKind::History(error)))
+    recording.finish().map_err(|error| ReadErrorKind::History(error).at("", 1))
 }
 
 fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) -> ParseResult<()> {

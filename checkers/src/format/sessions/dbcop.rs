@@ -6,16 +6,14 @@
 //! not succeed are skipped; a transaction that did not commit becomes a `fail`.
 
 use super::{Bytes, ParseResult, Recording};
-use crate::history::{EventType, ReadErrorKind};
+use crate::history::{EventType, ParsedHistory, ReadErrorKind};
 use std::io::{BufReader, Read};
 
 /// The maximum length of a list. A greater number is an error.
 const LENGTH_MAX: u64 = 1 << 32;
 
 /// Reads a whole file. An error has its offset in bytes.
-pub(in crate::format) fn read(
-    input: impl Read,
-) -> Result<crate::history::ParsedHistory, (u64, ReadErrorKind)> {
+pub(in crate::format) fn read(input: impl Read) -> ParseResult<ParsedHistory> {
     let mut bytes = Bytes { input: BufReader::with_capacity(1 << 16, input), at: 0 };
     let mut recording = Recording::new(true);
     for _ in 0..5 {

@@ -6,6 +6,7 @@
 //! -1 was aborted. Files are read as a stream, without keeping their lines in memory.
 
 use super::{ParseResult, Recording};
+use crate::format::syntax;
 use crate::history::{EventType, ParsedHistory, ReadErrorKind};
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
@@ -15,9 +16,7 @@ use std::io::{BufRead, BufReader, Read};
 const ABORTED: i128 = -1;
 
 /// Reads Plume's format. An error has its line.
-pub(in crate::format) fn read_plume(
-    input: impl Read,
-) -> Result<ParsedHistory, (u64, ReadErrorKind)> {
+pub(in crate::format) fn read_plume(input: impl Read) -> ParseResult<ParsedHistory> {
     let mut recording = Recording::new(true);
     let mut seen: HashSet<(u64, i128), FxBuildHasher> = HashSet::default();
     let mut last: Option<(u64, i128)> = None;
@@ -102,9 +101,7 @@ fn plume_line(text: &str) -> Result<(bool, [i128; 4]), String> {
 }
 
 /// Reads AWDIT's format. An error has its line.
-pub(in crate::format) fn read_awdit(
-    input: impl Read,
-) -> Result<ParsedHistory, (u64, ReadErrorKind)> {
+pub(in crate::format) fn read_awdit(input: impl Read) -> ParseResult<ParsedHistory> {
     let mut recording = Recording::new(true);
     let mut session = 0;
     each_line(input, |line, text| {
@@ -149,10 +146,6 @@ fn number(text: &str) -> Result<i128, String> {
     let fits = |n: &i128| (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(n);
     let bounded = text.parse().ok().filter(fits);
     bounded.ok_or_else(|| format!("`{text}` is not a 64-bit number"))
-}
-
-fn syntax(problem: String) -> ReadErrorKind {
-    ReadErrorKind::Syntax { column: 1, field: None, problem }
 }
 
 /// Calls `take` for each line that is not blank, with its number (from 1) and its trimmed text.

@@ -14,7 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)> {
     let is_set =
         |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_items).is_some();
-    if !history.ops().all(|op| matches!(op.verb(), "add" | "read")) || history.ops().any(is_set) {
+    let fits =
+        |op: OpView<'_>| matches!(op.verb(), "add" | "read") || op.outcome == EventType::Fail;
+    if !history.ops().all(fits) || history.ops().any(is_set) {
         return None;
     }
     let counters = history.by_key();

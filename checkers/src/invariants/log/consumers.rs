@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// The number of empty polls in a row after which a log counts as read to its end.
 const EMPTY_POLLS: u32 = 3;
 /// The entry in [`Readings::of_step`] for a step that belongs to no reading.
-pub(super) const NO_READING: u32 = u32::MAX;
+const NO_READING: u32 = u32::MAX;
 /// The start of a process that was assigned a special offset.
 const ANYWHERE: i64 = i64::MAX;
 

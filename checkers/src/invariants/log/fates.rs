@@ -2,7 +2,7 @@
 //! consumers.
 
 use super::super::Findings;
-use super::consumers::{NO_READING, Reading, Readings, Span};
+use super::consumers::{Reading, Readings, Span};
 use super::steps::{Step, Steps};
 use super::{describe, name};
 use crate::final_phase;
@@ -31,7 +31,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     for (step, reading) in steps.polled.iter().zip(&readings.of_step) {
         let message = &steps.messages[step.message as usize];
         let decides = logs[message.key as usize].reading;
-        in_reading[step.message as usize] |= *reading != NO_READING && decides == Some(*reading);
+        in_reading[step.message as usize] |= decides == Some(*reading);
         let is_refused = message.sends == 0 && message.refused == Some(step.txn);
         if message.only_sender() == Some(step.txn) || is_refused {
             findings.add("precommitted-read", [steps.op(step.txn)], || {
@@ -108,12 +108,6 @@ fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: 
     }
 }
 
-/// Returns the event that acknowledged the messages of an operation.
-fn acknowledged(steps: &Steps<'_>, txn: u32) -> Option<OpIndex> {
-    let op = steps.op(txn);
-    op.complete.filter(|_| op.outcome == EventType::Ok).map(|event| event.index)
-}
-
 /// The messages with one value, which several operations sent.
 #[derive(Default)]
 struct Copies {
@@ -153,8 +147,7 @@ fn check_reader(steps: &Steps<'_>, number: u32, findings: &mut Findings) {
     let message = &steps.messages[number as usize];
     let Some(reader) = message.reader.map(|reader| steps.op(reader)) else { return };
     let sender = message.sender.map(|sender| steps.op(sender));
-    let in_time =
-        |sender: &OpView<'_>| reader.complete.is_none_or(|end| sender.invoke.index < end.index);
+    let in_time = |sender: &OpView<'_>| !reader.precedes(sender);
     if message.is_initial || sender.as_ref().is_some_and(in_time) {
         return;
     }
@@ -198,20 +191,19 @@ fn find(
     findings: &mut Findings,
 ) -> bool {
     let message = &steps.messages[number as usize];
-    let sender = message.sender.filter(|sender| steps.is_committed(*sender));
-    if sender.is_none() && !message.is_initial {
+    let sent = message.sender.filter(|txn| steps.is_committed(*txn)).map(|txn| steps.op(txn));
+    if sent.is_none() && !message.is_initial {
         return true;
     }
-    let acknowledged = sender.and_then(|sender| acknowledged(steps, sender));
+    let acknowledged = sent.filter(|op| op.outcome == EventType::Ok).and_then(|op| op.complete);
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
         let log: &Value = &steps.keys[message.key as usize];
-        let sent = sender.map(|sender| steps.op(sender));
         let ops = sent.into_iter().chain([steps.history.op(by as usize)]);
         findings.add_about(kind, (Some(log), message.value), ops, explain);
     };
     let key = || name(&steps.keys[message.key as usize]);
     if let Some(reading) = missed_by
-        && (message.is_initial || acknowledged.is_some_and(|event| event.0 < reading.begin))
+        && (message.is_initial || acknowledged.is_some_and(|end| end.index.0 < reading.begin))
     {
         let process = steps.history.op(reading.last as usize).process();
         let origin = if message.is_initial { "there at first" } else { "acknowledged" };

@@ -238,7 +238,8 @@ impl<'a> Steps<'a> {
     fn send(&mut self, op: &OpView<'a>, key: &Value, sent: &Value, value: &'a Value) -> Option<()> {
         let offset = match sent.as_list() {
             _ if sent == value => None,
-            Some([Value::Null, same]) if same == value => None,
+            // Kafka's clients report an unknown offset as -1 or -1001.
+            Some([Value::Null | Value::Int(..0), same]) if same == value => None,
             Some([offset, same]) if same == value => Some(offset.as_int()?),
             _ => return None,
         };

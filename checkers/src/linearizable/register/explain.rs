@@ -21,37 +21,29 @@ pub(super) struct Explainer<'a, 'b, 'c> {
 impl<'a> Explainer<'a, '_, '_> {
     /// Turns a conflict into an anomaly.
     pub(super) fn explain(&self, conflict: &Conflict) -> Anomaly {
-        let (kind, calls, explanation) = match *conflict {
+        let (kind, mut calls, explanation) = match *conflict {
             Conflict::ThinAir(call) => self.thin_air(call),
-            Conflict::Contradiction(call) => (
-                "contradictory-cas",
-                vec![call],
-                format!(
-                    "{} failed, although it reports that it found the expected value.",
-                    self.words(call)
-                ),
-            ),
-            Conflict::ReplacedTwice(first, second) => (
-                "lost-update",
-                vec![first, second],
-                format!(
-                    "{} and {} both replaced {}, which was not written again: the second must have \
-                     ignored the first.",
-                    self.words(first),
-                    self.words(second),
+            Conflict::Contradiction(call) => {
+                let text = " failed, although it reports that it found the expected value.";
+                ("contradictory-cas", vec![call], self.words(call) + text)
+            }
+            Conflict::ReplacedTwice(first, second) => {
+                let (one, other) = (self.words(first), self.words(second));
+                let text = format!(
+                    "{one} and {other} both replaced {}, which was not written again: the second \
+                     must have ignored the first.",
                     self.observed(first),
-                ),
-            ),
-            Conflict::Cycle(call) => (
-                "circular-cas",
-                vec![call],
-                format!(
-                    "{} expects a value that was only written after it: the compare-and-sets that \
-                     lead to {} form a cycle.",
-                    self.words(call),
-                    self.observed(call),
-                ),
-            ),
+                );
+                ("lost-update", vec![first, second], text)
+            }
+            Conflict::Cycle(call) => {
+                let (cas, value) = (self.words(call), self.observed(call));
+                let text = format!(
+                    "{cas} expects a value that was only written after it: the compare-and-sets \
+                     that lead to {value} form a cycle."
+                );
+                ("circular-cas", vec![call], text)
+            }
             Conflict::Refusal(call, before, after) => self.refusal(call, before, after),
             Conflict::Inside { before, after } => self.inside(before, after),
             Conflict::Overwritten { observer, installer, between } => {
@@ -59,6 +51,7 @@ impl<'a> Explainer<'a, '_, '_> {
             }
             Conflict::Between { first, second } => self.between(&first, &second),
         };
+        calls.retain(|call| *call != NONE);
         self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
     }
 
@@ -66,14 +59,10 @@ impl<'a> Explainer<'a, '_, '_> {
     fn deadlines(&self, calls: &[u32]) -> String {
         let mut text = String::new();
         for call in calls.iter().collect::<BTreeSet<_>>() {
-            let op = self.op(*call);
-            if op.outcome == EventType::Info && self.register.calls[*call as usize].complete != OPEN
-            {
-                let _ = write!(
-                    text,
-                    " The {} crashed but was seen, so it took effect by its deadline.",
-                    describe(&op)
-                );
+            let has_end = self.register.calls[*call as usize].complete != OPEN;
+            if has_end && self.op(*call).outcome == EventType::Info {
+                let reason = "crashed but was seen, so it took effect by its deadline";
+                let _ = write!(text, " The {} {reason}.", self.words(*call));
             }
         }
         text
@@ -92,14 +81,13 @@ impl<'a> Explainer<'a, '_, '_> {
         // A crashed write with a deadline has no time at which it finished.
         let is_timed =
             reader.invoke.is_timed() && earlier >= Nanos(1000) && writer.outcome == EventType::Ok;
-        let earlier =
-            if is_timed { format!("{} earlier", ShortDuration(earlier)) } else { "before".into() };
-        let mut text = format!(
-            "{} returned {}, but {} had been written {earlier}.",
-            self.a_read(),
-            self.observed(read),
-            self.subject(write),
-        );
+        let (old, new) = (self.observed(read), self.subject(write));
+        let fact = match writer.outcome {
+            EventType::Info => format!("the crashed write of {new} had reached its deadline"),
+            _ if is_timed => format!("{new} had been written {} earlier", ShortDuration(earlier)),
+            _ => format!("{new} had been written before"),
+        };
+        let mut text = format!("{} returned {old}, but {fact}.", self.a_read());
         if is_timed {
             let seconds = |time: Nanos| time.0 as f64 / 1e9;
             let _ = write!(
@@ -148,15 +136,10 @@ impl<'a> Explainer<'a, '_, '_> {
                 && (op.verb() == "write" && *op.input() == value
                     || op.f().as_str() == "cas" && new == Some(&value))
         });
-        if let Some(failed) = failed {
-            (
-                "aborted-read",
-                vec![call],
-                format!(
-                    "{observed}, but every attempt to write it failed, such as {}.",
-                    describe(&failed)
-                ),
-            )
+        if let Some(failed) = failed.as_ref().map(describe) {
+            let text =
+                format!("{observed}, but every attempt to write it failed, such as {failed}.");
+            ("aborted-read", vec![call], text)
         } else {
             let alike = self.register.values.iter().find(|other| is_alike(other, &value));
             let alike = alike.map_or_else(String::new, |other| {
@@ -180,8 +163,7 @@ impl<'a> Explainer<'a, '_, '_> {
             self.words(call),
             self.words(after),
         );
-        let calls = [before, call, after].into_iter().filter(|call| *call != NONE).collect();
-        ("contradictory-cas", calls, text)
+        ("contradictory-cas", vec![before, call, after], text)
     }
 
     /// `observer` saw a value although `between` shows that it had been replaced.
@@ -202,8 +184,7 @@ impl<'a> Explainer<'a, '_, '_> {
             self.words(observer),
             self.words(between),
         );
-        let calls = [installer, between, observer];
-        ("stale-read", calls.into_iter().filter(|call| *call != NONE).collect(), text)
+        ("stale-read", vec![installer, between, observer], text)
     }
 
     /// By its value, `before` must come before `after`, but it began after `after` had ended.

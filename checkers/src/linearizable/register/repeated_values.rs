@@ -22,7 +22,7 @@ use crate::history::EventView;
 use crate::linearizable::Outcome;
 use crate::linearizable::describe::describe;
 use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided, worst};
-use crate::linearizable::options::Span;
+use crate::linearizable::options::{Span, Unknown};
 use crate::linearizable::search::search;
 use crate::model::Register;
 use crate::verdict::Anomaly;
@@ -67,7 +67,8 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         if cut {
             report.algorithm = Algorithm::SegmentSearch;
             if let Outcome::Unknown(why) = report.outcome {
-                report.outcome = Outcome::Unknown(why.within(span(context, register, segment)));
+                let part = Box::new((span(context, register, segment), why));
+                report.outcome = Outcome::Unknown(Unknown::Segment(part));
             } else if let Some(anomaly) = &mut report.anomaly {
                 mark(context, register, segment, anomaly);
             }

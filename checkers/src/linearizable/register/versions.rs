@@ -122,11 +122,14 @@ impl<'a, 'b> Renaming<'a, 'b> {
             let before = self.observers.len();
             let latest = self.latest();
             let (mut open, mut progress) = (false, false);
-            for at in 0..self.observers.len() {
+            // Crashed compare-and-sets join the observers on the way, and may form a long chain.
+            let mut at = 0;
+            while at < self.observers.len() {
                 match self.choose(at, &latest)? {
                     Some(fresh) => progress |= fresh,
                     None => open = true,
                 }
+                at += 1;
             }
             if !open && self.observers.len() == before {
                 return Ok(true);
@@ -199,19 +202,12 @@ impl<'a, 'b> Renaming<'a, 'b> {
     /// Builds the history in which versions replace values.
     fn names(self) -> Versions<'a> {
         let calls = &self.register.calls;
-        let (mut values, mut value_of) = (Vec::new(), Vec::new());
-        let mut first = Vec::with_capacity(self.versions.len());
-        let mut installed = vec![NONE; calls.len()];
+        let (mut first, mut value_of) = (Vec::new(), Vec::new());
         for (value, list) in self.versions.iter().enumerate() {
-            first.push(values.len() as ValueId);
-            for version in list {
-                if version.call != NONE {
-                    installed[version.call as usize] = values.len() as ValueId;
-                }
-                values.push(self.register.values[value]);
-                value_of.push(value as ValueId);
-            }
+            first.push(value_of.len() as ValueId);
+            value_of.extend(list.iter().map(|_| value as ValueId));
         }
+        let values = value_of.iter().map(|value| self.register.values[*value as usize]).collect();
         let mut seen = vec![NONE; calls.len()];
         for observer in &self.observers {
             seen[observer.call as usize] = first[observer.value as usize] + observer.version;
@@ -219,7 +215,8 @@ impl<'a, 'b> Renaming<'a, 'b> {
         let mut refused = Vec::new();
         let mut renamed = Vec::with_capacity(calls.len());
         for (at, call) in calls.iter().enumerate() {
-            let (old, new) = (seen[at], installed[at]);
+            let version = |value: ValueId| first[value as usize] + self.place[at] as ValueId;
+            let (old, new) = (seen[at], installs(call.action).map_or(NONE, version));
             let action = match call.action {
                 Action::Refused(value) => match self.versions[value as usize].len() {
                     0 => continue, // The expected value was never present.
@@ -289,10 +286,8 @@ impl CertainCalls {
         let mut known = [NEVER; 3];
         let bounds = ended.iter().map(|index| {
             let call = &calls[*index as usize];
-            let value = match installs(call.action) {
-                Some(_) => NONE,
-                None => observes(call.action).unwrap_or(NONE),
-            };
+            let is_read = installs(call.action).is_none();
+            let value = observes(call.action).filter(|_| is_read).unwrap_or(NONE);
             let new = Bound { begin: call.invoke, call: *index, value };
             let [installed, first, second] = &mut known;
             if value == NONE {
@@ -307,10 +302,8 @@ impl CertainCalls {
             known
         });
         let bounds = bounds.collect();
-        CertainCalls {
-            ends: ended.iter().map(|index| calls[*index as usize].complete).collect(),
-            bounds,
-        }
+        let ends = ended.iter().map(|index| calls[*index as usize].complete).collect();
+        CertainCalls { ends, bounds }
     }
 
     /// Among the calls that ended before `moment`, returns the latest start of one that installed

@@ -153,14 +153,10 @@ impl<'a> Clusters<'a> {
         let calls = self.calls;
         let cluster = &mut self.clusters[value as usize];
         let call = &calls[index as usize];
-        if cluster.first_end == NONE {
-            (cluster.first_end, cluster.last_begin) = (index, index);
-            return;
-        }
-        if call.complete < calls[cluster.first_end as usize].complete {
+        if calls.get(cluster.first_end as usize).is_none_or(|read| call.complete < read.complete) {
             cluster.first_end = index;
         }
-        if call.invoke > calls[cluster.last_begin as usize].invoke {
+        if calls.get(cluster.last_begin as usize).is_none_or(|read| call.invoke > read.invoke) {
             cluster.last_begin = index;
         }
     }
@@ -222,11 +218,8 @@ impl<'a> Clusters<'a> {
     /// Links clusters into chains. Each value can be replaced only once.
     fn link(&mut self) -> Result<(), Conflict> {
         for value in 0..self.clusters.len() {
-            let Cluster { installer, took_effect: taken, .. } = self.clusters[value];
-            if !taken {
-                continue;
-            }
-            if let Action::Cas(old, _) = self.calls[installer as usize].action {
+            let Cluster { installer, took_effect, .. } = self.clusters[value];
+            if took_effect && let Action::Cas(old, _) = self.calls[installer as usize].action {
                 let next = &mut self.clusters[old as usize].next;
                 if *next != NONE {
                     return Err(Conflict::ReplacedTwice(*next, installer));

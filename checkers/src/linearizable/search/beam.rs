@@ -140,7 +140,7 @@ impl<'a, const N: usize> Beam<'a, N> {
             }
             rounds -= u32::from(!next.is_empty());
             for (reached, idle) in self.best(round, &slots, |(reached, _)| &reached.config) {
-                meter.step(self.search.bytes())?;
+                self.search.count_step(meter)?;
                 self.search.expand(&reached, slot, idle)?;
             }
         }

@@ -70,9 +70,8 @@ impl Universe {
     /// never see that state.
     pub(super) fn check_observation(&mut self, table: &Table, txn: u32, observation: &Observation) {
         let fits = |state| self.fits(table, observation.expected, state);
-        let explains =
-            self.row(observation.key).written.iter().filter(|written| fits(written.state));
-        let all: Vec<_> = explains.copied().collect();
+        let writes = self.row(observation.key).written.iter();
+        let all: Vec<_> = writes.filter(|written| fits(written.state)).copied().collect();
         let by = |own: bool| all.iter().find(|written| (written.txn == txn) == own);
         // The transaction's own later write explains the read only if no other transaction's
         // write does.

@@ -18,13 +18,9 @@ pub(in crate::transactions) fn explain(
 ) -> Option<Reason> {
     let (reader, other) = if why.is_anti() { (a, b) } else { (b, a) };
     let explainer = Explainer { table, universe, reader };
-    let by_predicate = why.is_predicate();
+    let kind = if why.is_predicate() { ObservationKind::Predicate } else { ObservationKind::Read };
     let observations = universe.observations(table, reader).into_iter();
-    let mut observations = observations.filter(|observation| match observation.kind {
-        ObservationKind::Read => !by_predicate,
-        ObservationKind::Predicate => by_predicate,
-        ObservationKind::Insert => false,
-    });
+    let mut observations = observations.filter(|it| it.kind == kind && !it.is_after_write);
     observations.find_map(|observation| explainer.step(&observation, other, why))
 }
 

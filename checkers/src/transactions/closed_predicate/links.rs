@@ -1,7 +1,7 @@
 //! Derives dependencies from reads that can have seen only one version.
 
 use super::observations::Observation;
-use super::{RowWrite, Universe, is_visible};
+use super::{Row, RowWrite, Universe, is_visible};
 use crate::history::OpIndex;
 use crate::transactions::graph::{DependencyKind, RangeTree};
 use crate::transactions::kind::{AnomalyKind, KindSet};
@@ -62,7 +62,8 @@ impl Universe {
             _ => !other.last && !forbidden.contains(AnomalyKind::G1b),
         };
         let steps = anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps);
-        let keys: Vec<_> = steps.flat_map(|step| &step.key).chain(&anomaly.evidence.key).collect();
+        let subject = anomaly.evidence.subject.iter().map(|(key, _)| key);
+        let keys: Vec<_> = steps.flat_map(|step| &step.key).chain(subject).collect();
         let is_dirty = |txn: u32, read: &Observation| {
             let mut others = self.row(read.key).written.iter().filter(|other| other.txn != txn);
             read.kind != ObservationKind::Insert
@@ -77,7 +78,11 @@ impl Universe {
 
     /// Adds the dependency edges.
     pub(super) fn add_edges(&mut self) {
-        let writers: Vec<Vec<u32>> = self.rows.iter().map(|row| self.writers(row)).collect();
+        let writers = |row: &Row| -> Vec<u32> {
+            let left = row.written.iter().filter(|it| it.last && self.committed.contains(it.txn));
+            left.map(|written| written.txn).collect()
+        };
+        let writers: Vec<Vec<u32>> = self.rows.iter().map(writers).collect();
         let mut fans: Vec<RangeTree<'_>> =
             writers.iter().map(|writers| RangeTree::over(writers)).collect();
         for ((_, writer), txns) in
@@ -100,12 +105,5 @@ impl Universe {
             let later = self.updates.get(&(key, writer)).into_iter().flatten();
             later.for_each(|later| self.edges.push(reader, *later, miss));
         }
-    }
-
-    /// Returns the committed transactions that left a version of a row, in ascending order.
-    fn writers(&self, row: &super::Row) -> Vec<u32> {
-        let left = row.written.iter().filter(|written| written.last);
-        let txns = left.map(|written| written.txn);
-        txns.filter(|txn| self.committed.contains(*txn)).collect()
     }
 }

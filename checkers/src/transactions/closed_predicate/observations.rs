@@ -6,7 +6,7 @@ use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// The state of a row that explains an observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -25,41 +25,46 @@ pub(super) struct Observation {
     pub(super) key: KeyId,
     pub(super) expected: Expected,
     pub(super) kind: ObservationKind,
+    /// Whether the transaction had written the row itself. Such a read adds no dependency.
+    pub(super) is_after_write: bool,
 }
 
 impl Universe {
-    /// Returns a transaction's observations of other transactions' writes. Rows that it had
-    /// already written itself are omitted.
+    /// Returns a transaction's observations of other transactions' writes. Those that its own
+    /// earlier writes explain are omitted.
     pub(super) fn observations(&self, table: &Table, txn: u32) -> Vec<Observation> {
-        let (mut list, mut own) = (Vec::new(), BTreeSet::<KeyId>::new());
+        use ObservationKind::{Insert, Predicate, Read};
+        let (mut list, mut own) = (Vec::new(), BTreeMap::<KeyId, Vec<State>>::new());
         for (op, step) in table.ops(TxnId(txn)).iter().enumerate() {
-            let key = step.key;
-            let kind = ObservationKind::Read;
-            let read = |key, state| Observation { op, key, expected: Expected::State(state), kind };
-            match step.action {
-                Action::Read(value) if !own.contains(&key) => {
-                    list.push(read(key, Some(value).filter(|value| *value != ValueId::NIL)));
+            let mut observe = |key: KeyId, expected, kind| {
+                let own = own.get(&key).map_or(&[][..], Vec::as_slice);
+                if !own.iter().rev().any(|state| self.fits(table, expected, *state)) {
+                    let is_after_write = !own.is_empty();
+                    list.push(Observation { op, key, expected, kind, is_after_write });
                 }
+            };
+            let key = step.key;
+            match step.action {
+                Action::Read(ValueId::NIL) => observe(key, Expected::State(None), Read),
+                Action::Read(value) => observe(key, Expected::State(Some(value)), Read),
                 Action::ReadWhere(rows) => {
                     let mut found = table.rows(rows).to_vec();
                     found.sort_unstable();
-                    let others = found.iter().filter(|row| !own.contains(&row.0));
-                    list.extend(others.map(|(key, value)| read(*key, Some(*value))));
-                    let Some((_, rows)) = self.matching.get(&key) else { continue };
-                    let is_out = |row: &&KeyId| {
-                        found.binary_search_by_key(row, |found| &found.0).is_err()
-                            && !own.contains(*row)
-                    };
-                    let (expected, kind) = (Expected::Not(key), ObservationKind::Predicate);
-                    let out = rows.iter().filter(is_out);
-                    list.extend(out.map(|&key| Observation { op, key, expected, kind }));
-                }
-                action => {
-                    let new = written(action).is_some() && own.insert(key);
-                    if new && matches!(action, Action::Insert(_)) {
-                        list.push(Observation { kind: ObservationKind::Insert, ..read(key, None) });
+                    for (row, value) in &found {
+                        observe(*row, Expected::State(Some(*value)), Read);
                     }
+                    let rows = self.matching.get(&key).into_iter().flat_map(|(_, rows)| rows);
+                    let out =
+                        rows.filter(|row| found.binary_search_by_key(*row, |it| it.0).is_err());
+                    out.for_each(|row| observe(*row, Expected::Not(key), Predicate));
                 }
+                Action::Insert(_) if !own.contains_key(&key) => {
+                    observe(key, Expected::State(None), Insert);
+                }
+                _ => {}
+            }
+            if let Some(state) = written(step.action) {
+                own.entry(key).or_default().push(state);
             }
         }
         list
@@ -127,6 +132,7 @@ impl Universe {
                             self.check_observation(table, txn, &observation);
                             continue;
                         }
+                        _ if observation.is_after_write => continue,
                         [only]
                             if only != NO_WRITER && observation.kind != ObservationKind::Insert =>
                         {

@@ -138,11 +138,7 @@ pub(super) fn shortest(
     let mut best: Option<Cycle> = None;
     for (source, arc) in edges {
         let edges_max = best.as_ref().map_or(u32::MAX - 1, |best| best.txns.len() as u32 - 2);
-        if let Some(cycle) = walker.close(*source, *arc, edges_max)
-            && best.as_ref().is_none_or(|best| cycle.txns.len() < best.txns.len())
-        {
-            best = Some(cycle);
-        }
+        best = walker.close(*source, *arc, edges_max).or(best);
         if walker.steps > limit && best.is_some() || walker.steps > 10 * limit || stop.now() {
             break;
         }

@@ -133,14 +133,12 @@ impl Key<'_> {
                 self.report_contradiction(access, Some(first), AnomalyKind::LostUpdate, lists);
             }
         }
+        let other = |write: u32| self.writer(write).filter(|writer| *writer != access.txn);
         // Nearly all reads are prefixes without an aborted element and need no further check.
         let from = if prefix { self.aborted.min(elements.len()) } else { 0 };
         for element in &elements[from..] {
-            let writer = scratch.entry(*element).writer;
-            if writer != NONE
-                && self.outcome(writer) == Outcome::Fail
-                && self.accesses[writer as usize].txn != access.txn
-            {
+            let write = scratch.entry(*element).writer;
+            if let Some(writer) = other(write).filter(|_| self.outcome(write) == Outcome::Fail) {
                 self.report_read(AnomalyKind::G1a, access, *element, writer, lists);
                 break;
             }
@@ -159,11 +157,8 @@ impl Key<'_> {
             lists.findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
         }
         let Some(last) = elements.last() else { return };
-        let writer = scratch.entry(*last).writer;
-        if writer != NONE
-            && self.intermediate[writer as usize]
-            && self.accesses[writer as usize].txn != access.txn
-        {
+        let write = scratch.entry(*last).writer;
+        if let Some(writer) = other(write).filter(|_| self.intermediate[write as usize]) {
             self.report_read(AnomalyKind::G1b, access, *last, writer, lists);
         }
     }
@@ -192,11 +187,7 @@ impl Key<'_> {
         writer: u32,
         lists: &mut Lists,
     ) {
-        let writer = self.accesses[writer as usize].txn;
-        let but = match kind {
-            AnomalyKind::G1a => "aborted",
-            _ => "went on to append more to it",
-        };
+        let but = if kind == AnomalyKind::G1a { "aborted" } else { "went on to append more to it" };
         let rest = || {
             format!(", which {} appended; but that transaction {but}", self.table.describe(writer))
         };

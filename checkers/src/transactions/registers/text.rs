@@ -5,7 +5,6 @@ use crate::evidence::{self, Cycle, Evidence};
 use crate::history::OpIndex;
 use crate::transactions::{Action, KeyId, MicroOp, Outcome, TxnId, ValueId, text};
 use crate::verdict::Anomaly;
-use std::fmt::Write as _;
 
 /// The number of flaws of each kind that are reported individually; all are counted.
 const REPORTED_MAX: usize = 32;
@@ -89,19 +88,14 @@ impl ReadsFrom<'_> {
         }
         let id = self.row(node);
         let process = self.table.process(self.table.txn(id).session);
-        let mut text = format!("{} of client {process}:", self.name(node));
+        let text = format!("{} of client {process}:", self.name(node));
         if let Some(lists) = self.lists {
             return format!("{text} {}", lists.txn_text(id.0).trim_matches(['(', ')']));
         }
         let ops = self.table.ops(id);
-        for (position, op) in ops.iter().take(SHOWN_MAX).enumerate() {
-            let comma = if position == 0 { "" } else { "," };
-            let _ = write!(text, "{comma} {}", self.op_text(*op));
-        }
-        if ops.len() > SHOWN_MAX {
-            let _ = write!(text, ", and {} more", ops.len() - SHOWN_MAX);
-        }
-        text
+        let shown = ops.iter().take(SHOWN_MAX).map(|op| format!(" {}", self.op_text(*op)));
+        let more = (ops.len() > SHOWN_MAX).then(|| format!(" and {} more", ops.len() - SHOWN_MAX));
+        text + &shown.chain(more).collect::<Vec<_>>().join(",")
     }
 
     /// Returns the list and the element that a key represents, if it does.

@@ -116,10 +116,8 @@ fn in_session(
     u: ValueId,
     v: ValueId,
 ) -> Option<u64> {
-    visits.iter().enumerate().find_map(|(at, (txn, versions))| {
-        if !holds(versions, u) {
-            return None;
-        }
+    let mut seen = visits.iter().enumerate().filter(|(_, (_, versions))| holds(versions, u));
+    seen.find_map(|(at, (txn, _))| {
         let session = table.txns()[*txn as usize].session;
         let next = visits[at + 1..]
             .iter()

@@ -151,6 +151,24 @@ impl SeenTimes {
         }
         None
     }
+
+    /// Adds the real-time order of versions as edges to ranges, sorted by last begin.
+    fn add_edges(&self, edges: &mut Edges) {
+        let mut by_begin: Vec<u32> = (0..self.last_begin.len() as u32).collect();
+        let begin = |version: &u32| self.last_begin[*version as usize];
+        by_begin.sort_by_key(begin);
+        let mut place = vec![0; by_begin.len()];
+        for (at, version) in by_begin.iter().enumerate() {
+            place[*version as usize] = at;
+        }
+        let mut tree = RangeTree::over(&by_begin);
+        for version in 0..by_begin.len() as u32 {
+            let end = self.first_end[version as usize];
+            let from = by_begin.partition_point(|other| begin(other) <= end);
+            let own = Some(place[version as usize]);
+            edges.push_range(version, &mut tree, from..by_begin.len(), own, DependencyKind::Ww);
+        }
+    }
 }
 
 impl Order {
@@ -196,26 +214,6 @@ impl Order {
     }
 }
 
-impl SeenTimes {
-    /// Adds the real-time order of versions as edges to ranges, sorted by last begin.
-    fn add_edges(&self, edges: &mut Edges) {
-        let mut by_begin: Vec<u32> = (0..self.last_begin.len() as u32).collect();
-        let begin = |version: &u32| self.last_begin[*version as usize];
-        by_begin.sort_by_key(begin);
-        let mut place = vec![0; by_begin.len()];
-        for (at, version) in by_begin.iter().enumerate() {
-            place[*version as usize] = at;
-        }
-        let mut tree = RangeTree::over(&by_begin);
-        for version in 0..by_begin.len() as u32 {
-            let end = self.first_end[version as usize];
-            let from = by_begin.partition_point(|other| begin(other) <= end);
-            let own = Some(place[version as usize]);
-            edges.push_range(version, &mut tree, from..by_begin.len(), own, DependencyKind::Ww);
-        }
-    }
-}
-
 fn describe_cycle(key: &Key<'_>, cycle: &[u32], sources: &[&str]) -> Finding {
     let table = key.table;
     let values: Vec<_> =
@@ -225,9 +223,8 @@ fn describe_cycle(key: &Key<'_>, cycle: &[u32], sources: &[&str]) -> Finding {
     for version in cycle.iter().take(6) {
         let last = key.visits.iter().rfind(|visit| visit.versions().any(|seen| seen == *version));
         let writer = key.versions[*version as usize].writer;
-        txns.extend(
-            last.map(|visit| visit.txn).into_iter().chain((writer != NONE).then_some(writer)),
-        );
+        txns.extend(last.map(|visit| visit.txn));
+        txns.extend((writer != NONE).then_some(writer));
     }
     let mut evidence = evidence(table, key.id, &[]);
     evidence.insert("scc".into(), table.elements_json(&values));

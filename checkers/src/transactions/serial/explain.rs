@@ -42,10 +42,7 @@ pub(super) fn impossible(
 ) -> Anomaly {
     let mut problem = Problem::new(part, model);
     let proof = prove(&mut problem, model, 0, stop);
-    let mut transactions: Vec<Node> = (1..part.len() as Node).collect();
-    transactions.sort_unstable_by_key(|node| part.row(*node));
-    let transactions: Vec<String> =
-        transactions.into_iter().map(|node| part.describe(node)).collect();
+    let transactions: Vec<String> = part.by_row().iter().map(|node| part.describe(*node)).collect();
     let subject = match model {
         Goal::SnapshotIsolation => "No order of snapshots and commits",
         Goal::SessionSnapshotIsolation => {

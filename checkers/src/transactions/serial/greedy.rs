@@ -3,10 +3,12 @@
 //! Points are placed in the order in which their last predecessor was placed, so that sessions
 //! advance together as they did in the run. A transaction that would overwrite a value which
 //! others have yet to read waits for them. If all transactions wait, the one that has waited
-//! longest is placed.
+//! longest is placed. A transaction without reads begins just before it ends, so that it overlaps
+//! with as few others as possible.
 
 use super::problem::{Point, Problem};
 use crate::transactions::registers::{INITIAL, Node};
+use crate::transactions::stop::Stop;
 use std::collections::VecDeque;
 
 struct Greedy<'a, 'r, 't> {
@@ -15,8 +17,8 @@ struct Greedy<'a, 'r, 't> {
     missing: Vec<u32>,
     out: Vec<Vec<Point>>,
     ready: VecDeque<Point>,
-    /// Points that wait for readers, in the order in which they started to wait.
-    waiting: VecDeque<Point>,
+    /// Points in the order in which they first became ready, and whether each waits for readers.
+    arrivals: VecDeque<Point>,
     is_waiting: Vec<bool>,
     /// For each key its current writer, and the number of transactions that have yet to read it.
     current: Vec<(Node, u32)>,
@@ -26,7 +28,7 @@ struct Greedy<'a, 'r, 't> {
 }
 
 /// Returns an order of all points that agrees with the links, which must be acyclic.
-pub(super) fn order(problem: &Problem<'_, '_>) -> Vec<Point> {
+pub(super) fn order(problem: &Problem<'_, '_>, stop: &Stop<'_>) -> Vec<Point> {
     let mut missing = vec![0; problem.points()];
     let mut out = vec![Vec::new(); problem.points()];
     for link in &problem.links {
@@ -35,10 +37,10 @@ pub(super) fn order(problem: &Problem<'_, '_>) -> Vec<Point> {
     }
     let ready = (0..problem.points() as Point).filter(|point| missing[*point as usize] == 0);
     let mut greedy = Greedy {
-        ready: ready.collect(),
+        ready: ready.clone().collect(),
+        arrivals: ready.collect(),
         missing,
         out,
-        waiting: VecDeque::new(),
         is_waiting: vec![false; problem.points()],
         current: (0..problem.registers.keys() as u32)
             .map(|key| version(problem, INITIAL, key))
@@ -47,7 +49,7 @@ pub(super) fn order(problem: &Problem<'_, '_>) -> Vec<Point> {
         order: Vec::with_capacity(problem.points()),
         problem,
     };
-    greedy.run();
+    greedy.run(stop);
     greedy.order
 }
 
@@ -58,16 +60,19 @@ fn version(problem: &Problem<'_, '_>, writer: Node, key: u32) -> (Node, u32) {
 }
 
 impl Greedy<'_, '_, '_> {
-    fn run(&mut self) {
+    /// Places all points. After `stop`, none waits any more.
+    fn run(&mut self, stop: &Stop<'_>) {
         loop {
             if let Some(point) = self.ready.pop_front() {
-                match self.hindrance(point) {
-                    Some(key) => self.wait(point, key),
+                match self.hindrance(point).filter(|_| !stop.after(1)) {
+                    Some(key) => {
+                        self.watchers[key as usize].push(point);
+                        self.is_waiting[point as usize] = true;
+                    }
                     None => self.take(point),
                 }
-            } else if let Some(point) = self.waiting.pop_front() {
-                if self.is_waiting[point as usize] {
-                    self.is_waiting[point as usize] = false;
+            } else if let Some(point) = self.arrivals.pop_front() {
+                if std::mem::take(&mut self.is_waiting[point as usize]) {
                     self.take(point);
                 }
             } else {
@@ -89,22 +94,22 @@ impl Greedy<'_, '_, '_> {
         })
     }
 
-    fn wait(&mut self, point: Point, key: u32) {
-        self.watchers[key as usize].push(point);
-        if !std::mem::replace(&mut self.is_waiting[point as usize], true) {
-            self.waiting.push_back(point);
-        }
-    }
-
     fn take(&mut self, point: Point) {
-        self.order.push(point);
-        if let Some(node) = self.problem.node(point) {
-            if self.problem.begin(node) == point {
-                self.read(node);
-            }
-            if self.problem.end(node) == point {
-                for write in self.problem.registers.writes(node) {
-                    self.current[write.key as usize] = version(self.problem, node, write.key);
+        let problem = self.problem;
+        match problem.node(point) {
+            None => self.order.push(point),
+            Some(node) => {
+                let (begin, end) = (problem.begin(node), problem.end(node));
+                if !problem.registers.reads(node).is_empty() {
+                    self.order.push(point);
+                } else if point == end {
+                    self.order.extend(begin..=end);
+                }
+                if point == begin {
+                    self.read(node);
+                }
+                for write in problem.registers.writes(node).iter().filter(|_| point == end) {
+                    self.current[write.key as usize] = version(problem, node, write.key);
                     self.wake(write.key);
                 }
             }
@@ -113,6 +118,7 @@ impl Greedy<'_, '_, '_> {
             self.missing[next as usize] -= 1;
             if self.missing[next as usize] == 0 {
                 self.ready.push_back(next);
+                self.arrivals.push_back(next);
             }
         }
     }

@@ -45,13 +45,11 @@ pub(super) fn transactions_behind(problem: &Problem<'_, '_>, links: &[u32]) -> V
 /// there are few, otherwise the reader and all writers of the key.
 pub(super) fn transactions_behind_read(problem: &Problem<'_, '_>, read: usize) -> Vec<Node> {
     let read = &problem.pending_reads[read];
-    let all = 1..problem.registers.len() as Node;
-    let near = problem.registers.writers(read.key);
     if problem.registers.len() <= 400 {
-        return all.collect();
+        return (1..problem.registers.len() as Node).collect();
     }
     // The reader may be one of the writers, and a part takes the order of sessions from this list.
-    distinct(near.iter().copied().chain([read.reader]).collect())
+    distinct(problem.registers.writers(read.key).iter().copied().chain([read.reader]).collect())
 }
 
 /// Returns the transactions that the conflicts of a search depend on.
@@ -113,14 +111,11 @@ impl Parts<'_, '_, '_> {
             .map(|kept| (kept.node, self.registers.writes(kept.node)[kept.at as usize].key))
             .collect();
         let there = |node: Node, key: u32| node == INITIAL || written.contains(&(node, key));
-        let keep = |kept: &&Item| {
-            if kept.write {
-                return true;
-            }
+        let has_writers = |kept: &Item| {
             let read = self.registers.reads(kept.node)[kept.at as usize];
             self.registers.sources(&read).iter().all(|writer| there(*writer, read.key))
         };
-        items.iter().filter(keep).copied().collect()
+        items.iter().filter(|kept| kept.write || has_writers(kept)).copied().collect()
     }
 
     /// Converts a part into its own table, and returns the original node of each row.
@@ -190,17 +185,15 @@ impl Parts<'_, '_, '_> {
         best
     }
 
-    /// Removes single reads, and writes that nobody reads.
+    /// Removes single reads and writes. Removing a write also removes the reads that saw it.
     fn fewer_items(&mut self, mut items: Vec<Item>) -> Vec<Item> {
         let mut at = items.len();
         while at > 0 && !self.is_exhausted() {
             at -= 1;
             let mut rest = items.clone();
-            let removed = rest.remove(at);
+            rest.remove(at);
             let rest = self.closed(&rest);
-            // Removing a write also removes the reads that saw it.
-            let alone = rest.len() + 1 == items.len();
-            if (alone || removed.write) && self.impossible(&rest) {
+            if self.impossible(&rest) {
                 items = rest;
                 at = at.min(items.len());
             }

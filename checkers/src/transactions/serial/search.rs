@@ -12,6 +12,7 @@ use super::problem::{Cause, Link, Problem};
 use super::{Options, greedy};
 use crate::transactions::registers::{INITIAL, Node};
 use crate::transactions::solver::{Choice, Literal, Proposal, Solver, Theory, distinct, not};
+use crate::transactions::stop::Stop;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
@@ -73,10 +74,11 @@ impl Theory for Search<'_, '_, '_> {
 impl<'a, 'r, 't> Search<'a, 'r, 't> {
     /// Starts with the greedy order. The links of the problem must be acyclic.
     pub(super) fn new(problem: &'a Problem<'r, 't>, options: Options<'a>) -> Self {
+        let first = greedy::order(problem, &Stop::when(&|| options.must_stop()));
         Search {
             problem,
             options,
-            order: Order::new(&greedy::order(problem), &problem.links),
+            order: Order::new(&first, &problem.links),
             marks: Vec::new(),
             sources: HashMap::default(),
             seen_by: HashMap::default(),

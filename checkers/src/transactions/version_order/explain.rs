@@ -6,6 +6,7 @@ use crate::models::Model;
 use crate::transactions::cycles::classify_any;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::options::CHECKER;
+use crate::transactions::solver::distinct;
 use crate::transactions::table::{KeyId, Table};
 use crate::verdict::Anomaly;
 use serde_json::{Map, json};
@@ -15,13 +16,8 @@ const REPORTED_MAX: usize = 4;
 
 /// Reports that every order has one of these cycles.
 pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Anomaly {
-    let mut txns: Vec<u32> = proof.iter().flatten().flat_map(|arc| [arc.from, arc.to]).collect();
-    txns.sort_unstable();
-    txns.dedup();
-    let name = |txn: u32| {
-        let at = txns.binary_search(&txn).unwrap_or_default();
-        format!("T{}", at + 1)
-    };
+    let txns = distinct(proof.iter().flatten().flat_map(|arc| [arc.from, arc.to]).collect());
+    let name = |txn: u32| format!("T{}", txns.partition_point(|other| *other <= txn));
     let transactions: Vec<String> =
         txns.iter().map(|txn| format!("{} = {}", name(*txn), table.describe(*txn))).collect();
     let cycle = |cycle: &Vec<Arc>| -> String {

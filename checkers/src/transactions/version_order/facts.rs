@@ -266,8 +266,7 @@ impl VersionFacts {
     /// Returns the writer of the version at a place, or `None` for the initial version.
     #[inline]
     pub(super) fn writer(&self, key: u32, place: u32) -> Option<u32> {
-        let at = place.checked_sub(1)?;
-        Some(self.writers[key as usize][at as usize])
+        Some(self.writers[key as usize][place.checked_sub(1)? as usize])
     }
 
     /// Returns the writers of two versions in the likeliest order, if their order is open.

@@ -8,7 +8,6 @@ use crate::checking::{self, Deadline, doubts};
 use crate::report::goodput::work;
 use crate::terminal::summary;
 use crate::text;
-use anyhow::Result;
 use quorate_checkers::checker::Claims;
 use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, ModelResult, SmallestK};
 use quorate_checkers::final_phase;
@@ -63,12 +62,7 @@ pub struct Column {
 
 impl Column {
     /// Checks a history against all models that apply.
-    pub fn of(
-        name: String,
-        source: String,
-        history: &History,
-        timeout: Duration,
-    ) -> Result<Column> {
+    pub fn of(name: String, source: String, history: &History, timeout: Duration) -> Column {
         // A storm only reads, so it satisfies every model without testing any.
         let is_storm =
             work(history).next().is_some() && history.ops().all(|op| op.verb() == "read");
@@ -76,14 +70,14 @@ impl Column {
         let stop = checking::stop_after(timeout);
         let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
         let check = |history: &History| match family {
-            _ if history.operations().is_empty() => Ok(undecided(family, checking::NO_OPERATIONS)),
-            None if is_storm || linearizable::guess(history).is_empty() => Ok(Results::default()),
-            Some(Family::Registers) => Ok(registers(history, &options)),
+            _ if history.operations().is_empty() => undecided(family, checking::NO_OPERATIONS),
+            None if is_storm || linearizable::guess(history).is_empty() => Results::default(),
+            Some(Family::Registers) => registers(history, &options),
             Some(_) => transactions::check(history, &stop),
-            None => Ok(object(history, &options)),
+            None => object(history, &options),
         };
-        let (mut cells, mut anomalies) = check(history)?;
-        add_doubts(history, &mut cells, &mut anomalies, &options, check)?;
+        let (mut cells, mut anomalies) = check(history);
+        add_doubts(history, &mut cells, &mut anomalies, &options, check);
         // Staleness is the distance from linearizability, so the same doubts apply to it.
         let is_decided = cells.get(&Model::Linearizable).is_some_and(|it| match it.valid {
             Valid::False => is_intact_run(history) || history.with_earlier_writes().is_none(),
@@ -93,7 +87,7 @@ impl Column {
             let options = linearizable::Options { steps: ATOMICITY_STEPS_MAX, ..options };
             (consistency::atomicity(history, &options), linearizable::staleness(history, &options))
         });
-        Ok(Column {
+        Column {
             name,
             source,
             operations: history.operations().len(),
@@ -103,17 +97,12 @@ impl Column {
             staleness,
             service: None,
             goodput: Goodput::of(history),
-        })
+        }
     }
 
     /// Checks a history like [`Column::of`]. If a step overlooks the deadline, all models are
     /// undecided.
-    pub fn within(
-        name: String,
-        source: String,
-        history: History,
-        deadline: Deadline,
-    ) -> Result<Column> {
+    pub fn within(name: String, source: String, history: History, deadline: Deadline) -> Column {
         let late = Column {
             name: name.clone(),
             source: source.clone(),
@@ -121,9 +110,7 @@ impl Column {
             cells: undecided(family(&history), &checking::LATE.to_lowercase()).0,
             ..Column::default()
         };
-        deadline
-            .run(move || Column::of(name, source, &history, deadline.left()))
-            .unwrap_or(Ok(late))
+        deadline.run(move || Column::of(name, source, &history, deadline.left())).unwrap_or(late)
     }
 
     /// Returns the result for the strongest model that applies, or `None` if none does.
@@ -196,27 +183,36 @@ fn add_doubts(
     cells: &mut BTreeMap<Model, Cell>,
     anomalies: &mut BTreeMap<Model, Anomaly>,
     options: &linearizable::Options<'_>,
-    check: impl Fn(&History) -> Result<Results>,
-) -> Result<()> {
+    check: impl Fn(&History) -> Results,
+) {
     let silent = || checking::lacks_answers(history).then(|| checking::NO_SUCCESS.to_owned());
     if let Some(why) = final_phase::unfinished(history).or_else(silent) {
         undecide(cells, models(cells, Valid::True), why);
     }
     if models(cells, Valid::False).is_empty() || is_intact_run(history) {
-        return Ok(());
+        return;
     }
-    let mut remaining = anomalies.clone();
+    let (first, mut remaining) = (anomalies.clone(), BTreeMap::new());
     for (reading, why) in doubts::readings(history, &Claims::default()) {
         let results;
-        (results, remaining) = check(&reading)?;
-        let mut violated = models(cells, Valid::False);
-        violated.retain(|model| results.get(model).is_none_or(|cell| cell.valid != Valid::False));
-        violated.retain(|model| !doubts::is_unaffected(*model, &why));
-        undecide(cells, violated, why);
+        (results, remaining) = check(&reading);
+        let violated = cells.iter_mut().filter(|(_, cell)| cell.valid == Valid::False);
+        for (model, cell) in violated.filter(|(it, _)| !doubts::is_unaffected(**it, &why)) {
+            let Some(certain) = results.get(model).filter(|it| it.valid == Valid::False) else {
+                *cell = Cell::new(Valid::Unknown, Some(why.clone()));
+                continue;
+            };
+            cell.violations = cell.violations.min(certain.violations);
+            let both = first.get(model).zip(remaining.get(model));
+            if let Some(it) = both.and_then(|(a, b)| doubts::substitute(history, a, &reading, b)) {
+                cell.why = Some(it.explanation.clone());
+                anomalies.insert(*model, it);
+            }
+        }
     }
     // Each model has its own name for an effect without a cause, so none of the types is certain.
     let found: Vec<_> =
-        remaining.values().chain(anomalies.values()).map(|it| it.kind.clone()).collect();
+        remaining.values().chain(first.values()).map(|it| it.kind.clone()).collect();
     let objects = linearizable::guess(history);
     let why = doubts::of_excerpt(history, &objects, &found, &[]);
     if let Some(why) = why.or_else(|| doubts::undeclared(history, &objects, options)) {
@@ -236,17 +232,13 @@ fn add_doubts(
     for cell in cells.values_mut().filter(|cell| cell.valid == Valid::False) {
         cell.implied_by = cell.implied_by.filter(|by| violated.contains(by));
     }
-    Ok(())
 }
 
 /// Returns the results for the first likely beginning that explains as much as earlier writes
 /// would. They do not blame the first reads.
-fn with_likely_initial(
-    history: &History,
-    check: impl Fn(&History) -> Result<Results>,
-) -> Option<Results> {
+fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -> Option<Results> {
     let (earlier, likely) = checking::likely_beginnings(history)?;
-    let certain = check(&earlier).ok()?;
+    let certain = check(&earlier);
     let violated = models(&certain.0, Valid::False);
     let outline = |(cells, anomalies): &Results| -> Vec<_> {
         let kind = |model: &Model| anomalies.get(model).map(|it| it.kind.clone());
@@ -254,7 +246,7 @@ fn with_likely_initial(
         cells.map(|(model, cell)| (cell.valid, cell.violations, kind(model))).collect()
     };
     let certain = outline(&certain);
-    likely.iter().filter_map(|(assumed, _)| check(assumed).ok()).find(|it| outline(it) == certain)
+    likely.iter().map(|(assumed, _)| check(assumed)).find(|it| outline(it) == certain)
 }
 
 /// Checks whether the history is a run with all of its events, in the order of their recording.
@@ -376,7 +368,7 @@ mod tests {
         let history = read.unwrap().history;
         let check = |deadline| {
             let column = Column::within(String::new(), String::new(), history.clone(), deadline);
-            column.unwrap().cells.values().map(|cell| cell.valid).collect::<Vec<_>>()
+            column.cells.values().map(|cell| cell.valid).collect::<Vec<_>>()
         };
         let models = Family::Registers.models().count();
         assert_eq!(check(Deadline::after(Duration::MAX)), vec![Valid::True; models]);

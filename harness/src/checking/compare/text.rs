@@ -72,11 +72,6 @@ fn print_table(comparison: &Comparison, style: Style) {
 }
 
 fn print_reasons(column: &Column, style: Style) {
-    if column.cells.is_empty() && column.goodput.is_none() && column.service.is_none() {
-        outln!();
-        outln!("{} is undecided:", style.bold(&column.name));
-        outln!("{}", wrap(NO_MODEL, 2));
-    }
     for evidence in &column.evidence {
         outln!();
         let violation = violates(&[evidence.model.name().to_owned()]);
@@ -90,9 +85,12 @@ fn print_reasons(column: &Column, style: Style) {
     let mut seen = BTreeSet::new();
     let goodput = column.goodput.iter().filter(|goodput| goodput.recovers == Valid::Unknown);
     let reasons = unknown.map(|cell| &cell.why).chain(goodput.map(|goodput| &goodput.why));
-    for why in reasons.flatten().filter(|why| seen.insert(*why)) {
-        outln!();
-        outln!("{} is undecided:", style.bold(&column.name));
+    let is_empty = column.cells.is_empty() && column.goodput.is_none() && column.service.is_none();
+    let reasons = reasons.filter_map(Option::as_deref).chain(is_empty.then_some(NO_MODEL));
+    for (at, why) in reasons.filter(|why| seen.insert(*why)).enumerate() {
+        if at == 0 {
+            outln!("\n{} is undecided:", style.bold(&column.name));
+        }
         outln!("{}", wrap(why, 2));
     }
 }

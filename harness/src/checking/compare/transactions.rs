@@ -5,21 +5,15 @@
 //! order of the transactions.
 
 use super::cell::{Cell, Results};
-use crate::usage::usage_error;
-use anyhow::Result;
 use quorate_checkers::history::History;
 use quorate_checkers::models::{Boundary, Family, Model, deduce};
 use quorate_checkers::transactions::{self, AnomalyKind, IfOrderUnknown, Options};
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
 
 /// Returns the cells for a history of transactions.
-pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Result<Results> {
+pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Results {
     let options = Options { if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
     let report = transactions::check_until(history, &options, stop);
-    if report.models.is_empty() {
-        let why = report.why.unwrap_or_default();
-        return Err(usage_error(format!("the transactions cannot be checked: {why}")));
-    }
     let valid = |model: Model| report.models.get(model.name()).copied().unwrap_or(Valid::Unknown);
     // The results at the boundary explain all others: those of the weakest violated models and of
     // the strongest satisfied ones.
@@ -37,7 +31,7 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
         .weakest_violated
         .iter()
         .filter_map(|model| Some((*model, smallest(&report, *model)?)));
-    Ok((cells.collect(), evidence.collect()))
+    (cells.collect(), evidence.collect())
 }
 
 fn violates(kind: &str, model: Model) -> bool {
