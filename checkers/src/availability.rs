@@ -27,12 +27,13 @@ pub fn check(history: &History, least: f64) -> CheckerReport {
     let mut spans: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     // The operation `crash` ends a client and sends no request.
     for op in history.ops().filter(of_main).filter(|op| op.f().as_str() != "crash") {
+        // Only a run that was cut short leaves operations open, and they might have succeeded.
+        let Some(end) = op.complete else { continue };
         count += 1;
-        match op.complete.filter(|_| op.outcome == EventType::Ok) {
-            Some(end) => {
-                spans.entry(op.f().as_str()).or_default().push(end.time().0 - op.invoke.time().0);
-            }
-            None => failed.push(op),
+        if op.outcome == EventType::Ok {
+            spans.entry(op.f().as_str()).or_default().push(end.time().0 - op.invoke.time().0);
+        } else {
+            failed.push(op);
         }
     }
     let ok = count - failed.len();
@@ -54,9 +55,13 @@ pub fn check(history: &History, least: f64) -> CheckerReport {
         details.insert("messages_per_operation".into(), per_operation(&messages, count));
         details.insert("messages".into(), messages);
     }
-    let anomaly = (share < least).then(|| unavailable(&failed, count, least));
-    let valid = if anomaly.is_some() { Valid::False } else { Valid::True };
-    let why = anomaly.as_ref().map(|anomaly| anomaly.explanation.clone());
+    let is_fair = !history.nemesis().any(final_phase::was_killed);
+    let anomaly = (share < least && is_fair).then(|| unavailable(&failed, count, least));
+    let (valid, why) = match &anomaly {
+        Some(anomaly) => (Valid::False, Some(anomaly.explanation.clone())),
+        None if share < least => (Valid::Unknown, final_phase::disturbance(history)),
+        None => (Valid::True, None),
+    };
     let figures = Figures { availability: Some(measured), ..Figures::default() };
     let anomalies = Vec::from_iter(anomaly);
     CheckerReport { details, figures, anomalies, ..CheckerReport::new(valid, why) }

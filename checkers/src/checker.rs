@@ -11,7 +11,7 @@ use crate::history::History;
 use crate::linearizable::{ModelKind, Variant};
 use crate::models::{DecidedBy, Model};
 use crate::transactions::{isolation, serial, timestamps};
-use crate::verdict::CheckerReport;
+use crate::verdict::{CheckerReport, Valid};
 use crate::{
     availability, consistency, convergence, counter, in_doubt_locks, invariants, linearizable,
     metastable, orders, protocol, recovery, replicated_set, session, stats, transactions,
@@ -274,7 +274,10 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     };
     let (text, measured) = match (object, case.claims.variant) {
         (ModelKind::Register, Variant::Plain) => {
-            let staleness = linearizable::staleness(case.history, &options(case));
+            let mut staleness = linearizable::staleness(case.history, &options(case));
+            if report.valid == Valid::True {
+                staleness.fresh += std::mem::take(&mut staleness.undecided);
+            }
             (staleness.to_string(), staleness.to_json())
         }
         (ModelKind::Register, _) => only("plain linearizability"),

@@ -41,13 +41,14 @@ pub fn unfinished(history: &History) -> Option<String> {
     disturbance(history).or_else(|| end()?.value().as_str().map(str::to_owned))
 }
 
-/// Returns whether a node ended because of a signal that only others send: Quorate had not killed
-/// it. Usually the system was out of memory. The event is [`NODE_DIED`].
+/// Returns whether an event reports a node that ended because of a signal that only others send:
+/// Quorate had not killed it. Usually the system was out of memory.
 pub(crate) fn was_killed(event: EventView<'_>) -> bool {
     let reason = event.value().get("reason").and_then(Value::as_str).unwrap_or_default();
     let status = reason.lines().next().unwrap_or_default();
     // 137 is the status of a shell whose child was killed.
-    status.contains("SIGKILL") || status.ends_with("status: 137")
+    let is_signal = status.contains("SIGKILL") || status.ends_with("status: 137");
+    is_signal && event.f().as_str() == NODE_DIED
 }
 
 /// Returns why the run is no fair test of the database: it was cut short, or somebody else killed a
@@ -57,8 +58,7 @@ pub(crate) fn disturbance(history: &History) -> Option<String> {
     if let Some(event) = find(INTERRUPTED) {
         return Some(event.value().as_str().unwrap_or("the run was interrupted").to_owned());
     }
-    let mut died = history.nemesis().filter(|event| event.f().as_str() == NODE_DIED);
-    if let Some(event) = died.find(|event| was_killed(*event)) {
+    if let Some(event) = history.nemesis().find(|event| was_killed(*event)) {
         let node = event.value().get("node").and_then(Value::as_str).unwrap_or("a node");
         return Some(format!(
             "{node} was killed, but not by Quorate; perhaps the system was out of memory"

@@ -137,10 +137,8 @@ pub fn measure(history: &History) -> Result<Measurement, String> {
     }
     let rest = load.end.saturating_sub(faults.end);
     if rest < SETTLING + PERIODS * PERIOD {
-        let rest = seconds(rest);
-        return Err(format!(
-            "the load must continue for 15 s after the last fault, not {rest:.1} s"
-        ));
+        let s = seconds(rest);
+        return Err(format!("the load must continue for 15 s after the last fault, not {s:.1} s"));
     }
     let after = Load::of(history, load.end - PERIODS * PERIOD..load.end);
     Ok(Measurement { before, healed: faults.end, after })
@@ -208,7 +206,9 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
 
 /// Returns the nodes that an event of the nemesis may name, or only `None` if it names none.
 fn nodes(event: EventView<'_>) -> Vec<Option<String>> {
-    let values = event.value().as_list().unwrap_or(std::slice::from_ref(event.value()));
+    let value = event.value();
+    let value = value.get("node").or(value.get("nodes")).unwrap_or(value);
+    let values = value.as_list().unwrap_or(std::slice::from_ref(value));
     let names = values.iter().filter(|value| value.as_str().is_some() || value.as_int().is_some());
     let names = names.map(final_phase::key_text).chain(event.node().map(str::to_owned));
     let nodes: Vec<Option<String>> = names.map(Some).collect();
@@ -258,7 +258,7 @@ pub fn check(history: &History) -> CheckerReport {
         let cause = "but the failures may be answers, because their errors do not end in any of";
         (Valid::Unknown, format!("goodput was {goodput}, {cause}: {}", OUTAGES.join(", ")))
     } else {
-        let since = seconds(after.time.end - healed);
+        let since = (after.time.end - healed) as f64 / 1e9;
         let why = format!(
             "Goodput fell from {was:.0} to {is:.0} operations per second, and had not returned \
              {since:.0} s after the last fault ended. The offered load was the same: {load}."
@@ -280,6 +280,7 @@ pub fn check(history: &History) -> CheckerReport {
     report
 }
 
+/// Rounds down to tenths, so that a time that is too short does not look long enough.
 fn seconds(nanos: u64) -> f64 {
-    nanos as f64 / 1e9
+    (nanos / (SECOND / 10)) as f64 / 10.0
 }

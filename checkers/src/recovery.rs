@@ -41,10 +41,8 @@ const LISTED_MAX: usize = 8;
 /// Checks whether the cluster recovered. Takes linear time.
 pub fn check(history: &History) -> CheckerReport {
     let dead: Vec<EventView<'_>> = nemesis_events(history, NODE_DIED).collect();
-    let begun = nemesis_events(history, FINAL_PHASE).next();
     let disturbance = final_phase::disturbance(history);
-    let finished = begun.is_some() && disturbance.is_none();
-    let begun = begun.filter(|_| finished);
+    let begun = nemesis_events(history, FINAL_PHASE).next().filter(|_| disturbance.is_none());
     let unanswered = begun.map(|begun| unanswered_requests(history, begun)).unwrap_or_default();
     if !unanswered.is_empty()
         && let Some(event) = nemesis_events(history, MANUAL_RECOVERY).next()
@@ -68,7 +66,7 @@ pub fn check(history: &History) -> CheckerReport {
     let (unanswered, in_doubt): (Vec<&UnansweredRequest>, Vec<&UnansweredRequest>) =
         unanswered.iter().partition(is_silent);
     let mut details = serde_json::Map::new();
-    details.insert("final_phase".into(), finished.into());
+    details.insert("final_phase".into(), begun.is_some().into());
     details.insert("unserved".into(), unanswered.len().into());
     details.insert("nodes_died".into(), dead.len().into());
     let anomalies: Vec<Anomaly> = unanswered_anomaly(history, &unanswered)
@@ -82,7 +80,7 @@ pub fn check(history: &History) -> CheckerReport {
     };
     let why = match anomalies.first() {
         Some(anomaly) => Some(anomaly.explanation.clone()),
-        None if !finished => disturbance.or_else(|| Some(NO_FINAL_PHASE.to_owned())),
+        None if begun.is_none() => disturbance.or_else(|| Some(NO_FINAL_PHASE.to_owned())),
         None => in_doubt.first().map(|request| {
             let node = if request.node.is_empty() { "the cluster" } else { &request.node };
             let why = match request.sent {

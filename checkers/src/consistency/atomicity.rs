@@ -19,7 +19,7 @@
 mod bounds;
 
 use super::operations::Operations;
-use crate::history::{History, OpIndex};
+use crate::history::{History, KeyGroup, OpIndex};
 use crate::linearizable::{self, Call, Options, Outcome, linearizable_by_zones};
 use crate::model::{Effect, Model};
 use crate::transactions::{Action, Outcome as Ended, Table, TxnId, ValueId};
@@ -39,7 +39,7 @@ pub enum SmallestK {
     Never,
     /// Undecided, because values repeat, the object is not a register, or a refused
     /// compare-and-set did not report the value that it found.
-    Undecided(String),
+    Undecided,
 }
 
 /// The k-atomicity of each register of a history.
@@ -51,52 +51,37 @@ pub struct Atomicity {
 
 /// Measures all registers of a history. The limit on steps is for one key and one k.
 pub fn atomicity(history: &History, options: &Options<'_>) -> Atomicity {
-    let partition = history.by_key();
-    let operations = match Operations::of(history) {
-        Ok(operations) if operations.refusals_without_value > 0 => {
-            Err("a compare-and-set failed without reporting the value that it found".to_owned())
-        }
-        Ok(operations) if operations.contradiction.is_some() => {
-            Err("a compare-and-set failed although it found the expected value".to_owned())
-        }
-        other => other,
+    let is_whole = |it: &Operations| it.refusals_without_value == 0 && it.contradiction.is_none();
+    let operations = Operations::of(history).ok().filter(is_whole);
+    let prepared = operations.as_ref().map(|it| (&it.table, rows_by_key(&it.table)));
+    let measure = |(at, group): (usize, KeyGroup<'_>)| {
+        let versions = match &prepared {
+            Some(_) if linearizable_by_zones(&group) == Some(true) => SmallestK::Exactly(1),
+            Some((table, rows)) => of_key(table, &rows[at], options),
+            None => SmallestK::Undecided,
+        };
+        (group.key.cloned(), versions)
     };
-    let key = |number: usize| partition.group(number).key.cloned();
-    let numbers = 0..partition.len();
-    let keys = match operations {
-        Err(why) => numbers.map(|at| (key(at), SmallestK::Undecided(why.clone()))).collect(),
-        Ok(operations) => {
-            let rows = rows_by_key(&operations.table);
-            let of = |at: usize| {
-                let versions = match linearizable_by_zones(&partition.group(at)) {
-                    Some(true) => SmallestK::Exactly(1),
-                    _ => of_key(&operations.table, &rows[at], options),
-                };
-                (key(at), versions)
-            };
-            numbers.map(of).collect()
-        }
-    };
+    let keys = history.by_key().groups().enumerate().map(measure).collect();
     Atomicity { keys }
 }
 
 impl Atomicity {
     /// Returns the largest k of all keys.
     pub fn worst(&self) -> SmallestK {
-        let (mut low, mut high) = (1, 1);
-        let mut open = None;
+        let (mut low, mut high, mut is_open) = (1, 1, false);
         for (_, versions) in &self.keys {
             match versions {
                 SmallestK::Never => return SmallestK::Never,
-                SmallestK::Undecided(why) => open = Some(why.clone()),
+                SmallestK::Undecided => is_open = true,
                 SmallestK::Exactly(k) => (low, high) = (low.max(*k), high.max(*k)),
                 SmallestK::Between(from, to) => (low, high) = (low.max(*from), high.max(*to)),
             }
         }
-        match open {
-            Some(why) => SmallestK::Undecided(why),
-            None if low == high => SmallestK::Exactly(low),
-            None => SmallestK::Between(low, high),
+        match (is_open, low == high) {
+            (true, _) => SmallestK::Undecided,
+            (false, true) => SmallestK::Exactly(low),
+            (false, false) => SmallestK::Between(low, high),
         }
     }
 
@@ -115,7 +100,7 @@ impl SmallestK {
             SmallestK::Exactly(k) => json!(k),
             SmallestK::Between(low, high) => json!([low, high]),
             SmallestK::Never => Json::Null,
-            SmallestK::Undecided(_) => json!("unknown"),
+            SmallestK::Undecided => json!("unknown"),
         }
     }
 }
@@ -126,7 +111,7 @@ impl fmt::Display for SmallestK {
             SmallestK::Exactly(k) => write!(f, "{k}"),
             SmallestK::Between(low, high) => write!(f, "{low} to {high}"),
             SmallestK::Never => f.write_str("none suffices"),
-            SmallestK::Undecided(_) => f.write_str("unknown"),
+            SmallestK::Undecided => f.write_str("unknown"),
         }
     }
 }
@@ -161,7 +146,7 @@ fn of_key(table: &Table, rows: &[TxnId], options: &Options<'_>) -> SmallestK {
             let Action::Write(value) = op.action else { continue };
             let next = numbers.len() as u32;
             if numbers.insert(value, next).is_some() {
-                return SmallestK::Undecided("values repeat".into());
+                return SmallestK::Undecided;
             }
         }
     }
@@ -212,7 +197,7 @@ fn search(
         Err(all) => match decide(all) {
             Outcome::Linearizable => all,
             Outcome::Violation => return SmallestK::Never,
-            Outcome::Unknown(why) => return SmallestK::Undecided(why.to_string()),
+            Outcome::Unknown(_) => return SmallestK::Undecided,
         },
     };
     while low < high {

@@ -178,8 +178,8 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     /// Returns a violation that no model allows.
     fn impossible(&self, registers: &ReadsFrom<'_>, model: Model) -> Option<ModelResult> {
         let contradiction = self.operations.as_ref().ok().and_then(|ops| ops.contradiction);
-        let (violations, anomaly) = match (registers.flaws().first(), contradiction) {
-            (Some(flaw), _) => (registers.flawed() as u64, flaw.anomaly.clone()),
+        let (violations, anomaly) = match (registers.flaws(false).next(), contradiction) {
+            (Some(flaw), _) => (registers.flawed() as u64, flaw.clone()),
             (None, Some(position)) => {
                 let op = self.history.op(position);
                 let explanation = format!(
@@ -303,7 +303,7 @@ fn violated(model: Model, violations: u64, anomaly: Anomaly) -> ModelResult {
 fn breaks(part: &Table, model: Model) -> bool {
     let registers = ReadsFrom::new(part);
     let options = Options { threads: 1, ..Options::default() };
-    registers.flaws().is_empty() && matches!(find(&registers, model, &options), Ok(Some(_)))
+    registers.flawed() == 0 && matches!(find(&registers, model, &options), Ok(Some(_)))
 }
 
 /// Returns a violation of one of the models weaker than sequential consistency.

@@ -31,7 +31,7 @@ pub(crate) fn set_field(extra: &mut Vec<(Name, Value)>, field: &str, value: Opti
 impl History {
     /// Returns a history of only these operations and events of the nemesis. What the first event
     /// says about the whole history also holds for its parts.
-    pub(crate) fn part(
+    pub fn part(
         &self,
         keep: impl Fn(&OpView<'_>) -> bool,
         keep_nemesis: impl Fn(EventView<'_>) -> bool,

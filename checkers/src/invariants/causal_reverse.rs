@@ -67,9 +67,11 @@ pub fn check(history: &History) -> CheckerReport {
                         describe(op)
                     )
                 }),
-                None if !history.initial().is_null() => findings.add("unexpected", [read], || {
-                    format!("{} saw row {row}, which nobody inserted.", reader(&read))
-                }),
+                None if !history.initial().is_null() => {
+                    findings.add_about("unexpected", (read.key(), row), [read], || {
+                        format!("{} saw row {row}, which nobody inserted.", reader(&read))
+                    });
+                }
                 None => findings.undecided(|| {
                     format!(
                         "the read at event {index} returned row {row}, which nobody inserted; list \

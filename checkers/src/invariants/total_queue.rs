@@ -243,7 +243,9 @@ impl<'a> Queue<'a> {
                 let when = if sent.is_empty() { "but never" } else { "before it was" };
                 let explain =
                     || format!("Message {value}{} was delivered {when} sent.", of_key(key));
-                findings.add("unexpected", sent.iter().take(1).chain([first]).copied(), explain);
+                let ops = sent.iter().take(1).chain([first]).copied();
+                let subject = (key, &Value::list([value.clone(), when.into()]));
+                findings.add_about("unexpected", subject, ops, explain);
             } else if initial + acknowledged > 0 {
                 let ends = never_delivered(initial, sent, taken);
                 missing.extend(ends.into_iter().map(|end| (end, number)));

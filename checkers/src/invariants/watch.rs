@@ -236,7 +236,8 @@ impl<'a> Store<'a> {
             let Some(put) = next.filter(|put| !by.precedes(put)) else {
                 let explain = || format!("{}, but no put can have written it.", what());
                 let ops = next.or(*failed).into_iter().chain([by]);
-                return findings.add("unexpected-change", ops, explain);
+                let subject = (Some(key), &Value::from(revision));
+                return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
             if crashed.len() == 1 {

@@ -9,8 +9,8 @@
 //! - An append that nobody saw is a write of a value that nobody reads, because no read can follow
 //!   it until a whole list is written.
 //!
-//! This takes time linear in the total length of the lists, plus O(n log n) for n operations. If
-//! elements repeat, the search decides.
+//! This takes time linear in the total length of the lists, plus O(n log n) for n operations. An
+//! empty write repeats the register's initial value. If elements repeat, the search decides.
 
 use super::Outcome;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
@@ -73,12 +73,16 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
         let found = found.unwrap_or_else(|| incompatible(context, first, second));
         return Ok(decided(Algorithm::Zones, Some(found)));
     }
-    let report = lists.into_register(context).and_then(|calls| register::unique(context, &calls));
-    let by_last_elements = report.is_some();
-    let mut report = report.map_or_else(|| search(context), Ok)?;
-    if let Some(found) = report.anomaly.as_mut().filter(|_| by_last_elements) {
-        found.explanation.push_str(" A single element means the list that ends with it.");
-    }
+    let mut report = match lists.into_register(context) {
+        None => search(context)?,
+        Some(calls) => {
+            let mut report = register::decide(context, &calls);
+            if let Some(found) = &mut report.anomaly {
+                found.explanation.push_str(" A single element means the list that ends with it.");
+            }
+            report
+        }
+    };
     report.anomaly =
         report.anomaly.map(|found| wrong_element(context, &found.ops).unwrap_or(found));
     Ok(report)
@@ -280,20 +284,18 @@ impl<'a> Lists<'a> {
         }
         let mut calls = Vec::with_capacity(context.group.positions.len());
         for (at, op) in context.group.ops().enumerate() {
-            let happened = matches!(outcome(&op), EventType::Ok | EventType::Info);
-            let action = match (op.verb(), op.outcome) {
-                ("read", EventType::Ok) => op.output().map(|list| Action::Read(self.last(list))),
-                ("write", _) if happened => Some(Action::Write(self.last(op.input()))),
-                ("append", _) if happened => {
+            let action = match (op.verb(), outcome(&op)) {
+                ("read", EventType::Ok) => Action::Read(self.last(op.output()?)),
+                ("write", EventType::Ok | EventType::Info) => Action::Write(self.last(op.input())),
+                ("append", EventType::Ok | EventType::Info) => {
                     let element = self.id(op.input());
-                    Some(match self.before[element as usize].0 {
+                    match self.before[element as usize].0 {
                         UNKNOWN => Action::Write(element),
                         before => Action::Cas(before, element),
-                    })
+                    }
                 }
-                _ => None,
+                _ => continue,
             };
-            let Some(action) = action else { continue };
             let (invoke, complete) = register::positions(&context.group, at);
             calls.push(RegisterCall { op: at as u32, invoke, complete, action });
         }

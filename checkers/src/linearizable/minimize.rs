@@ -32,7 +32,7 @@ use crate::history::{
 };
 use crate::value::{Name, Value};
 use crate::verdict::{CheckerReport, Valid};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The maximum number of checks, for a minimal history and for a core.
 const CHECKS_MAX: usize = 2000;
@@ -389,14 +389,18 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     }
     let mut groups: Vec<_> = (0..history.operations().len() as u32).map(Some).collect();
     let last = history.events().last().and_then(|event| history.op_at(event.index));
-    let mut sources: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    let mut sources: BTreeMap<_, VecDeque<usize>> = BTreeMap::new();
     for op in history.ops().filter(|op| outcome(op) != EventType::Fail) {
         for given in contents(&op, kind, true) {
-            sources.entry(given).or_default().push(op.position);
+            sources.entry(given).or_default().push_back(op.position);
         }
     }
+    // A stale read of such a list found the earliest sources. With the latest, it seems reordered.
+    let only_grows = kind == ModelKind::AppendList && history.ops().all(|op| op.verb() != "write");
     for found in last.iter().flat_map(|last| contents(last, kind, false)) {
-        if let Some(source) = sources.get_mut(&found).and_then(Vec::pop) {
+        let own = sources.entry(found).or_default();
+        let earliest = if only_grows { own.pop_front() } else { None };
+        for source in earliest.into_iter().chain(own.pop_back()) {
             groups[source] = None;
         }
     }

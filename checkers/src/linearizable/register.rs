@@ -26,11 +26,15 @@ use zones::{Clusters, Conflict};
 
 /// Checks one key.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
-    let register = RegisterCalls::of(&context.group)?;
+    Ok(decide(context, &RegisterCalls::of(&context.group)?))
+}
+
+/// Checks the calls of one key by the cheapest algorithm that is exact for them.
+pub(super) fn decide(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'_>) -> KeyReport {
     if context.must_search {
-        return Ok(repeated_values::whole(context, &register));
+        return repeated_values::whole(context, register);
     }
-    Ok(unique(context, &register).unwrap_or_else(|| repeated_values::check(context, &register)))
+    unique(context, register).unwrap_or_else(|| repeated_values::check(context, register))
 }
 
 /// Checks one key if its values are unique. Returns `None` if they are not, or if refused

@@ -138,7 +138,11 @@ fn expect_certain(
     {
         let why = "There is a violation only if transactions of unknown outcome committed. \
                    Their writes were read, but these may have been dirty reads.";
-        rest = Some(recheck(&table.with_unknown_as_aborted(), why)?);
+        let table = table.with_unknown_as_aborted();
+        let rest = rest.insert(recheck(&table, why)?);
+        if workload == Workload::ClosedPredicate {
+            expect_clean_reads(rest, &table, options, stop)?;
+        }
     }
     if may_rest_on_order(rest.as_ref().unwrap_or(report), options) {
         let table = table.with_unknown_as_aborted();
@@ -183,10 +187,8 @@ fn expect_clean_reads(
         return Ok(());
     }
     let rows = closed_predicate::infer(table, options, stop);
-    if report.anomalies.iter().all(|anomaly| rows.may_have_read_dirty(table, anomaly, forbidden)) {
-        return Err(UNLESS_DIRTY.into());
-    }
-    Ok(())
+    let is_doubted = |it: &Anomaly| stop.now() || rows.may_have_read_dirty(table, it, forbidden);
+    if report.anomalies.iter().all(is_doubted) { Err(UNLESS_DIRTY.into()) } else { Ok(()) }
 }
 
 /// Returns whether all violations may need a writer of unknown outcome while dirty reads are

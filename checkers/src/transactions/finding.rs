@@ -137,10 +137,8 @@ impl Findings {
             self.add(AnomalyKind::LostUpdate, || {
                 let (version, value) = name(same[0].0);
                 let (both, lost) = match same.len() {
-                    2 => ("both".to_owned(), "one of the updates is".to_owned()),
-                    more => {
-                        (format!("and {} more", more - 2), "all updates but one are".to_owned())
-                    }
+                    2 => ("both".to_owned(), "one of the updates is"),
+                    more => (format!("and {} more", more - 2), "all updates but one are"),
                 };
                 let mut evidence = evidence(table, key, &[]);
                 evidence.insert("value".into(), value);

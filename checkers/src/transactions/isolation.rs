@@ -97,7 +97,7 @@ fn despite_omissions(history: &History, options: &serial::Options<'_>) -> Conclu
     let why = "some compare-and-sets failed or crashed, and it is unclear which values they found";
     match checker.for_all_models() {
         Some(all) => Conclusion { anomalies: all.anomaly.into_iter().collect(), undecided: None },
-        None => Conclusion { anomalies: Vec::new(), undecided: Some(why.into()) },
+        None => Conclusion::unknown(why),
     }
 }
 
@@ -136,7 +136,7 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         let (mut findings, effort) = if needs_real_time(*model) && !history.has_real_time() {
             let why = "the history has no real-time order: the order of its events is meaningless \
                        for transactions of different sessions";
-            (Conclusion { anomalies: Vec::new(), undecided: Some(why.into()) }, None)
+            (Conclusion::unknown(why), None)
         } else {
             one(&registers, *model, options)
         };
@@ -144,7 +144,7 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
             findings.clone_from(&whole);
         }
         if let Some(why) = doubt(history, *model, &findings) {
-            findings = Conclusion { anomalies: Vec::new(), undecided: Some(why) };
+            findings = Conclusion::unknown(why);
         }
         add(&mut report, *model, findings, effort);
     }

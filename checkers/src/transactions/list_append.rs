@@ -186,7 +186,6 @@ impl Key<'_> {
     /// Takes the longest read of a committed transaction as the version order. Elements at its end
     /// that may have been rolled back only break ties, so that a dirty read hides no later one.
     fn find_order(&mut self, lists: &Lists, scratch: &mut Scratch) {
-        let mut longest: Option<(u32, LongestRead)> = None;
         let (txns, mut most) = (self.table.txns(), (0, 0));
         for access in self.accesses {
             let Action::ReadList(list) = access.action else { continue };
@@ -200,11 +199,10 @@ impl Key<'_> {
                 let lengths = (last_certain.map_or(0, |at| at + 1), len);
                 if lengths > most {
                     most = lengths;
-                    longest = Some((access.txn, LongestRead { list, len }));
+                    self.longest = Some((access.txn, LongestRead { list, len }));
                 }
             }
         }
-        self.longest = longest;
         let Some((_, longest)) = self.longest else { return };
         for element in longest.elements(self.table) {
             let entry = scratch.entry(*element);
@@ -285,13 +283,11 @@ impl Key<'_> {
         let mut unread: Vec<u32> = Vec::new();
         for access in self.accesses {
             let Action::Append(element) = access.action else { continue };
-            if lists.committed.contains(access.txn)
-                && scratch.entry(element).place == NONE
-                && unread.last() != Some(&access.txn)
-            {
+            if lists.committed.contains(access.txn) && scratch.entry(element).place == NONE {
                 unread.push(access.txn);
             }
         }
+        unread.dedup();
         if unread.is_empty() {
             return unread;
         }

@@ -68,14 +68,8 @@ pub struct Write {
     pub value: ValueId,
 }
 
-/// An anomaly that no order of transactions explains.
-#[derive(Clone, Debug)]
-pub struct Flaw {
-    /// The anomaly.
-    pub anomaly: Anomaly,
-    /// Whether read committed allows it: two reads in one transaction that differ.
-    pub read_committed_allows: bool,
-}
+/// The kind of anomaly for two reads in one transaction that differ.
+const NON_REPEATABLE: &str = "non-repeatable-read";
 
 /// The transactions that may have committed, with their reads and writes.
 #[derive(Debug)]
@@ -96,7 +90,7 @@ pub struct ReadsFrom<'t> {
     /// The nodes that can have written the value of an ambiguous read, in ascending order. Reads
     /// of the same value share an entry.
     candidates: Vec<Vec<Node>>,
-    flaws: Vec<Flaw>,
+    flaws: Vec<Anomaly>,
     /// The number of reads that are wrong.
     flawed: usize,
 }
@@ -200,9 +194,10 @@ impl<'t> ReadsFrom<'t> {
         read.choice().map_or(std::slice::from_ref(&read.source), |at| &self.candidates[at])
     }
 
-    /// Returns the anomalies that exist in every order. Their number is limited.
-    pub fn flaws(&self) -> &[Flaw] {
-        &self.flaws
+    /// Returns the anomalies that exist in every order. Their number is limited. Only read
+    /// committed allows non-repeatable reads.
+    pub fn flaws(&self, read_committed: bool) -> impl Iterator<Item = &Anomaly> {
+        self.flaws.iter().filter(move |flaw| !(read_committed && flaw.kind == NON_REPEATABLE))
     }
 
     /// Returns the number of all such anomalies, reported or not.

@@ -381,10 +381,14 @@ impl Report<'_, '_> {
 
     /// Returns whether some forms of this anomaly would not be found in this history.
     fn may_miss(&self, kind: AnomalyKind) -> bool {
-        use AnomalyKind::{DuplicateElements, G1a, IncompatibleOrder, Internal};
+        use AnomalyKind::{DuplicateElements, FutureRead, G1a, IncompatibleOrder, Internal};
         let has = |found| self.kinds.contains(found);
         let has_rows = self.workload == Workload::ClosedPredicate;
+        // A value that was read too early, or twice, may come from the attempt before a retry.
+        let may_hide_abort = AnomalyKind::DirtyUpdate.implies().contains(kind)
+            && (has(FutureRead) || has(DuplicateElements));
         match kind {
+            _ if may_hide_abort && self.table.without_reads_of_retries().is_some() => true,
             // Lost updates are found by their first read, and only if its version is certain.
             AnomalyKind::LostUpdate => {
                 has_rows || has(Internal) || has(IncompatibleOrder) || has(DuplicateElements)

@@ -190,7 +190,7 @@ pub fn check_with_effort(
     options: &Options<'_>,
 ) -> (Conclusion, Effort) {
     let found = |anomalies| Conclusion { anomalies, undecided: None };
-    let mut anomalies = weak::flaws(registers, false);
+    let mut anomalies: Vec<Anomaly> = registers.flaws(false).cloned().collect();
     if anomalies.is_empty() {
         anomalies.extend(lost_update(registers));
     }
@@ -246,11 +246,9 @@ pub fn check_with_effort(
             (Conclusion::out_of_time(), effort)
         }
         Decision::Open => {
-            let why = format!(
-                "the search for an order was given up after {} choices and {} conflicts",
-                effort.decisions, effort.conflicts
-            );
-            (Conclusion { anomalies: Vec::new(), undecided: Some(why) }, effort)
+            let work = format!("{} choices and {} conflicts", effort.decisions, effort.conflicts);
+            let why = format!("the search for an order was given up after {work}");
+            (Conclusion::unknown(why), effort)
         }
     }
 }
@@ -278,7 +276,7 @@ pub(super) fn strict_order(
     goal: Goal,
     options: &Options<'_>,
 ) -> Option<Effort> {
-    if !weak::flaws(registers, false).is_empty() {
+    if registers.flawed() > 0 {
         return None;
     }
     let few = few_steps(registers, options);

@@ -17,7 +17,7 @@
 //!
 //! The cost is that of sorting the timestamps, plus one step for each read and write.
 
-use super::registers::{INITIAL, Node, ReadsFrom, Write};
+use super::registers::{Node, Read, ReadsFrom, Write};
 use super::shape::table_of;
 use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
@@ -88,11 +88,10 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
     if sessions {
         replay.sessions(&times);
     }
-    if replay.count == 0 && replay.unsure > 0 {
+    if replay.count == 0 && (replay.unsure > 0 || (sessions && times.missing > 0)) {
         let registers = ReadsFrom::new(&table);
-        if let Err((key, (value, id))) = rewind(&registers, &times) {
-            let (name, key, value) = (table.name(id), table.key(key), table.value(value));
-            let but = format!("{name} reads {key} = {value}, but");
+        if let Err((id, fact)) = rewind(&registers, &times, sessions) {
+            let but = format!("{} {fact}, but", table.name(id));
             if registers.ambiguous() > 0 {
                 let why = "values repeat, and no order of the commits was found that explains it";
                 return CheckerReport::unknown(format!("{but} {why}."));
@@ -159,63 +158,103 @@ fn moments(table: &Table, times: &Times) -> Vec<Moment> {
 
 /// A value that a key must have, and the transaction whose later snapshot shows it.
 type Needed = (ValueId, TxnId);
+/// A transaction, and a fact about it that no order of the commits fits.
+type Misfit = (TxnId, String);
+
+/// The state of a key as [`rewind`] goes back in time.
+#[derive(Clone, Default)]
+struct Key {
+    needed: Option<Needed>,
+    /// Whether one of its writers is running.
+    is_locked: bool,
+    /// The ready writers that cannot commit until another transaction writes it.
+    waiting: Vec<Node>,
+}
+
+impl Key {
+    fn refuses(&self, value: ValueId) -> bool {
+        self.is_locked || self.needed.is_some_and(|it| it.0 != value)
+    }
+}
+
+/// Fails if a later snapshot needs another value of a key.
+fn expect(table: &Table, key: u32, later: Option<Needed>, value: ValueId) -> Result<(), Misfit> {
+    later.filter(|it| it.0 != value).map_or(Ok(()), |it| Err(misread(table, key, it)))
+}
+
+fn misread(table: &Table, key: u32, (value, id): Needed) -> Misfit {
+    (id, format!("reads {} = {}", table.key(KeyId(key)), table.value(value)))
+}
 
 /// Checks that all snapshots agree on the commits whose order the timestamps leave open. Goes back
 /// in time, and lets each writer without timestamps commit as late as possible, which is exact if
 /// values are unique. Writers that tie may read and leave anything here.
-fn rewind(registers: &ReadsFrom<'_>, times: &Times) -> Result<(), (KeyId, Needed)> {
+fn rewind(registers: &ReadsFrom<'_>, times: &Times, sessions: bool) -> Result<(), Misfit> {
     let (table, nodes) = (registers.table(), registers.by_row());
-    let is_stamped =
-        |node: Node| node == INITIAL || times.of[registers.row(node).0 as usize].is_some();
-    let mut readers = vec![0_u32; registers.len()];
-    let stamped = nodes.iter().filter(|node| is_stamped(**node));
-    for writer in stamped.flat_map(|node| registers.reads(*node)).filter_map(|it| it.writer()) {
-        readers[writer as usize] += 1;
-    }
-    let mut needed: Vec<Option<Needed>> = vec![None; table.keys()];
-    // The keys of the writers that are running, and the writers that no earlier snapshot contains.
-    let (mut locked, mut ready) = (vec![false; table.keys()], Vec::<Node>::new());
-    // For each key the ready writers that cannot commit until another transaction writes it.
-    let mut waiting = vec![Vec::<Node>::new(); table.keys()];
-    let expect = |key: u32, later: Option<Needed>, value: ValueId| {
-        later.filter(|it| it.0 != value).map_or(Ok(()), |it| Err((KeyId(key), it)))
+    let is_stamped = |node: Node| times.of[registers.row(node).0 as usize].is_some();
+    let earlier = |node: Node| {
+        let writers = registers.reads(node).iter().filter_map(|read| read.writer());
+        writers.chain(registers.before(node).filter(|_| sessions))
     };
-    for group in moments(table, times).chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).rev() {
-        for &(_, kind, id) in group {
+    // A node is ready once its own snapshot and all nodes that must follow it have been passed.
+    let mut missing = vec![0_u32; registers.len()];
+    for &node in nodes {
+        missing[node as usize] += u32::from(is_stamped(node));
+        earlier(node).for_each(|other| missing[other as usize] += 1);
+    }
+    let mut ready = nodes.to_vec();
+    ready.retain(|node| missing[*node as usize] == 0);
+    let mut release = |node: &Node| {
+        missing[*node as usize] -= 1;
+        missing[*node as usize] == 0
+    };
+    let mut keys = vec![Key::default(); table.keys()];
+    // For each node the latest timestamp of its session up to it, after which it must commit.
+    let mut floors = vec![None; registers.len()];
+    let moments = moments(table, times);
+    for group in moments.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).chain([&[][..]]).rev() {
+        for &(time, kind, id) in group {
             let node = nodes[nodes.partition_point(|node| registers.row(*node) < id)];
             let is_exact = kind != STEP || group.len() == 1;
+            // The next writer may share the timestamp of a snapshot, or of writers that tie.
+            let floor = Some((time, if kind == STEP && is_exact { STEP } else { COMMITS }));
+            let end = registers.session_nodes(registers.session(node)).end as usize;
+            let later = floors[node as usize..end].iter_mut();
+            later.take_while(|it| sessions && **it < floor).for_each(|it| *it = floor);
             for &Write { key, value } in registers.writes(node) {
-                locked[key as usize] = kind == COMMITS;
-                ready.append(&mut waiting[key as usize]);
-                if kind != STARTS {
-                    expect(key, needed[key as usize].take().filter(|_| is_exact), value)?;
+                let Key { needed, is_locked, waiting } = &mut keys[key as usize];
+                *is_locked = kind == COMMITS;
+                ready.append(waiting);
+                expect(table, key, needed.take_if(|_| kind != STARTS).filter(|_| is_exact), value)?;
+            }
+            for &Read { key, op, .. } in registers.reads(node).iter().filter(|_| kind != COMMITS) {
+                if is_exact && let Action::Read(value) = table.all_ops()[op as usize].action {
+                    expect(table, key, keys[key as usize].needed.replace((value, id)), value)?;
                 }
             }
-            for read in registers.reads(node).iter().filter(|_| kind != COMMITS) {
-                if is_exact && let Action::Read(value) = table.all_ops()[read.op as usize].action {
-                    expect(read.key, needed[read.key as usize].replace((value, id)), value)?;
-                }
-                if let Some(writer) = read.writer().filter(|writer| !is_stamped(*writer)) {
-                    readers[writer as usize] -= 1;
-                    ready.extend((readers[writer as usize] == 0).then_some(writer));
-                }
-            }
+            ready.extend(Some(node).filter(|node| kind != COMMITS && release(node)));
         }
         while let Some(node) = ready.pop() {
-            let is_held = |&&Write { key, value }: &&Write| {
-                locked[key as usize] || expect(key, needed[key as usize], value).is_err()
-            };
-            if let Some(write) = registers.writes(node).iter().find(is_held) {
-                waiting[write.key as usize].push(node);
+            let writes = if is_stamped(node) { &[] } else { registers.writes(node) };
+            if let Some(write) = writes.iter().find(|it| keys[it.key as usize].refuses(it.value)) {
+                keys[write.key as usize].waiting.push(node);
                 continue;
             }
-            for write in registers.writes(node) {
-                needed[write.key as usize] = None;
-                ready.append(&mut waiting[write.key as usize]);
+            for write in writes {
+                if group.first().is_some_and(|at| Some((at.0, at.1)) <= floors[node as usize]) {
+                    let fact = "must commit after the earlier transactions of its client";
+                    return Err((registers.row(node), fact.into()));
+                }
+                keys[write.key as usize].needed = None;
+                ready.append(&mut keys[write.key as usize].waiting);
             }
+            ready.extend(earlier(node).filter(&mut release));
         }
     }
-    (0..).zip(needed).try_for_each(|(key, later)| expect(key, later, ValueId::NIL))
+    // A writer that still waits has no place, because it would change what a snapshot read.
+    let mut left = (0..).zip(keys).filter_map(|(key, it)| Some((key, it.needed?, it.waiting)));
+    let misfit = left.find(|(_, needed, waiting)| needed.0 != ValueId::NIL || !waiting.is_empty());
+    misfit.map_or(Ok(()), |(key, needed, _)| Err(misread(table, key, needed)))
 }
 
 /// The last writes of transactions, by key and by the timestamp and kind of their commit.

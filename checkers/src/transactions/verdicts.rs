@@ -124,12 +124,12 @@ impl ModelVerdicts {
         let stopped = || stop.now();
         let options = serial::Options { stop: Some(&stopped), ..serial::Options::default() };
         let mut against = Vec::new();
-        for flaw in registers.flaws().iter().filter(|flaw| !flaw.read_committed_allows) {
-            let is_garbage = AnomalyKind::of(&flaw.anomaly) == Some(AnomalyKind::GarbageRead);
+        for flaw in registers.flaws(true) {
+            let is_garbage = AnomalyKind::of(flaw) == Some(AnomalyKind::GarbageRead);
             let row = if is_garbage { Model::ReadUncommitted } else { Model::ReadCommitted };
             let is_new =
                 |requested: &Model| requested.implies(row) && self.of(*requested) == Valid::Unknown;
-            against.extend(requested.iter().any(is_new).then(|| flaw.anomaly.clone()));
+            against.extend(requested.iter().any(is_new).then(|| flaw.clone()));
             self.note(row, Valid::False, implies);
         }
         for model in isolation::MODELS {

@@ -85,12 +85,13 @@ pub struct Conclusion {
 }
 
 impl Conclusion {
+    pub(super) fn unknown(why: impl Into<String>) -> Conclusion {
+        Conclusion { anomalies: Vec::new(), undecided: Some(why.into()) }
+    }
+
     /// Returns the conclusion of a check that was stopped.
     pub(super) fn out_of_time() -> Conclusion {
-        Conclusion {
-            anomalies: Vec::new(),
-            undecided: Some("the check reached its time limit".into()),
-        }
+        Conclusion::unknown("the check reached its time limit")
     }
 
     /// Returns the verdict.
@@ -116,29 +117,22 @@ pub(super) fn check_until(
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Conclusion {
     let stop = Stop::when(stop);
-    let mut anomalies = flaws(registers, level == Level::ReadCommitted);
+    let mut anomalies: Vec<_> = registers.flaws(level == Level::ReadCommitted).cloned().collect();
     if anomalies.is_empty() {
         anomalies.extend(cycle(registers, level, &stop));
     }
-    let undecided = match registers.ambiguous() {
-        _ if !anomalies.is_empty() => None,
+    let reads = match registers.ambiguous() {
+        _ if !anomalies.is_empty() => return Conclusion { anomalies, undecided: None },
         _ if stop.has_stopped() => return Conclusion::out_of_time(),
-        0 => None,
-        reads => Some(format!(
-            "{reads} reads return a value that several transactions wrote, and {} can be decided \
-             only if values are unique",
-            level.model()
-        )),
+        0 => return Conclusion::default(),
+        1 => "one read returns".to_owned(),
+        reads => format!("{reads} reads return"),
     };
-    Conclusion { anomalies, undecided }
-}
-
-/// Returns the anomalies that exist in any order. Only read committed allows non-repeatable
-/// reads.
-pub(super) fn flaws(registers: &ReadsFrom<'_>, read_committed: bool) -> Vec<Anomaly> {
-    let flaws = registers.flaws().iter();
-    let counted = flaws.filter(|flaw| !(read_committed && flaw.read_committed_allows));
-    counted.map(|flaw| flaw.anomaly.clone()).collect()
+    Conclusion::unknown(format!(
+        "{reads} a value that several transactions wrote, and {} can be decided only if values are \
+         unique",
+        level.model()
+    ))
 }
 
 /// Explains the cycle that violates a level. Prefers a cycle without inferred edges, if there is

@@ -142,6 +142,21 @@ fn snapshots_agree_on_writers_without_timestamps() {
 }
 
 #[test]
+fn a_writer_without_timestamps_keeps_its_place_in_its_session() {
+    let open = (0, r#"[["w","x",1]]"#, r#","commit-ts":3"#);
+    let own = (0, r#"[["r","y",null]]"#, r#","start-ts":5"#);
+    let misses = |stamp| (1, r#"[["r","x",null]]"#, stamp);
+    let sees = |stamp| (1, r#"[["r","x",1]]"#, stamp);
+    let (early, same) = (r#","start-ts":4"#, own.2);
+    for wrong in [[open, own, misses(same)], [own, open, sees(early)]] {
+        check(&wrong, Valid::False, &["stale-snapshot-read"]);
+        assert_eq!(timestamps::check(&history(&wrong), false).valid, Valid::True);
+    }
+    check(&[open, own, misses(early)], Valid::True, &[]);
+    check(&[own, open, sees(same)], Valid::True, &[]);
+}
+
+#[test]
 fn timestamps_that_are_no_integers_are_not_ignored() {
     for stamps in [r#","start-ts":"3""#, r#","start-ts":3,"commit-ts":3.5"#] {
         let txn = (0, r#"[["w","x",1]]"#, stamps);

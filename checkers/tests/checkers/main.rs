@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod availability;
 mod consistency_atomicity;
 mod consistency_oracle;
 mod consistency_support;

@@ -620,6 +620,13 @@ fn check_undecided(kind: Kind, text: &str) {
 }
 
 #[test]
+fn a_retry_may_hide_an_aborted_read() {
+    for rest in [r#"["r",1,[1]],["append",1,1]"#, "[\"append\",1,1]\n1 ok [\"r\",1,[1,1]]"] {
+        check_undecided(Kind::G1a, &format!("0 fail [\"append\",1,1]\n0 ok {rest}"));
+    }
+}
+
+#[test]
 fn a_wrong_read_may_hide_another_anomaly() {
     let updates = |list: &str| {
         format!(

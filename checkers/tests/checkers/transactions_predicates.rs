@@ -5,7 +5,9 @@ use crate::transactions_support::shown;
 use quorate_checkers::format::{Format, Options as Reading, read};
 use quorate_checkers::history::History;
 use quorate_checkers::models::Family;
-use quorate_checkers::transactions::{AnomalyKind, KeyRules, Options, Workload, check};
+use quorate_checkers::transactions::{
+    AnomalyKind, IfOrderUnknown, KeyRules, Options, Workload, check,
+};
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -214,6 +216,28 @@ fn a_dirty_read_of_another_row_excuses_no_aborted_read() {
         2 ok ["r","y",4],["r","x",1]"#;
     let anomalies = [AnomalyKind::G1a].into_iter().collect();
     expect(&check(&history(text), &Options { anomalies, ..Options::default() }), &["G1a"]);
+}
+
+#[test]
+fn a_dirty_read_of_another_value_excuses_no_intermediate_read() {
+    let text = r#"0 fail ["insert","x",4]
+        1 ok ["r","x",4],["w","x",1],["w","x",2]
+        2 ok ["r","x",1]"#;
+    let anomalies = [AnomalyKind::G1b].into_iter().collect();
+    expect(&check(&history(text), &Options { anomalies, ..Options::default() }), &["G1b"]);
+}
+
+#[test]
+fn two_doubtful_cycles_are_no_certain_one() {
+    let text = r#"0 info ["insert",1,1],["insert",2,1]
+        1 ok ["r",1,1],["r",2,null]
+        2 ok ["insert",3,1],["insert",4,1]
+        3 fail ["delete",4]
+        4 ok ["r",3,1],["r",4,null]"#;
+    let anomalies = [AnomalyKind::GSingle].into_iter().collect();
+    let if_order_unknown = IfOrderUnknown::Search;
+    let options = Options { anomalies, if_order_unknown, ..Options::default() };
+    assert_eq!(check(&history(text), &options).valid, Valid::Unknown);
 }
 
 #[test]

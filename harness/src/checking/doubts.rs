@@ -84,6 +84,7 @@ const OF_LAST_READS: [&str; 4] =
 /// readings change indices, times and clients.
 pub(super) struct Remaining<'a> {
     kinds: &'a [String],
+    anomalies: &'a [Anomaly],
     ops: BTreeSet<(Option<&'a Value>, &'a Value, Option<&'a Value>)>,
 }
 
@@ -92,15 +93,18 @@ impl<'a> Remaining<'a> {
         Remaining::new(reading, &verdict.anomaly_types, &verdict.anomalies)
     }
 
-    fn new(reading: &'a History, kinds: &'a [String], anomalies: &[Anomaly]) -> Remaining<'a> {
+    fn new(reading: &'a History, kinds: &'a [String], anomalies: &'a [Anomaly]) -> Remaining<'a> {
         let ops = anomalies.iter().flat_map(|anomaly| reading.ops_at(&anomaly.ops));
-        Remaining { kinds, ops: ops.map(|op| (op.key(), op.input(), op.output())).collect() }
+        let ops = ops.map(|op| (op.key(), op.input(), op.output())).collect();
+        Remaining { kinds, anomalies, ops }
     }
 
     /// Checks whether an anomaly of `history` is among them. For an effect without a cause, the
-    /// type is not enough: a read of an initial value looks the same.
+    /// type is not enough: a read of an initial value looks the same. One operation may have both.
     pub(super) fn has(&self, history: &History, anomaly: &Anomaly) -> bool {
+        let has_subject = |it: &Anomaly| it.evidence.subject == anomaly.evidence.subject;
         self.kinds.contains(&anomaly.kind)
+            && (anomaly.kind != "garbage-read" || self.anomalies.iter().any(has_subject))
             && (self.blames(history, anomaly) || !UNCAUSED.contains(&anomaly.kind.as_str()))
     }
 
@@ -125,7 +129,18 @@ pub(super) fn doubt(
     recheck: impl Fn(&History) -> Verdict,
 ) -> Option<String> {
     let (mut kinds, mut remains) = (verdict.anomaly_types.clone(), None);
-    for (reading, why) in readings(history, claims) {
+    let is_counter = claims.guarantees.contains(&&COUNTER);
+    let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
+    let mut all = readings(history, claims);
+    // Unsupported operations hide the type of the objects, and so what they held at first.
+    if !objects.is_empty() && linearizable::guess(history).is_empty() {
+        let blamed = verdict.anomalies.iter().flat_map(|anomaly| history.ops_at(&anomaly.ops));
+        let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
+        let fits = |op: &OpView<'_>| !is_counter || matches!(op.verb(), "add" | "read");
+        let own = history.part(|op| keys.contains(&op.key()) && fits(op), |_| true);
+        all.extend(readings(&own, claims));
+    }
+    for (reading, why) in all {
         let is_violated = |model: Model| verdict.models.get(model.name()) == Some(&Valid::False);
         if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
             continue;
@@ -171,8 +186,6 @@ pub(super) fn doubt(
                 .retain(|name, _| !["not", "also_not", "strongest"].contains(&name.as_str()));
         }
     }
-    let is_counter = claims.guarantees.contains(&&COUNTER);
-    let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
 }
 
@@ -194,8 +207,8 @@ pub(super) fn substitute(
 fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let first = certain.anomalies.first()?;
     let finding = super::finding::finding(first);
-    let names_event =
-        is_transactional(reading) || ["index ", "event "].iter().any(|it| finding.contains(it));
+    let names_event = is_transactional(reading) && first.kind != "garbage-read"
+        || ["index ", "event "].iter().any(|it| finding.contains(it));
     let what = if names_event { format!("{}.", first.kind) } else { finding };
     Some(format!("{REMAINS}: {what}"))
 }
@@ -453,7 +466,7 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
         |op: OpView<'_>| matches!(op.verb(), "delete" | "remove") && op.outcome != EventType::Fail;
     let takes = is_any(&[Mutex, OwnedLock, Set])
         || has_takes(history)
-        || history.ops().any(|op| op.verb() == "watch");
+        || history.ops().any(|op| matches!(op.verb(), "watch" | "range"));
     takes_blindly || takes && history.has_gaps() || history.ops().filter(is_cut).any(hides_item)
 }
 

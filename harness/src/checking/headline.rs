@@ -77,19 +77,14 @@ pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
             // A database that does not answer violates no consistency model, and clients may not
             // notice that an invariant was violated.
             let is_silent = by(&[recovery::CHECKER, availability::CHECKER, protocol::CHECKER]);
-            let promise = promise.filter(|_| !is_silent).unwrap_or("its guarantees".to_owned());
-            match verdict.anomalies.len() {
+            let promise = match verdict.anomalies.len() {
                 1.. if by(&[recovery::CHECKER, metastable::CHECKER]) => {
-                    format!("{target} did not recover.")
+                    return format!("{target} did not recover.");
                 }
-                1.. if by(&[stopped::CHECKER]) => {
-                    format!(
-                        "{target} violated an invariant of its protocol: {}.",
-                        describe_anomalies(verdict)
-                    )
-                }
-                _ => format!("{target} violated {promise}: {}.", describe_anomalies(verdict)),
-            }
+                1.. if by(&[stopped::CHECKER]) => "an invariant of its protocol",
+                _ => promise.as_deref().filter(|_| !is_silent).unwrap_or("its guarantees"),
+            };
+            format!("{target} violated {promise}: {}.", describe_anomalies(verdict))
         }
         (Valid::False, _) => format!("{target} shows {}.", describe_anomalies(verdict)),
         (Valid::Unknown, _) if plan.is_some() => {

@@ -69,9 +69,11 @@ fn by_checks(
     // new types of anomaly. So only those of the whole history count.
     // For the guarantees of workloads, the type is not enough: without its delivery, any
     // message seems lost, and without one request, etcd's later answers seem wrong.
-    // Orders often have more anomalies than are listed, so removing one reveals a new one.
+    // Orders often have more anomalies than are listed, so removing one reveals a new one. But
+    // any order is a phantom without its request, and an open one is stuck without the drain.
     let is_of_workload = |it: &&Anomaly| {
-        it.checker != ORDERS.name && claims.guarantees.iter().any(|of| of.name == it.checker)
+        (it.checker != ORDERS.name || matches!(it.kind.as_str(), "phantom-order" | "stuck-saga"))
+            && claims.guarantees.iter().any(|of| of.name == it.checker)
     };
     let known: Vec<_> = verdict.anomalies.iter().map(|it| identity(history, it)).collect();
     // Likewise, any element of a list is garbage without its append, and a snapshot is
@@ -137,8 +139,8 @@ fn is_beyond_doubt(
         certain.map(|it| it.kind.clone()).collect()
     };
     let kinds = certain(whole);
-    let is_any = kinds.is_empty() || !request.claims.objects.is_empty();
-    smaller.valid == Valid::False && (is_any || !kinds.is_disjoint(&certain(&smaller)))
+    let fits = |kind: &String| !request.claims.objects.is_empty() || kinds.contains(kind);
+    smaller.valid == Valid::False && (kinds.is_empty() || certain(&smaller).iter().any(fits))
 }
 
 /// Checks whether a part has all writes of the values that it found, if a model needs them. A read
@@ -231,7 +233,8 @@ type Identity = (String, Option<(Json, Json)>, Vec<i64>);
 
 /// Returns what identifies an anomaly in every part of a history that shows it.
 fn identity(history: &History, anomaly: &Anomaly) -> Identity {
-    let subject = anomaly.evidence.subject.clone();
+    let order = anomaly.evidence.order.as_ref().map(|it| (it.order.as_str().into(), Json::Null));
+    let subject = anomaly.evidence.subject.clone().or(order);
     let indices = anomaly.ops.iter().filter(|_| subject.is_none()).map(|index| {
         let event = history.events().get(index.0 as usize);
         event.and_then(|it| it.field("original-index")?.as_int()).unwrap_or(i64::from(index.0))

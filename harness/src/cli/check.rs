@@ -145,7 +145,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     if let Some(path) = &args.minimal {
         let shrinking = Request { timeout: deadline.left(), ..request.clone() };
         match deadline.run(move || checking::minimize(history, &shrinking, verdict)) {
-            Some(Some(small)) => write_minimal(path, &small, history, request)?,
+            Some(Some(small)) => write_minimal(path, &small, history, request, deadline)?,
             Some(None) => errln!("{} was not written: no violation was found", path.display()),
             None => write_text(path, None)?,
         }
@@ -243,7 +243,13 @@ fn staleness(verdict: &Verdict) -> &str {
 }
 
 /// Writes the smallest failing part of a history.
-fn write_minimal(path: &Path, small: &History, history: &History, request: &Request) -> Result<()> {
+fn write_minimal(
+    path: &Path,
+    small: &History,
+    history: &History,
+    request: &Request,
+    deadline: checking::Deadline,
+) -> Result<()> {
     super::convert::write_as(path, small, format::Format::Jsonl)?;
     // A few operations may look like those of another type of object, or of the workload `set`.
     let objects = &request.claims.objects;
@@ -251,7 +257,9 @@ fn write_minimal(path: &Path, small: &History, history: &History, request: &Requ
         objects.first().filter(|it| it.name() == "set" || linearizable::guess(small) != *objects);
     let how = named.map(|object| format!(" with --model {}", object.name())).unwrap_or_default();
     let (kept, all) = (small.events().len(), text::count_plain(history.events().len(), "event"));
-    if kept < history.events().len() {
+    if deadline.left().is_zero() {
+        errln!("the time limit ended the shrinking at {kept} of {all}; the history fails{how}");
+    } else if kept < history.events().len() {
         errln!("shrunk to {kept} of {all}; the history still fails{how}");
     } else {
         errln!("nothing could be removed from {all}; the history fails{how}");

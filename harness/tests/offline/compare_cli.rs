@@ -220,7 +220,8 @@ fn undecided_models_are_reported_and_implications_are_used() {
         assert_eq!(row(weaker), ["yes", "yes (by sequential)", "unknown"], "{weaker}");
     }
     assert_eq!(row("strongest ")[2], "unknown");
-    assert_eq!(row("time behind "), ["unknown (1 key)", "unknown (1 key)", "·"]);
+    assert_eq!(row("versions behind "), ["1 (none)", "unknown", "·"]);
+    assert_eq!(row("time behind "), ["none", "unknown (1 key)", "·"]);
     assert!(text.contains("the history has no operations"), "{text}");
 }
 
@@ -588,11 +589,14 @@ fn other_operations_do_not_change_what_first_reads_prove() {
     let (read, failed) = ("0 0 invoke read nil; 1 0 ok read 1", "0 0 invoke x nil; 1 0 fail x nil");
     let stale = "2 0 invoke txn [[:w,1,1]]; 3 0 ok txn [[:w,1,1]]; \
                  4 0 invoke txn [[:r,1,nil]]; 5 0 ok txn [[:r,1,nil]]";
+    let keyed = "0 0 invoke read nil,:key,1; 1 0 ok read 7,:key,1";
     for (other, rest, model, code) in [
         (read, "2 0 invoke txn [[:r,1,nil]]; 3 0 ok txn [[:r,1,[7]]]", "serializable", 2),
         (failed, "2 0 invoke txn [[:r,1,nil]]; 3 0 ok txn [[:r,1,7]]", "serializable", 2),
         (failed, "2 0 invoke read nil; 3 0 ok read 7; 4 0 invoke add 1", "counter", 2),
         (read, stale, "strict-serializable", 1),
+        (keyed, "2 0 invoke txn [[:w,1,1]]; 3 0 ok txn [[:w,1,1]]", "register", 2),
+        (keyed, "2 0 invoke ping nil; 3 0 ok ping nil", "register", 2),
     ] {
         write_events(&folder.path().join("h.edn"), &format!("{other}; {rest}"));
         expect(&quorate(folder.path(), &["check", "h.edn", "--model", model]), code);
@@ -632,9 +636,15 @@ fn the_smallest_history_fails_beyond_doubt() {
     let queue = "0 1 ok dequeue nil; 1 1 ok enqueue 12; 2 0 ok enqueue 11; 3 2 ok dequeue 11; \
                  4 1 ok dequeue nil";
     let stale = "0 0 invoke write 1; 1 0 ok write 1; 2 0 invoke read nil; 3 0 ok read nil";
+    let twice = "0 0 ok dequeue 5,:key,1; 1 0 ok enqueue 14,:key,2; 2 0 ok dequeue 14,:key,2; \
+                 3 0 ok dequeue 14,:key,2";
+    let garbage = "0 0 invoke txn [[:append,1,1]]; 1 0 ok txn [[:append,1,1]]; \
+                   2 0 invoke txn [[:r,1,nil]]; 3 0 ok txn [[:r,1,[7,1,9]]]";
     for (events, said, finding) in [
         (lists, "shrunk to", "incompatible-order"),
         (queue, "fails", "INVALID"),
+        (twice, "shrunk to", "shows duplicated"),
+        (garbage, "fails", "A transaction read 9"),
         (stale, "nothing could be removed from 4 events", "stale-read"),
     ] {
         write_events(&folder.path().join("h.edn"), events);

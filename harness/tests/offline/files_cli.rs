@@ -524,6 +524,8 @@ fn a_report_of_etcd_is_checked_shown_and_converted() {
     expect(&quorate(folder, &["convert", "report", "report.jsonl"]), 0);
     expect(&quorate(folder, &["check", "report.jsonl"]), 1);
     add(3, get, &nothing.replace('1', "2"));
+    let reads = expect(&quorate(folder, &["show", "report", "--f=range", "--format=json"]), 0);
+    expect(&with_stdin(folder, &["check", "-"], &reads), 2);
     expect(&quorate(folder, &["check", "report", "--minimal", "small.jsonl"]), 1);
     assert!(expect(&quorate(folder, &["check", "small.jsonl"]), 1).contains("returned nothing"));
     std::os::unix::fs::symlink("gone", folder.join("report/client-4")).unwrap();
@@ -537,8 +539,11 @@ fn a_report_of_etcd_is_checked_shown_and_converted() {
 fn a_minimal_history_has_the_explanation_of_the_whole() {
     let check = |ops: &[(&str, &str)], options: &[&str], expected: &str| {
         let event = |kind: &str, (at, (f, value)): (usize, &(&str, &str))| {
-            let value = if (kind, *f) == ("invoke", "read") { "null" } else { *value };
-            format!(r#"{{"process":{at},"type":"{kind}","f":"{f}","value":{value}}}"#)
+            let input = if *f == "read" { "null" } else { *value };
+            let (input, output) = value.split_once(" -> ").unwrap_or((input, *value));
+            let value = if kind == "invoke" { input } else { output };
+            let key = if *f == "place" { r#","key":"a""# } else { "" };
+            format!(r#"{{"process":{at},"type":"{kind}","f":"{f}","value":{value}{key}}}"#)
         };
         let events: Vec<_> =
             ops.iter().enumerate().flat_map(|op| [event("invoke", op), event("ok", op)]).collect();
@@ -561,4 +566,21 @@ fn a_minimal_history_has_the_explanation_of_the_whole() {
     check(&set, &["-w", "set"], "lost-element");
     let stale = [("txn", r#"[["w",1,1]]"#), ("txn", r#"[["r",1,null]]"#)];
     check(&stale, &["-m", "strict-serializable"], "T3 did not see T1's write");
+    // Without its cause, the first value would be one of the eight that are explained.
+    let (all, empty) = ("[1,2,3,4,5,6,7,8,9]", "--initial=[]");
+    check(&[("write", "1"), ("read", all)], &["-w", "causal-reverse", empty], "saw row 9");
+    check(&[("enqueue", "1"), ("drain", all)], &["-w", "queue", empty], "Message 9");
+    let all = "[[1,1],[2,2],[3,3],[4,4],[5,5],[6,6],[7,7],[8,8],[9,9]]";
+    let poll = format!(r#"[["poll"]] -> [["poll",{{"a":{all}}}]]"#);
+    check(&[("send", r#"[["send","a",1]]"#), ("poll", &poll)], &["-w", "log", empty], "9 of log");
+    let poll = format!("0 -> {all}");
+    check(&[("append", r#"{"event":1}"#), ("poll", &poll)], &["-w", "feed"], "event 9, but");
+    let put = |at: u8| format!(r#"[["a",{at}]] -> [{at},[["a",{at}]]]"#);
+    let watch = ("watch", r#"5 -> [[5,[["a",5,5]]],[6,[["a",6,6]]],[7,[["a",7,7]]]]"#);
+    let puts = [4, 7, 6].map(put);
+    let ops =
+        [("put", &*puts[0]), ("put", &puts[1]), ("put", &puts[2]), watch, ("put", "[] -> [7,[]]")];
+    check(&ops, &["-w", "watch"], "change 5 of");
+    let book = ("book", r#"{"orders":[[{"order":"a"},"refused"],[{"order":"b"},"refused"]]}"#);
+    check(&[("place", r#""placed""#), book], &["-w", "orders"], r#""phantom-order": 1"#);
 }

@@ -41,10 +41,7 @@ pub(super) fn split(
         Tuples::Detect => detected(drafts),
     };
     let clients = drafts.iter_mut().filter(|draft| draft.process != Some(Process::Nemesis));
-    for draft in clients.filter(|_| split) {
-        if draft.key.is_some() {
-            continue;
-        }
+    for draft in clients.filter(|draft| split && draft.key.is_none()) {
         match std::mem::take(&mut draft.value) {
             Value::List(items) if items.len() == 2 => {
                 let mut items = items.iter().cloned();

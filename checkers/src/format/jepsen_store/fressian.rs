@@ -5,7 +5,7 @@
 //! we do not convert, such as dates, become tagged values, and arrays become lists.
 //!
 //! Jepsen writes no footers, open lists or cache resets, so they are errors. So are references to
-//! cached collections, with which a few bytes could describe a value of exponential size.
+//! long cached collections, with which a few bytes could describe a value of exponential size.
 
 use crate::format::edn::{DEPTH_MAX, Scanner};
 use crate::format::json::first_duplicate;
@@ -14,6 +14,9 @@ use crate::value::Value;
 
 /// The maximum length of all text that is taken from the caches, per byte of input.
 const EXPANSION_MAX: usize = 64;
+
+/// The maximum size of a cached collection in bytes. Jepsen caches `f`, such as `[:storage :kill]`.
+const CACHED_MAX: usize = 256;
 
 /// The maximum size of an integer in bytes. Its conversion takes quadratic time.
 const INTEGER_MAX: usize = 512;
@@ -58,8 +61,8 @@ impl<'a> Cursor<'a> {
 pub(super) struct Decoder<'a> {
     input: Cursor<'a>,
     names: Names,
-    /// The cached values. `None` is an unfinished value, or one that is expensive to clone.
-    cache: Vec<Option<Value>>,
+    /// The cached values with their sizes. `None` is an unfinished value, or a long collection.
+    cache: Vec<Option<(Value, usize)>>,
     /// The tag and the number of fields of each cached struct.
     structs: Vec<(Value, usize)>,
     /// The length of the text that may still be taken from the caches.
@@ -182,31 +185,32 @@ impl<'a> Decoder<'a> {
 
     /// Decodes and caches a value. Its slot precedes the slots of its parts.
     fn cache(&mut self, depth: usize) -> Decoded<Value> {
-        let slot = self.cache.len();
+        let (slot, at, budget) = (self.cache.len(), self.input.at, self.budget);
         self.cache.push(None);
         let value = self.value(depth)?;
-        let is_plain = value.as_str().is_some() || matches!(value, Value::Int(_) | Value::Float(_));
-        self.cache[slot] = is_plain.then(|| value.clone());
+        let size = (self.input.at - at) + (budget - self.budget);
+        let is_kept = value.as_str().is_some() || size <= CACHED_MAX;
+        self.cache[slot] = is_kept.then(|| (value.clone(), size));
         Ok(value)
     }
 
     fn cached(&mut self, slot: usize) -> Decoded<Value> {
-        let Some(Some(value)) = self.cache.get(slot).cloned() else {
-            return Err(fault(self.input.at, "expected a reference to a cached name or number"));
+        let Some(Some((value, size))) = self.cache.get(slot).cloned() else {
+            return Err(fault(self.input.at, "expected a cached name or a short cached value"));
         };
-        self.spend(value.as_str().unwrap_or_default()).map(|()| value)
+        self.spend(size).map(|()| value)
     }
 
     fn cached_struct(&mut self, slot: usize, depth: usize) -> Decoded<Value> {
         let Some((Value::Str(tag), count)) = self.structs.get(slot).cloned() else {
             return Err(fault(self.input.at, "a struct has no tag"));
         };
-        self.spend(&tag).and_then(|()| self.structure(&tag, count, depth))
+        self.spend(tag.len()).and_then(|()| self.structure(&tag, count, depth))
     }
 
-    fn spend(&mut self, text: &str) -> Decoded<()> {
+    fn spend(&mut self, size: usize) -> Decoded<()> {
         let spent = || fault(self.input.at, "references to the cache expand to too much text");
-        self.budget = self.budget.checked_sub(text.len()).ok_or_else(spent)?;
+        self.budget = self.budget.checked_sub(size).ok_or_else(spent)?;
         Ok(())
     }
 
@@ -230,8 +234,9 @@ fn convert(tag: &str, fields: &[Value], names: &mut Names) -> Option<Value> {
             if tag == "key" { Value::Keyword(name) } else { Value::Symbol(name) }
         }
         ("map", [items]) => {
+            let is_map = |items: &&[Value]| first_duplicate(items.iter().step_by(2)).is_none();
             let pair = |two: &[Value]| Some((two[0].clone(), two.get(1)?.clone()));
-            map(items.as_list()?.chunks(2).map(pair).collect::<Option<_>>()?)?
+            Value::Map(items.as_list().filter(is_map)?.chunks(2).map(pair).collect::<Option<_>>()?)
         }
         ("jepsen.history.Op", [fixed @ .., others]) if fixed.len() == OP_FIELDS.len() => {
             let keys = OP_FIELDS.iter().map(|name| Value::Keyword(names.get(name)));
@@ -267,10 +272,6 @@ fn convert(tag: &str, fields: &[Value], names: &mut Names) -> Option<Value> {
         (_, [value]) => tagged(tag, value.clone()),
         _ => tagged(tag, Value::list(fields)),
     })
-}
-
-fn map(pairs: Box<[(Value, Value)]>) -> Option<Value> {
-    first_duplicate(pairs.iter().map(|(key, _)| key)).is_none().then_some(Value::Map(pairs))
 }
 
 fn number(text: &str) -> Option<Value> {

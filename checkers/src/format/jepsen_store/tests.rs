@@ -97,6 +97,7 @@ fn values_are_those_of_edn() {
         (b"\xc6\xd9\x09\xff\0\0\0\0\0\0\0\0\xc7\xd1\x0f\x01", "[-18446744073709551616N 1.5M]"),
         (b"\xef\xdfratio\x02\xc6\xd1\xfe\xc6\xd1\x03", "[-2/3]"),
         (b"\xcd\xca\xcd\xdba\xcd\xdbb\x80\xc9\xf7\x82", "[:a/b :a/b b]"),
+        (b"\xcd\xe6\xca\xf7\xcd\xdba\xe5\x01\x80\x81", "[[:a [1]] [:a [1]] \"a\"]"),
         (b"\xe2\x03\xed\xa0\xbd\xdd\xed\xb8\x80", "[\"\u{1f600}\"]"),
         (b"\xef\xe3\x13persistent-hash-set\x01\xf7\xa0\xe5\x01", "[#{} #{1}]"),
         (b"\xef\xe0record\x02\xc9\xf7\xdda.B\xc0\xed\x01\xf5\xfd", "[#a.B{1 true}]"),
@@ -109,12 +110,13 @@ fn values_are_those_of_edn() {
 #[test]
 fn values_cannot_exhaust_memory_or_stack() {
     let repeated = [&b"\xcd\xe3\x54\x00"[..], &[b'a'; 1024], &[0x80; 1024]].concat();
+    let doubled: Vec<u8> = (0x80..0x90).flat_map(|slot| [0xcd, 0xe6, slot, slot]).collect();
     for (bytes, problem) in [
         (&[0xe5; 1000][..], "too deeply"),
         (&[0xc0; 1000], "too deeply"),
         (b"\xec\x7f\0\0\0\0\0\0", "too early"),
         (b"\xcd\x80", "cached name"),
-        (b"\xcd\xe4\xcd\xe6\x80\x80", "cached name"),
+        (&[b"\xcd\xe4", &doubled[..]].concat(), "cached name"),
         (&repeated, "too much text"),
     ] {
         let error = decode(bytes).unwrap_err().to_string();

@@ -83,11 +83,7 @@ fn plain_line(text: &str) -> Option<(bool, [i128; 4])> {
 
 fn plume_line(text: &str) -> Result<(bool, [i128; 4]), String> {
     let expected = || "expected `r(key,value,session,txn)` or `w(...)`".to_owned();
-    let (write, rest) = match text.as_bytes().first() {
-        Some(b'r') => (false, &text[1..]),
-        Some(b'w') => (true, &text[1..]),
-        _ => return Err(expected()),
-    };
+    let rest = text.strip_prefix(['r', 'w']).ok_or_else(expected)?;
     let inner = rest.trim().strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
     let mut fields = [0; 4];
     let mut parts = inner.ok_or_else(expected)?.split(',');
@@ -97,7 +93,7 @@ fn plume_line(text: &str) -> Result<(bool, [i128; 4]), String> {
     if parts.next().is_some() {
         return Err(expected());
     }
-    Ok((write, fields))
+    Ok((text.starts_with('w'), fields))
 }
 
 /// Reads AWDIT's format. An error has its line.

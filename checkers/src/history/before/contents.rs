@@ -62,7 +62,10 @@ fn return_sums<'a>(group: &KeyGroup<'a>) -> BTreeSet<&'a str> {
     for add in group.ops().filter(|op| op.verb() == "add") {
         let Some(result) = add.output().and_then(Value::as_int) else { continue };
         results.insert(result);
-        if result.unsigned_abs() != add.input().as_int().map_or(1, i64::unsigned_abs) {
+        let amount = add.input().as_int().unwrap_or(1);
+        // A set says with 0 or 1 whether the element is new.
+        let is_status = matches!((add.f().as_str(), amount, result), ("add", 0.., 0 | 1));
+        if !is_status && result.unsigned_abs() != amount.unsigned_abs() {
             names.insert(add.f().as_str());
         }
     }
@@ -245,11 +248,7 @@ fn collect<'a>(op: OpView<'a>, is_list: bool, all: &mut Collections<'a>) -> Opti
         "contains" | "remove" | "redrive" => return Some(()),
         "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),
         "dequeue" | "deq" | "take" | "pop" | "poll" | "peek" => {
-            if result.is_null() {
-                Vec::new()
-            } else {
-                vec![result]
-            }
+            Vec::from_iter((!result.is_null()).then_some(result))
         }
         "write" if is_list => {
             for item in op.input().as_items().unwrap_or_default() {

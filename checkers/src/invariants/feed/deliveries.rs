@@ -135,7 +135,8 @@ fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
         let append = feed.append(event).map(|append| append.op);
         if let Some(early) = entry.iter().find(|seen| append.is_none_or(|op| seen.op.precedes(&op)))
         {
-            findings.add("unexpected", append.into_iter().chain([early.op]), || {
+            let subject = (feed.key, &Value::from([event, i64::from(append.is_some())]));
+            findings.add_about("unexpected", subject, append.into_iter().chain([early.op]), || {
                 let why = append.map_or("has failed or does not exist", |_| "had not begun");
                 format!("A poll returned event {event}, but its append {why}.")
             });

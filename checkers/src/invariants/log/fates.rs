@@ -159,8 +159,9 @@ fn check_reader(steps: &Steps<'_>, number: u32, findings: &mut Findings) {
         (None, Some(sender)) => findings
             .add("thin-air-read", [reader, sender], || format!("{} before it was sent.", what())),
         (None, None) => {
-            findings
-                .add("thin-air-read", [reader], || format!("{}, which was never sent.", what()));
+            let subject = (Some(&steps.keys[message.key as usize]), message.value);
+            let explain = || format!("{}, which was never sent.", what());
+            findings.add_about("thin-air-read", subject, [reader], explain);
         }
     }
 }

@@ -54,14 +54,9 @@ fn find_inconsistent(steps: &Steps<'_>, offsets: &[MessageOffset], findings: &mu
         if (a.key, a.offset) == (b.key, b.offset) {
             let ops = [steps.op(a.shown_by), steps.op(b.shown_by)];
             findings.add("inconsistent-offsets", ops, || {
-                let value = |place: MessageOffset| steps.messages[place.message as usize].value;
+                let [one, other] = [a, b].map(|it| steps.messages[it.message as usize].value);
                 let key = name(&steps.keys[a.key as usize]);
-                format!(
-                    "Two messages have offset {} of {key}: {} and {}.",
-                    a.offset,
-                    value(a),
-                    value(b)
-                )
+                format!("Two messages have offset {} of {key}: {one} and {other}.", a.offset)
             });
         }
     }
@@ -78,11 +73,8 @@ fn find_duplicates(steps: &Steps<'_>, offsets: &[MessageOffset], findings: &mut 
             let ops = [steps.op(message.placed_by), steps.op(again.shown_by)];
             findings.add("duplicate", ops, || {
                 let (value, key) = (message.value, name(&steps.keys[message.key as usize]));
-                let first = message.offset.unwrap_or_default();
-                format!(
-                    "Message {value} is in {key} twice, at offsets {first} and {}.",
-                    again.offset
-                )
+                let (first, second) = (message.offset.unwrap_or_default(), again.offset);
+                format!("Message {value} is in {key} twice, at offsets {first} and {second}.")
             });
         }
     }

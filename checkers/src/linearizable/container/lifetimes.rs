@@ -93,12 +93,8 @@ impl Lifetimes {
         for (index, call) in container.calls.iter().enumerate() {
             let index = index as u32;
             match call.action {
-                Action::Add(item) => {
-                    if adds[item as usize] != NONE {
-                        return None;
-                    }
-                    adds[item as usize] = index;
-                }
+                Action::Add(item) if adds[item as usize] != NONE => return None,
+                Action::Add(item) => adds[item as usize] = index,
                 Action::Take(item) => {
                     let known = &mut takes[item as usize];
                     if *known != NONE {

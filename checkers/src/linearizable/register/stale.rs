@@ -2,6 +2,7 @@
 //! read began.
 
 use super::calls::{Action, INITIAL, OPEN, RegisterCalls};
+use super::versions::installs;
 
 /// Returns the stale read that ended first, with the latest write that had ended before it began,
 /// by their positions among the calls. Values must be unique. O(n log n).
@@ -13,16 +14,11 @@ pub(super) fn first(register: &RegisterCalls<'_>) -> Option<(u32, u32)> {
     let mut writes: Vec<usize> = Vec::new();
     let mut reads: Vec<usize> = Vec::new();
     for (at, call) in calls.iter().enumerate() {
-        match call.action {
-            Action::Cas(old, new) if old == new => {} // It writes nothing.
-            Action::Write(value) | Action::Cas(_, value) => {
-                written[value as usize] = call.complete;
-                if call.complete != OPEN {
-                    writes.push(at);
-                }
-            }
-            Action::Read(_) => reads.push(at),
-            Action::Refused(_) | Action::Contradiction(_) => {}
+        if let Some(value) = installs(call.action) {
+            written[value as usize] = call.complete;
+            writes.push(at);
+        } else if matches!(call.action, Action::Read(_)) {
+            reads.push(at);
         }
     }
     writes.sort_unstable_by_key(|at| calls[*at].complete);

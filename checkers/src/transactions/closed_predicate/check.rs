@@ -84,8 +84,7 @@ impl Universe {
             (None, None) => AnomalyKind::GarbageRead,
         };
         let but = if failed { "aborted" } else { "went on to overwrite it" };
-        let Expected::State(state) = observation.expected else {
-            let Expected::Not(predicate) = observation.expected else { return };
+        if let Expected::Not(predicate) = observation.expected {
             let name = table.key_text(observation.key);
             let is_alone = all.iter().all(|it| it.txn == txn || Some(it.txn) == writer);
             let only = if is_alone { "only " } else { "" };
@@ -99,16 +98,16 @@ impl Universe {
                     ),
                 }
             });
-        };
-        let value = state.unwrap_or(ValueId::NIL);
+        }
+        let value = observation.value();
         let shown = WrongRead { table, key: observation.key, value, reader: txn };
-        self.findings.add_read(kind, shown, writer, || match (writer, kind, state) {
+        self.findings.add_read(kind, shown, writer, || match (writer, kind, value) {
             (Some(writer), ..) => {
                 format!(", which {} wrote; but that transaction {but}", table.describe(writer))
             }
             (None, AnomalyKind::FutureRead, _) => " before writing it".to_owned(),
-            (None, _, Some(_)) => ", but no transaction wrote it".to_owned(),
-            (None, _, None) => ", although the row always existed".to_owned(),
+            (None, _, ValueId::NIL) => ", although the row always existed".to_owned(),
+            (None, ..) => ", but no transaction wrote it".to_owned(),
         });
     }
 

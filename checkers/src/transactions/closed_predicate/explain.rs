@@ -73,15 +73,9 @@ impl Explainer<'_> {
     fn write_text(&self, writer: &str, key: KeyId, written: RowWrite) -> String {
         let name = self.table.key_text(key);
         let action = self.table.ops(TxnId(written.txn))[written.op].action;
-        match (action, written.state) {
-            (Action::Insert(_), Some(value)) => {
-                format!("{writer}'s insert of {name} = {}", self.table.value_text(value))
-            }
-            (_, Some(value)) => {
-                format!("{writer}'s write of {name} = {}", self.table.value_text(value))
-            }
-            (_, None) => format!("{writer}'s delete of {name}"),
-        }
+        let Some(value) = written.state else { return format!("{writer}'s delete of {name}") };
+        let verb = if matches!(action, Action::Insert(_)) { "insert" } else { "write" };
+        format!("{writer}'s {verb} of {name} = {}", self.table.value_text(value))
     }
 
     fn read_text(&self, observation: &Observation, found: RowWrite) -> String {

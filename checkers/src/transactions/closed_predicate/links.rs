@@ -62,12 +62,15 @@ impl Universe {
             _ => !other.last && !forbidden.contains(AnomalyKind::G1b),
         };
         let steps = anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps);
-        let subject = anomaly.evidence.subject.iter().map(|(key, _)| key);
-        let keys: Vec<_> = steps.flat_map(|step| &step.key).chain(subject).collect();
+        let keys: Vec<_> = steps.flat_map(|step| &step.key).collect();
+        let counts = |read: &Observation| match &anomaly.evidence.subject {
+            Some(it) => *it == (table.key_json(read.key), table.value_json(read.value())),
+            None => keys.is_empty() || keys.contains(&&table.key_json(read.key)),
+        };
         let is_dirty = |txn: u32, read: &Observation| {
             let mut others = self.row(read.key).written.iter().filter(|other| other.txn != txn);
             read.kind != ObservationKind::Insert
-                && (keys.is_empty() || keys.contains(&&table.key_json(read.key)))
+                && counts(read)
                 && others.any(|it| is_allowed(it) && self.fits(table, read.expected, it.state))
         };
         let is_named =

@@ -29,6 +29,13 @@ pub(super) struct Observation {
     pub(super) is_after_write: bool,
 }
 
+impl Observation {
+    /// Returns the value that was read; [`ValueId::NIL`] if the row was not returned.
+    pub(super) fn value(&self) -> ValueId {
+        if let Expected::State(Some(value)) = self.expected { value } else { ValueId::NIL }
+    }
+}
+
 impl Universe {
     /// Returns a transaction's observations of other transactions' writes. Those that its own
     /// earlier writes explain are omitted.

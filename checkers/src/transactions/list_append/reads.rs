@@ -5,7 +5,7 @@ use crate::transactions::access::{Access, Accesses};
 use crate::transactions::finding::{Finding, WrongRead, evidence};
 use crate::transactions::kind::{AnomalyKind, KindSet};
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, Outcome, ValueId};
+use crate::transactions::table::{Action, Outcome, TxnId, ValueId};
 use serde_json::{Map, json};
 
 impl Key<'_> {
@@ -58,17 +58,13 @@ impl Key<'_> {
         })
     }
 
-    fn outcome(&self, access: u32) -> Outcome {
-        self.table.txns()[self.accesses[access as usize].txn as usize].outcome
+    fn is_aborted(&self, write: u32) -> bool {
+        self.writer(write).is_some_and(|txn| self.table.txn(TxnId(txn)).outcome == Outcome::Fail)
     }
 
     /// Reports a committed write that builds on an aborted one.
     fn check_order(&mut self, lists: &mut Lists) {
-        let aborted = self
-            .writers
-            .iter()
-            .position(|writer| *writer != NONE && self.outcome(*writer) == Outcome::Fail);
-        let Some(aborted) = aborted else { return };
+        let Some(aborted) = self.writers.iter().position(|it| self.is_aborted(*it)) else { return };
         self.aborted = aborted;
         let later = self.writers[aborted..].iter().position(|writer| {
             self.writer(*writer).is_some_and(|txn| lists.committed.contains(txn))
@@ -138,7 +134,7 @@ impl Key<'_> {
         let from = if prefix { self.aborted.min(elements.len()) } else { 0 };
         for element in &elements[from..] {
             let write = scratch.entry(*element).writer;
-            if let Some(writer) = other(write).filter(|_| self.outcome(write) == Outcome::Fail) {
+            if let Some(writer) = other(write).filter(|_| self.is_aborted(write)) {
                 self.report_read(AnomalyKind::G1a, access, *element, writer, lists);
                 break;
             }

@@ -1,6 +1,6 @@
 //! Describes transactions and their flaws in words.
 
-use super::{Flaw, INITIAL, Node, ReadsFrom};
+use super::{INITIAL, NON_REPEATABLE, Node, ReadsFrom};
 use crate::evidence::{self, Cycle, Evidence};
 use crate::history::OpIndex;
 use crate::transactions::{Action, KeyId, MicroOp, Outcome, TxnId, ValueId, text};
@@ -173,14 +173,13 @@ impl ReadsFrom<'_> {
         format!("{a} did not see {b}'s write of {key}: it read {saw} from {source}")
     }
 
-    fn flaw(&mut self, kind: &str, explanation: String, rows: &[TxnId], weak: bool) {
+    fn flaw(&mut self, kind: &str, explanation: String, rows: &[TxnId]) {
         self.flawed += 1;
-        if self.flaws.iter().filter(|flaw| flaw.anomaly.kind == kind).count() >= REPORTED_MAX {
+        if self.flaws.iter().filter(|flaw| flaw.kind == kind).count() >= REPORTED_MAX {
             return;
         }
         let ops = self.table.events(rows.iter().map(|row| row.0));
-        let anomaly = anomaly(kind, explanation, ops);
-        self.flaws.push(Flaw { anomaly, read_committed_allows: weak });
+        self.flaws.push(anomaly(kind, explanation, ops));
     }
 
     /// Reports a read that does not return what its own transaction wrote before.
@@ -194,7 +193,7 @@ impl ReadsFrom<'_> {
             }
             None => format!("{name} writes {known} to {key} and then reads something else: {saw}"),
         };
-        self.flaw("internal", explanation, &[self.row(node)], false);
+        self.flaw("internal", explanation, &[self.row(node)]);
     }
 
     /// Reports two reads of one key that differ.
@@ -207,7 +206,7 @@ impl ReadsFrom<'_> {
         let (name, saw) = (self.name(node), self.op_text(micro));
         let explanation =
             format!("{name} reads {first} and later, without writing it, something else: {saw}");
-        self.flaw("non-repeatable-read", explanation, &[self.row(node)], true);
+        self.flaw(NON_REPEATABLE, explanation, &[self.row(node)]);
     }
 
     /// Reports a read of a value that no other transaction left, although `writers` wrote it.
@@ -230,7 +229,7 @@ impl ReadsFrom<'_> {
         };
         let (name, saw) = (self.name(node), self.op_text(self.table.all_ops()[op]));
         let rows: Vec<TxnId> = writer.filter(|row| *row != id).into_iter().chain([id]).collect();
-        self.flaw(kind, format!("{name} reads a value {which}: {saw}"), &rows, false);
+        self.flaw(kind, format!("{name} reads a value {which}: {saw}"), &rows);
     }
 }
 

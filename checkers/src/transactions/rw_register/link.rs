@@ -90,8 +90,7 @@ fn in_time(key: &Key<'_>, seen: &SeenTimes, readers: &Readers, edges: &mut Edges
         // A version that was seen after its own first end is in its own range, but does not
         // follow itself.
         let range = from..to.max(from);
-        let itself = place[number].filter(|itself| range.contains(itself));
-        let stretches = match itself {
+        let stretches = match place[number].filter(|itself| range.contains(itself)) {
             Some(itself) => [range.start..itself, itself + 1..range.end],
             None => [range, 0..0],
         };
@@ -119,11 +118,7 @@ fn least_ends(by_begin: &[u32], seen: &SeenTimes) -> Vec<[(i64, u32); 2]> {
     let mut best = [none, none];
     for (at, version) in by_begin.iter().enumerate().rev() {
         let end = (seen.first_end[*version as usize], *version);
-        if end < best[0] {
-            best = [end, best[0]];
-        } else if end < best[1] {
-            best[1] = end;
-        }
+        best = if end < best[0] { [end, best[0]] } else { [best[0], best[1].min(end)] };
         least[at] = best;
     }
     least

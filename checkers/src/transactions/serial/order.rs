@@ -70,11 +70,9 @@ impl Order {
 
     /// Removes the latest links until `len` are left.
     pub(super) fn truncate(&mut self, len: usize) {
-        while self.edges.len() > len {
-            if let Some(Edge { link, .. }) = self.edges.pop() {
-                self.out[link.from as usize].pop();
-                self.into[link.to as usize].pop();
-            }
+        for Edge { link, .. } in self.edges.drain(len..) {
+            self.out[link.from as usize].pop();
+            self.into[link.to as usize].pop();
         }
     }
 

@@ -42,16 +42,11 @@ pub(super) fn impossible(table: &Table, model: Model, proof: &[Vec<Arc>]) -> Ano
         )
     };
     let kinds: Vec<_> = proof.iter().map(|of| of.iter().map(|arc| arc.kind).collect()).collect();
-    let ops = table.events(txns.iter().copied());
-    let mut evidence = Map::new();
-    evidence.insert("cases".into(), json!(cycles));
-    Anomaly {
-        kind: classify_any(&kinds).name().into(),
-        checker: CHECKER.into(),
-        explanation: format!("Let {}. {text}", transactions.join("; ")),
-        ops,
-        evidence: Evidence { proof: Some(text), ..evidence.into() },
-    }
+    let (kind, ops) = (classify_any(&kinds).name(), table.events(txns.iter().copied()));
+    let explanation = format!("Let {}. {text}", transactions.join("; "));
+    let cases = Map::from_iter([("cases".into(), json!(cycles))]);
+    let evidence = Evidence { proof: Some(text), ..cases.into() };
+    Anomaly { evidence, ..Anomaly::of(CHECKER, kind, explanation, ops) }
 }
 
 /// Describes one dependency.

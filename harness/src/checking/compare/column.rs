@@ -85,7 +85,15 @@ impl Column {
         });
         let staleness = (family == Some(Family::Registers) && is_decided).then(|| {
             let options = linearizable::Options { steps: ATOMICITY_STEPS_MAX, ..options };
-            (consistency::atomicity(history, &options), linearizable::staleness(history, &options))
+            let mut versions = consistency::atomicity(history, &options);
+            let mut time = linearizable::staleness(history, &options);
+            if cells[&Model::Linearizable].valid == Valid::True {
+                for (_, k) in &mut versions.keys {
+                    *k = SmallestK::Exactly(1);
+                }
+                time.fresh += std::mem::take(&mut time.undecided);
+            }
+            (versions, time)
         });
         Column {
             name,

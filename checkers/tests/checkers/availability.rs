@@ -1,0 +1,22 @@
+//! Tests the checker of availability with runs that were disturbed.
+
+use quorate_checkers::availability::check;
+use quorate_checkers::history::jsonl;
+use quorate_checkers::verdict::Valid;
+
+#[test]
+fn disturbances_are_not_held_against_the_nodes() {
+    let open = r#"{"process":0,"type":"invoke","f":"add"}"#;
+    let failed = r#"{"process":0,"type":"fail","f":"add"}"#;
+    let killed =
+        r#"{"process":"nemesis","type":"info","f":"node-died","value":{"reason":"SIGKILL"}}"#;
+    for (lines, valid) in [
+        (&[open][..], Valid::True),
+        (&[open, failed], Valid::False),
+        (&[open, killed, failed], Valid::Unknown),
+    ] {
+        let text = lines.join("\n").replace(r#""process""#, r#""time":0,"process""#);
+        let history = jsonl::read(text.as_bytes(), "test").unwrap();
+        assert_eq!(check(&history, 1.0).valid, valid, "{lines:?}");
+    }
+}
