@@ -31,6 +31,7 @@ pub(crate) fn set_field(extra: &mut Vec<(Name, Value)>, field: &str, value: Opti
 impl History {
     /// Returns a history of only these operations and events of the nemesis. What the first event
     /// says about the whole history also holds for its parts.
+    #[must_use]
     pub fn part(
         &self,
         keep: impl Fn(&OpView<'_>) -> bool,
