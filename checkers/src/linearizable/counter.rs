@@ -30,7 +30,6 @@ use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
 use crate::value::Value;
 use crate::verdict::Anomaly;
-use rising::EVIDENCE_STEPS;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 
@@ -38,31 +37,36 @@ use std::collections::{BTreeSet, BinaryHeap};
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let calls = counter_calls(context)?;
     let steps = Steps::of(&calls).filter(|_| context.deadlines.is_none() && !context.must_search);
-    let mixed = steps.as_ref().map(|steps| (steps.unit, steps.sizes.iter().any(|size| *size > 1)));
-    if let Some(((unit, is_mixed), Err(why))) = mixed.zip(steps.map(Steps::decide)) {
-        let note = format!(" Each step adds {unit}, so a larger addition counts as several steps.");
-        let anomaly = explain(context, &calls, &why, if is_mixed { &note } else { "" });
-        return Ok(decided(Algorithm::Levels, Some(anomaly)));
-    }
-    // Sums leave far fewer orders to try than reads, so their search comes first.
-    let other = context.group.ops().find(returns_other_number);
-    let sums = if other.is_none() { with_sums(context, &calls) } else { None };
-    let is_wrong = sums.as_ref().is_some_and(|sums| sums.outcome == Outcome::Violation);
-    if is_wrong {
-        context.meter.steps_max = context.meter.steps + EVIDENCE_STEPS;
-    }
-    let is_right = sums.as_ref().is_some_and(|sums| sums.outcome == Outcome::Linearizable);
-    let report = match mixed {
-        None if !is_right => counter_by_search(context, &calls),
-        Some((unit, true)) if !is_right => rising::check(context, &calls, unit.signum()),
-        _ => decided(Algorithm::Levels, None),
+    let report = match steps {
+        None => counter_by_search(context, &calls),
+        Some(steps) => by_steps(context, &calls, steps),
     };
-    match (&report.outcome, other) {
-        (Outcome::Linearizable, Some(op)) => Err(malformed_output(&op, INTEGER)),
-        (Outcome::Violation, _) => Ok(report),
-        (Outcome::Unknown(_), _) if !is_wrong => Ok(report),
-        _ => Ok(sums.unwrap_or(report)),
+    let is_open = report.outcome == Outcome::Linearizable;
+    if let Some(op) = context.group.ops().find(returns_other_number).filter(|_| is_open) {
+        return Err(malformed_output(&op, INTEGER));
     }
+    Ok(if is_open { with_sums(context, calls).unwrap_or(report) } else { report })
+}
+
+/// Checks a counter whose steps have the same sign.
+fn by_steps(
+    context: &mut KeyContext<'_, '_>,
+    calls: &ModelCalls<Counter>,
+    steps: Steps,
+) -> KeyReport {
+    let (unit, is_mixed) = (steps.unit, steps.sizes.iter().any(|size| *size > 1));
+    let Err(why) = steps.decide() else {
+        return if is_mixed {
+            rising::check(context, calls, unit.signum())
+        } else {
+            decided(Algorithm::Levels, None)
+        };
+    };
+    let note = format!(" Each step adds {unit}, so a larger addition counts as several steps.");
+    decided(
+        Algorithm::Levels,
+        Some(explain(context, calls, &why, if is_mixed { &note } else { "" })),
+    )
 }
 
 /// Returns whether an operation returned what may be a sum, but not as a plain integer.
@@ -75,7 +79,10 @@ fn returns_other_number(op: &OpView<'_>) -> bool {
 
 /// Checks the numbers that steps returned; `None` if they only repeat the arguments. They must be
 /// the sums after each step, as for `INCR`, or those before it, as for fetch-and-add.
-fn with_sums(context: &mut KeyContext<'_, '_>, calls: &ModelCalls<Counter>) -> Option<KeyReport> {
+fn with_sums(
+    context: &mut KeyContext<'_, '_>,
+    mut calls: ModelCalls<Counter>,
+) -> Option<KeyReport> {
     let op = |at: usize| context.op(calls.ops[at] as usize);
     let result = |at: usize| {
         let CounterInput::Add(delta) = calls.calls[at].input else { return None };
@@ -102,7 +109,6 @@ fn with_sums(context: &mut KeyContext<'_, '_>, calls: &ModelCalls<Counter>) -> O
         let why = "several additions return the same number, which may be a status or a wrong sum";
         return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));
     }
-    let mut calls = ModelCalls { calls: calls.calls.clone(), ops: calls.ops.clone() };
     let mut check = |is_before: bool| {
         for (at, delta, result) in if is_status { &all } else { &results } {
             calls.calls[*at].output = Some(result.checked_add(if is_before { *delta } else { 0 }));

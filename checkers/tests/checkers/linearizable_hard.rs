@@ -11,13 +11,12 @@ use crate::linearizable_support::{
 };
 use quorate_checkers::linearizable::{Call, ModelKind, Options, Outcome, check, verdict};
 use quorate_checkers::model::{
-    AppendString, ContainerInput, ContainerOutput, Counter, CounterInput, Model, PriorityQueue,
-    Queue, Register, RegisterInput, RegisterOutput, Stack, StringInput, UnorderedQueue,
+    AppendString, ContainerInput, ContainerOutput, Counter, Model, PriorityQueue, Queue, Register,
+    RegisterInput, RegisterOutput, Stack, StringInput, UnorderedQueue,
 };
 use quorate_checkers::transactions::Table;
 use quorate_checkers::transactions::registers::ReadsFrom;
 use quorate_checkers::transactions::serial::{self, Goal};
-use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
 use rand::{Rng, RngExt};
 use std::collections::BTreeMap;
@@ -116,27 +115,6 @@ fn counters_whose_steps_differ_in_size() {
     }
     compare.decided("levels", [1_000, 0]);
     compare.decided("search", [50, 3_000]);
-}
-
-#[test]
-fn sums_shorten_the_search_of_a_counter() {
-    let draw_input = |rng: &mut dyn Rng, _| match rng.random_range(0..10) {
-        0 => CounterInput::Read,
-        _ => CounterInput::Add(rng.random_range(-100..100)),
-    };
-    let serve = |sum: &mut i64, input: &CounterInput| {
-        *sum += if let CounterInput::Add(delta) = input { *delta } else { 0 };
-        Some(*sum)
-    };
-    let shape = Shape { clients: 30, calls: 300, crashed: 0.0 };
-    let calls = simulate(&mut rng(1), shape, 0, draw_input, serve);
-    let with_sum = |input: &CounterInput, sum: Option<&Option<i64>>| RecordedCall {
-        output: sum.copied().flatten().map_or(Value::Null, Value::Int),
-        ..record_counter(input, sum)
-    };
-    let options = Options { steps: 100_000, ..Options::default() };
-    let report = check(&record(&calls, |_| None, with_sum), ModelKind::Counter, &options);
-    assert_eq!(report.valid, Valid::True, "{:?}", report.why);
 }
 
 #[test]

@@ -13,8 +13,8 @@ use crate::linearizable::{Call, Outcome};
 use crate::model::{Counter, CounterInput, Effect, Model};
 use std::collections::BTreeMap;
 
-/// The steps that a search may take to find better evidence for a violation.
-pub(super) const EVIDENCE_STEPS: u64 = 1 << 12;
+/// The steps that the ordinary search may take to find better evidence for a violation.
+const EVIDENCE_STEPS: u64 = 1 << 12;
 
 /// A counter that never passes a value before it is read.
 struct Rising {
