@@ -207,7 +207,8 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
 /// Returns the nodes that an event of the nemesis may name, or only `None` if it names none.
 fn nodes(event: EventView<'_>) -> Vec<Option<String>> {
     let value = event.value();
-    let value = value.get("node").or(value.get("nodes")).unwrap_or(value);
+    let node = value.get("node").filter(|node| !node.is_null() && node.as_str() != Some(""));
+    let value = node.or(value.get("nodes")).unwrap_or(value);
     let values = value.as_list().unwrap_or(std::slice::from_ref(value));
     let names = values.iter().filter(|value| value.as_str().is_some() || value.as_int().is_some());
     let names = names.map(final_phase::key_text).chain(event.node().map(str::to_owned));
