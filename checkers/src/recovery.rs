@@ -127,6 +127,7 @@ fn unanswered_requests(history: &History, final_phase: EventView<'_>) -> Vec<Una
         (request.tries, request.last) = (request.tries + 1, last);
         let open = op.complete.and_then(|end| still_open(end.f(), end.error()));
         *answered |= op.outcome == EventType::Ok || open.is_some();
+        *answered |= op.verb() == "cas" && crate::metastable::is_answered(&op);
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));
@@ -175,28 +176,27 @@ mod tests {
     fn only_the_database_is_blamed_for_what_it_did_not_answer() {
         let phase =
             |f: &str| format!(r#"{{"time":0,"process":"nemesis","type":"info","f":"{f}"}}"#);
-        let read = |process: usize, error: &str| {
-            let read = format!(r#""time":0,"process":{process},"f":"read","key":1,"node":"n1""#);
-            format!(
-                "{{{read},\"type\":\"invoke\"}}\n{{{read},\"type\":\"fail\",\"error\":{error}}}"
-            )
+        let cas = |process: usize, error: &str| {
+            let cas = format!(r#""time":0,"process":{process},"f":"cas","key":1,"node":"n1""#);
+            format!("{{{cas},\"type\":\"invoke\"}}\n{{{cas},\"type\":\"fail\",\"error\":{error}}}")
         };
         let (refused, unready) = (r#""refused""#, r#"["client-not-ready","5 s"]"#);
         for (errors, expected) in [
             (&[refused, refused][..], Valid::False),
             (&[refused], Valid::Unknown),
+            (&[refused, r#"["precondition-failed",1]"#], Valid::True),
             (&[unready, unready], Valid::Unknown),
             (&[refused, unready], Valid::Unknown),
             (&[refused, r#"["refused","client-not-ready: 5 s"]"#], Valid::Unknown),
         ] {
             let mut lines = vec![phase(final_phase::MAIN_PHASE), phase(FINAL_PHASE)];
-            lines.extend(errors.iter().enumerate().map(|(process, error)| read(process, error)));
+            lines.extend(errors.iter().enumerate().map(|(process, error)| cas(process, error)));
             lines.push(phase(final_phase::RUN_ENDED));
             let history = jsonl::read(lines.join("\n").as_bytes(), "test").unwrap();
             let report = check(&history);
             assert_eq!(report.valid, expected, "{errors:?}: {:?}", report.why);
         }
-        let open = |process| read(process, refused).lines().next().unwrap().to_owned();
+        let open = |process| cas(process, refused).lines().next().unwrap().to_owned();
         let cut = [phase(FINAL_PHASE), open(0), open(1)].join("\n");
         assert_eq!(check(&jsonl::read(cut.as_bytes(), "test").unwrap()).valid, Valid::Unknown);
     }
