@@ -58,7 +58,7 @@ pub(super) fn causes(
         // The label of a step is its reader, or the number of its demand after all operations. A
         // step within a session needs no operation: the session keeps its order without it.
         let before = |node: Node| {
-            let is_causal = views.causal() || registers.session(node) == session;
+            let is_causal = views.pasts.is_some() || registers.session(node) == session;
             let reads = registers.reads(node).iter().filter(move |_| is_causal);
             let reads = reads.filter_map(move |read| Some((read.writer()?, node)));
             let kept = reads.chain(registers.before(node).map(|from| (from, INITIAL)));

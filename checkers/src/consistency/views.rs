@@ -56,11 +56,6 @@ impl<'r, 't> Views<'r, 't> {
         self.registers.session_nodes(slot as u32 + 1).start
     }
 
-    /// Returns whether views must respect the causal order.
-    pub(super) fn causal(&self) -> bool {
-        self.pasts.is_some()
-    }
-
     /// Returns whether the order that every view must respect puts `a` before `b`.
     pub(super) fn before(&self, a: Node, b: Node) -> bool {
         if self.registers.session(a) == self.registers.session(b) {
