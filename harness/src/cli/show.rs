@@ -10,6 +10,7 @@ use crate::terminal::summary;
 use crate::text;
 use anyhow::{Context, Result};
 use quorate_checkers::history::{EventType, EventView, History, OpIndex, jsonl};
+use quorate_checkers::value::Value;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -119,20 +120,21 @@ fn pick<'a>(
             index.saturating_sub(AROUND) as usize..len.min((index + AROUND + 1) as usize)
         }
     };
-    // A completion need not repeat the key of its invocation.
-    let key = |event: EventView<'_>| {
-        history.op_at(event.index).map_or(event, |op| op.invoke).key().map(text::plain)
-    };
     Ok(history
         .events()
         .iter()
         .take(range.end)
         .skip(range.start)
-        .filter(|event| args.key.is_none() || key(*event) == args.key)
+        .filter(|event| args.key.is_none() || key(history, *event).map(text::plain) == args.key)
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process().to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f().as_str() == f))
         .filter(|event| kind.is_none_or(|kind| event.kind() == kind))
         .collect())
+}
+
+/// Returns the key of an event. A completion need not repeat that of its invocation.
+fn key<'a>(history: &'a History, event: EventView<'a>) -> Option<&'a Value> {
+    history.op_at(event.index).map_or(event, |op| op.invoke).key()
 }
 
 fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Result<()> {
@@ -144,7 +146,9 @@ fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Res
                 let mut line = Vec::new();
                 let first =
                     (at == 0).then(|| history.first_of_selection(*event, events.len(), whole_key));
-                jsonl::write(&mut line, [first.unwrap_or_else(|| event.to_event())])?;
+                let mut shown = first.unwrap_or_else(|| event.to_event());
+                shown.key = key(history, *event).or(event.key()).cloned();
+                jsonl::write(&mut line, [shown])?;
                 out::json_line(&String::from_utf8_lossy(&line));
             }
             Format::Text => outln!("{}", summary::operation_line(history, event.index)),

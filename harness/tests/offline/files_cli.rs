@@ -176,6 +176,13 @@ fn parts_of_a_valid_history_are_not_misread() {
 }
 
 #[test]
+fn a_completion_is_shown_with_the_key_of_its_invocation() {
+    let text = lines(&STALE).replace(r#""invoke""#, r#""invoke","key":"a""#);
+    let show = with_stdin(bench().path(), &["show", "-", "--type=ok", "--format=json"], &text);
+    assert_eq!(expect(&show, 0).matches(r#""key":"a""#).count(), 2);
+}
+
+#[test]
 fn a_concatenated_file_may_lack_a_completion() {
     let line = |(index, time, process, kind): (u32, u32, u32, &str)| {
         let place = format!(":index {index} :time {time} :process {process}");
