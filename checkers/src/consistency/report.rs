@@ -13,11 +13,14 @@ pub const CHECKER: &str = "consistency";
 pub fn check(history: &History, models: &[Model], options: Options<'_>) -> CheckerReport {
     let mut report = CheckerReport::new(Valid::True, None);
     for result in ConsistencyChecker::new(history, options).all(models) {
-        let name = result.model.name();
-        report.models.insert(name.into(), result.valid);
+        let name = match result.model {
+            Model::Linearizable => options.variant.to_string(),
+            model => model.name().to_owned(),
+        };
+        report.models.insert(name.clone(), result.valid);
         let by = result.implied_by.map(Model::name);
         let detail = json!({"violations": result.violations, "by": by, "why": result.why});
-        report.details.insert(name.into(), detail);
+        report.details.insert(name, detail);
         if result.valid < report.valid {
             report.valid = result.valid;
             report.why.clone_from(&result.why);

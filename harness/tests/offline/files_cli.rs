@@ -183,6 +183,15 @@ fn a_completion_is_shown_with_the_key_of_its_invocation() {
 }
 
 #[test]
+fn a_variant_keeps_its_name_beside_weaker_models() {
+    let text = "0 :invoke :write 1\n0 :info :write 1\n1 :invoke :read nil\n1 :ok :read nil\n\
+                1 :invoke :read nil\n1 :ok :read 1\n";
+    let args = ["check", "-", "--variant=strict", "-m", "linearizable", "-m", "sequential"];
+    let printed = expect(&with_stdin(bench().path(), &args, text), 1);
+    assert!(printed.contains("is not strict-linearizable"), "{printed}");
+}
+
+#[test]
 fn a_concatenated_file_may_lack_a_completion() {
     let line = |(index, time, process, kind): (u32, u32, u32, &str)| {
         let place = format!(":index {index} :time {time} :process {process}");
