@@ -82,9 +82,8 @@ pub fn load(
     named: Option<&Path>,
     format: Option<Format>,
 ) -> Result<LoadedHistory> {
-    // Beside the runs of a test there is a link to the newest one, here as in Jepsen's store.
-    let newest = named.map(|path| path.join("latest")).filter(|path| path.is_dir());
-    let named = newest.as_deref().or(named);
+    let named = named.map(newest);
+    let named = named.as_deref();
     if let Some(path) = named
         && !path.is_dir()
     {
@@ -107,6 +106,12 @@ pub fn load(
     let folder =
         results::find(results_dir, named).map_err(|error| usage_error(format!("{error:#}")))?;
     load_run(&folder)
+}
+
+/// Follows the link to the newest run, if the path has one, as our results and Jepsen's store do.
+pub fn newest(path: &Path) -> PathBuf {
+    let link = path.join("latest");
+    if link.is_dir() { link } else { path.to_owned() }
 }
 
 /// Loads a history like [`load`], applies its `init` operations, and starts the clock of its check.

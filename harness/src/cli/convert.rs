@@ -48,7 +48,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let Some(to) = args.to.or(Format::of_name(name.strip_suffix(".gz").unwrap_or(&name))) else {
         return Err(usage_error("cannot infer the format of OUT from its name; set it with --to"));
     };
-    let input = load::jepsen_history(&args.input).unwrap_or_else(|| args.input.clone());
+    let input = load::newest(&args.input);
+    let input = load::jepsen_history(&input).unwrap_or(input);
     if output::is_same(&input, &args.output) {
         let file = args.output.display();
         return Err(usage_error(format!("IN and OUT are the same file, {file}; name another OUT")));

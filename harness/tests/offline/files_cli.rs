@@ -212,6 +212,8 @@ fn a_folder_of_jepsen_is_converted_but_not_overwritten() {
     expect(&quorate(bench.path(), &["convert", "bad.jsonl", "store/history.edn"]), 0);
     expect(&quorate(bench.path(), &["convert", "store", "again.jsonl"]), 0);
     expect(&quorate(bench.path(), &["check", "again.jsonl"]), 1);
+    std::os::unix::fs::symlink("store", bench.path().join("latest")).unwrap();
+    expect(&quorate(bench.path(), &["convert", ".", "again.jsonl"]), 0);
     let same = quorate(bench.path(), &["convert", "store", "store/history.edn"]);
     assert!(complaint(&same, 254).contains("the same file"));
 }
