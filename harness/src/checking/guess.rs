@@ -195,6 +195,5 @@ pub(super) fn expect_transactions(history: &History) -> Result<()> {
 
 /// Returns the names of a history's operations for messages.
 pub(super) fn operation_names(history: &History) -> String {
-    let names = history.names();
-    names.into_iter().collect::<Vec<_>>().join(", ")
+    Vec::from_iter(history.names()).join(", ")
 }

@@ -62,14 +62,11 @@ pub fn sentence(verdict: &Verdict, plan: Option<&Plan>) -> String {
     }
     match (verdict.valid, plan.and_then(guarantee)) {
         (Valid::True, Some(promise)) => format!("{target} showed no violation of {promise}."),
-        (Valid::True, None) => {
-            let models = strongest(verdict);
-            match (plan, models.is_empty()) {
-                (None, false) => format!("{target} {}.", satisfies(&models)),
-                (None, true) => format!("{target} shows no violation."),
-                (Some(_), _) => format!("{target} passed every check."),
-            }
-        }
+        (Valid::True, None) if plan.is_some() => format!("{target} passed every check."),
+        (Valid::True, None) => match strongest(verdict).as_slice() {
+            [] => format!("{target} shows no violation."),
+            models => format!("{target} {}.", satisfies(models)),
+        },
         (Valid::False, promise) if plan.is_some() => {
             let by = |checkers: &[&str]| {
                 verdict.anomalies.iter().all(|found| checkers.contains(&found.checker.as_str()))

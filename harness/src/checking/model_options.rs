@@ -76,14 +76,11 @@ impl ModelOptions {
             })
         };
         let anomalies: KindSet = self.anomalies.iter().map(kind).collect::<Result<_>>()?;
-        let models = levels(&self.models)?;
-        let transaction_order = self.transaction_order.clone();
-        let keys = self.key_rules();
         Ok(Options {
-            models,
+            models: levels(&self.models)?,
             anomalies,
-            keys,
-            transaction_order,
+            keys: self.key_rules(),
+            transaction_order: self.transaction_order.clone(),
             if_order_unknown: open,
             ..Options::default()
         })

@@ -112,10 +112,8 @@ fn pick<'a>(
         Some(index) => {
             let len = history.events().len();
             if index as usize >= len {
-                return Err(usage_error(format!(
-                    "--around {index} is out of range: the history has {}",
-                    text::count_plain(len, "event")
-                )));
+                let why = format!("the history has {}", text::count_plain(len, "event"));
+                return Err(usage_error(format!("--around {index} is out of range: {why}")));
             }
             index.saturating_sub(AROUND) as usize..len.min((index + AROUND + 1) as usize)
         }

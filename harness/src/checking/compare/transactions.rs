@@ -27,11 +27,8 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
         let by = by.map(|(_, by)| by).filter(|by| *by != model);
         (model, cell(&report, model, valid(model), by))
     });
-    let evidence = boundary
-        .weakest_violated
-        .iter()
-        .filter_map(|model| Some((*model, smallest(&report, *model)?)));
-    (cells.collect(), evidence.collect())
+    let evidence = |model: &Model| Some((*model, smallest(&report, *model)?));
+    (cells.collect(), boundary.weakest_violated.iter().filter_map(evidence).collect())
 }
 
 fn violates(kind: &str, model: Model) -> bool {
