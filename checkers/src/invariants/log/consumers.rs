@@ -3,8 +3,8 @@
 
 use super::super::Findings;
 use super::offsets::Offsets;
-use super::steps::Steps;
-use super::{TRANSACTIONS, describe};
+use super::steps::{Message, Steps};
+use super::{TRANSACTIONS, describe, name};
 use crate::final_phase::{self, has_flag};
 use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
@@ -283,11 +283,15 @@ impl<'a> Consumers<'_, 'a> {
     ) {
         let ops = || [self.steps.history.op(last.by as usize), *op];
         let process = op.process();
-        let key = self.steps.messages[message as usize].key;
+        let Message { key, value, .. } = self.steps.messages[message as usize];
         let missed = self.offsets.between(key, last.offset, offset);
         if offset > last.offset && missed.is_none() {
             return;
         }
+        let what = || {
+            let log = name(&self.steps.keys[key as usize]);
+            format!("Client {process} polled {value} of {log} (offset {offset})")
+        };
         let is_certain = last.by == op.position as u32
             || client.assigned.is_some_and(|assigned| assigned <= last.by);
         if !is_certain && *self.is_excerpt.get_or_init(|| self.steps.history.lacks_beginning()) {
@@ -302,18 +306,10 @@ impl<'a> Consumers<'_, 'a> {
                 format!("client {process} polled a repeated value without its offset")
             });
         } else if let Some(missed) = missed {
-            findings.add(skip, ops(), || {
-                let message = describe(self.steps, message);
-                format!("Client {process} polled {message}, but skipped offset {missed}.")
-            });
+            findings.add(skip, ops(), || format!("{}, but skipped offset {missed}.", what()));
         } else {
             findings.add(back, ops(), || {
-                let message = describe(self.steps, message);
-                format!(
-                    "Client {process} polled {message}, although it had already reached offset \
-                     {}.",
-                    last.offset
-                )
+                format!("{}, although it had already reached offset {}.", what(), last.offset)
             });
         }
     }

@@ -106,6 +106,8 @@ fn value_that_was_sent_again_may_be_stored_twice() {
     assert_eq!(checked(&[crashed, again(ok), both]).valid, Valid::True);
     assert_eq!(checked(&[crashed, again(failed), first]).valid, Valid::True);
     assert_eq!(checked(&[crashed, again(ok), first]).valid, Valid::Unknown);
+    let back = checked(&[crashed, again(ok), both, first]);
+    assert!(back.anomalies[0].explanation.contains("5 of log a (offset 0)"), "{:?}", back.why);
     let unplaced = poll("9", r#"[["poll",{"a":[[null,1],[null,5],[null,3]]}]]"#);
     assert_eq!(checked(&[ONE, again(ok), THREE, crashed, unplaced]).valid, Valid::Unknown);
     assert_eq!(kinds(&checked(&[failed, again(ok), both])), ["duplicate"]);
