@@ -217,7 +217,10 @@ impl<'a> Consumers<'_, 'a> {
                 let reading = &mut self.readings.all[*reading as usize];
                 (reading.reached, reading.last) = (reading.reached.max(offset), by);
             }
-            if offset.is_none() && message.offset.is_some() {
+            if message.offset.is_none() {
+                let what = || describe(self.steps, step.message);
+                findings.undecided(|| format!("{} was polled, but has no offset", what()));
+            } else if offset.is_none() {
                 client.unplaced.insert(key, by);
             }
             let Some(offset) = offset else { continue };
