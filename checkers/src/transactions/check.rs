@@ -216,14 +216,17 @@ fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
 /// Returns whether all violations depend on who wrote a value, while dirty reads are allowed. The
 /// inference credits a retry, but a read may have seen the aborted attempt.
 fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options) -> bool {
-    use AnomalyKind::{CyclicVersions, FutureRead, G1a, G1b};
+    use AnomalyKind::{CyclicVersions, DuplicateElements, FutureRead, G1a, G1b};
     let forbidden = options.forbidden();
+    let has = |kind: AnomalyKind| report.figures.found.contains_key(kind.name());
     let is_left_by_aborted = |(key, value): &(serde_json::Value, serde_json::Value)| {
         let aborted = table.ids().filter(|id| table.txn(*id).outcome == Outcome::Fail);
         let left = |id| table.writes(id).filter(|it| table.key_json(it.0) == *key).last();
         aborted.filter_map(left).any(|it| table.value_json(it.1) == *value)
     };
     let needs_writers = |anomaly: &Anomaly| match AnomalyKind::of(anomaly) {
+        // What looks like the reader's own append may be that of its aborted attempt.
+        Some(G1b) if has(FutureRead) || has(DuplicateElements) => true,
         // A read of a value that all attempts overwrote is intermediate, whichever of them it saw.
         Some(G1b) => anomaly.evidence.subject.as_ref().is_some_and(is_left_by_aborted),
         // All more basic kinds show in the values alone, unless they count only as lost updates.

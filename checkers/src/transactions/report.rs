@@ -381,11 +381,11 @@ impl Report<'_, '_> {
 
     /// Returns whether some forms of this anomaly would not be found in this history.
     fn may_miss(&self, kind: AnomalyKind) -> bool {
-        use AnomalyKind::{DuplicateElements, FutureRead, G1a, IncompatibleOrder, Internal};
+        use AnomalyKind::{DuplicateElements, FutureRead, G1a, G1b, IncompatibleOrder, Internal};
         let has = |found| self.kinds.contains(found);
         let has_rows = self.workload == Workload::ClosedPredicate;
         // A value that was read too early, or twice, may come from the attempt before a retry.
-        let may_hide_abort = AnomalyKind::DirtyUpdate.implies().contains(kind)
+        let may_hide_abort = AnomalyKind::DirtyUpdate.implies().with(G1b).contains(kind)
             && (has(FutureRead) || has(DuplicateElements));
         match kind {
             _ if may_hide_abort && self.table.without_reads_of_retries().is_some() => true,
@@ -396,7 +396,7 @@ impl Report<'_, '_> {
             // A row that a read by predicate did not return is not compared with other reads.
             Internal => has_rows,
             // A read of a row counts only as aborted if it is intermediate, too.
-            AnomalyKind::G1b => has_rows && has(G1a),
+            G1b => has_rows && has(G1a),
             // Only the version order of a list shows what a write builds on.
             AnomalyKind::DirtyUpdate => has(G1a) || has(IncompatibleOrder),
             _ => PARTLY_DETECTED.contains(&kind) || self.found.undecided.contains(kind),

@@ -624,6 +624,16 @@ fn a_retry_may_hide_an_aborted_read() {
     for rest in [r#"["r",1,[1]],["append",1,1]"#, "[\"append\",1,1]\n1 ok [\"r\",1,[1,1]]"] {
         check_undecided(Kind::G1a, &format!("0 fail [\"append\",1,1]\n0 ok {rest}"));
     }
+    for (kind, lines) in [
+        (Kind::G1b, r#"0 fail ["w",1,1],["w",1,2];0 ok ["r",1,1],["w",1,1]"#),
+        (
+            Kind::G1b,
+            r#"1 ok ["append",1,4],["append",1,5]
+            0 fail ["append",1,2];0 ok ["r",1,[4,2]],["append",1,2]"#,
+        ),
+    ] {
+        check_undecided(kind, &lines.replace(';', "\n"));
+    }
 }
 
 #[test]
