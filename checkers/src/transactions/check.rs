@@ -219,17 +219,23 @@ fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options)
     use AnomalyKind::{CyclicVersions, DuplicateElements, FutureRead, G1a, G1b};
     let forbidden = options.forbidden();
     let has = |kind: AnomalyKind| report.figures.found.contains_key(kind.name());
-    let is_left_by_aborted = |(key, value): &(serde_json::Value, serde_json::Value)| {
-        let aborted = table.ids().filter(|id| table.txn(*id).outcome == Outcome::Fail);
-        let left = |id| table.writes(id).filter(|it| table.key_json(it.0) == *key).last();
-        aborted.filter_map(left).any(|it| table.value_json(it.1) == *value)
+    // Whether its value is among the `last` writes of an aborted transaction to its key.
+    let is_aborted = |anomaly: &Anomaly, last: usize| {
+        let Some((key, value)) = &anomaly.evidence.subject else { return false };
+        table.ids().filter(|id| table.txn(*id).outcome == Outcome::Fail).any(|id| {
+            let writes = table.writes(id).rev().filter(|it| table.key_json(it.0) == *key);
+            writes.take(last).any(|it| table.value_json(it.1) == *value)
+        })
     };
     let needs_writers = |anomaly: &Anomaly| match AnomalyKind::of(anomaly) {
         // What looks like the reader's own append may be that of its aborted attempt.
         Some(G1b) if has(FutureRead) || has(DuplicateElements) => true,
         // A read of a value that all attempts overwrote is intermediate, whichever of them it saw.
-        Some(G1b) => anomaly.evidence.subject.as_ref().is_some_and(is_left_by_aborted),
-        // All more basic kinds show in the values alone, unless they count only as lost updates.
+        Some(G1b) => is_aborted(anomaly, 1),
+        Some(DuplicateElements) => {
+            !options.anomalies.contains(DuplicateElements) && is_aborted(anomaly, usize::MAX)
+        }
+        // The other basic kinds show in the values alone, unless they count only as lost updates.
         Some(kind) => kind >= FutureRead || kind == CyclicVersions || !forbidden.contains(kind),
         None => false,
     };

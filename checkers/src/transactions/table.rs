@@ -404,7 +404,7 @@ impl Table {
     }
 
     /// Returns the values that a transaction wrote to registers or appended to lists, in order.
-    pub(super) fn writes(&self, id: TxnId) -> impl Iterator<Item = (KeyId, ValueId)> {
+    pub(super) fn writes(&self, id: TxnId) -> impl DoubleEndedIterator<Item = (KeyId, ValueId)> {
         self.ops(id).iter().filter_map(|op| match op.action {
             Action::Write(value) | Action::Append(value) => Some((op.key, value)),
             _ => None,

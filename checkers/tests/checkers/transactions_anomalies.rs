@@ -637,6 +637,23 @@ fn a_retry_may_hide_an_aborted_read() {
 }
 
 #[test]
+fn a_dirty_read_may_show_the_appends_of_two_attempts() {
+    for (retried, model, expected) in [
+        (1, Model::ReadUncommitted, Valid::Unknown),
+        (2, Model::ReadUncommitted, Valid::False),
+        (1, Model::ReadCommitted, Valid::False),
+    ] {
+        let text = format!(
+            r#"0 fail ["append",1,{retried}]
+            0 ok ["append",1,1],["append",1,2]
+            1 ok ["r",1,[1,1,2]]"#
+        );
+        let options = Options { models: vec![model], ..Options::default() };
+        assert_eq!(check(&history(&text), &options).valid, expected, "{text}");
+    }
+}
+
+#[test]
 fn a_wrong_read_may_hide_another_anomaly() {
     let updates = |list: &str| {
         format!(
