@@ -392,11 +392,13 @@ impl Table {
     /// Returns a copy without the results of reads that may have seen either an aborted write or
     /// its retry, or `None` if no write was retried.
     pub(super) fn without_reads_of_retries(&self) -> Option<Table> {
-        let writes = |aborted: bool| -> BTreeSet<(KeyId, ValueId)> {
+        let writes = |aborted: bool| -> Vec<(KeyId, ValueId)> {
             let ids = self.ids().filter(|id| (self.txn(*id).outcome == Outcome::Fail) == aborted);
             ids.flat_map(|id| self.writes(id)).collect()
         };
-        let retried = &writes(true) & &writes(false);
+        let mut seen: BTreeSet<_> = writes(false).into_iter().collect();
+        let retried: BTreeSet<_> =
+            writes(true).into_iter().filter(|it| !seen.insert(*it)).collect();
         let is_doubted = |op: &MicroOp| {
             self.values_read(&op.action).iter().any(|value| retried.contains(&(op.key, *value)))
         };

@@ -625,6 +625,11 @@ fn a_retry_may_hide_an_aborted_read() {
         check_undecided(Kind::G1a, &format!("0 fail [\"append\",1,1]\n0 ok {rest}"));
     }
     for (kind, lines) in [
+        (
+            Kind::LostUpdate,
+            r#"0 fail ["w",1,1];1 ok ["r",1,1],["w",1,2]
+            0 fail ["w",1,1];1 ok ["r",1,1],["w",1,3]"#,
+        ),
         (Kind::G1b, r#"0 fail ["w",1,1],["w",1,2];0 ok ["r",1,1],["w",1,1]"#),
         (
             Kind::G1b,
