@@ -166,13 +166,11 @@ impl Edges {
         own: Option<usize>,
         why: DependencyKind,
     ) {
-        match own {
-            Some(own) if range.contains(&own) => {
-                self.push_subrange(source, tree_over, range.start..own, why);
-                self.push_subrange(source, tree_over, own + 1..range.end, why);
-            }
-            _ => self.push_subrange(source, tree_over, range, why),
-        }
+        let Some(own) = own.filter(|own| range.contains(own)) else {
+            return self.push_subrange(source, tree_over, range, why);
+        };
+        self.push_subrange(source, tree_over, range.start..own, why);
+        self.push_subrange(source, tree_over, own + 1..range.end, why);
     }
 
     /// Adds edges to a range of targets. If the range is long, these are edges to the few joints

@@ -122,15 +122,11 @@ pub(super) fn add_realtime(
             if closed && (*nodes as usize) < NODES_MAX {
                 let next = *nodes;
                 *nodes += 1;
-                if let Some(last) = joint {
-                    edges.push((last, Arc::new(next, DependencyKind::Link)));
-                }
-                joint = Some(next);
+                let link = Arc::new(next, DependencyKind::Link);
+                edges.extend(joint.replace(next).map(|last| (last, link)));
                 closed = false;
             }
-            if let Some(joint) = joint {
-                edges.push((node, Arc::new(joint, DependencyKind::Realtime)));
-            }
+            edges.extend(joint.map(|joint| (node, Arc::new(joint, DependencyKind::Realtime))));
         } else if let Some(joint) = joint {
             edges.push((joint, Arc::new(node, DependencyKind::Link)));
             closed = true;

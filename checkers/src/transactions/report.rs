@@ -160,14 +160,10 @@ impl Report<'_, '_> {
             Some(IfOrderUnknown::Leave) => holds.only_implied_by(&[]),
             Some(IfOrderUnknown::Search) | None => {}
         }
-        let valid = match (anomalies.is_empty(), &undecided) {
-            (false, _) => Valid::False,
-            (true, Some(_)) => Valid::Unknown,
-            (true, None) => Valid::True,
-        };
-        let why = match valid {
-            Valid::False => anomalies.first().map(|anomaly| anomaly.explanation.clone()),
-            _ => undecided.clone(),
+        let (valid, why) = match anomalies.first() {
+            Some(first) => (Valid::False, Some(first.explanation.clone())),
+            None if undecided.is_some() => (Valid::Unknown, undecided),
+            None => (Valid::True, None),
         };
         let (details, figures) = self.details(&holds);
         CheckerReport { valid, why, details, figures, anomalies, models: holds.by_name() }

@@ -118,11 +118,10 @@ fn future(
         } else {
             elements.contains(&element)
         };
-        if !shown {
-            continue;
+        if shown {
+            let read = key.shown(later.txn, element);
+            let rest = || " before appending it".to_owned();
+            return findings.add_read(AnomalyKind::FutureRead, read, None, rest);
         }
-        let rest = || " before appending it".to_owned();
-        findings.add_read(AnomalyKind::FutureRead, key.shown(later.txn, element), None, rest);
-        return;
     }
 }
