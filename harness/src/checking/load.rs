@@ -109,7 +109,7 @@ pub fn load(
 }
 
 /// Follows the link to the newest run, if the path has one, as our results and Jepsen's store do.
-pub fn newest(path: &Path) -> PathBuf {
+fn newest(path: &Path) -> PathBuf {
     let link = path.join("latest");
     if link.is_dir() { link } else { path.to_owned() }
 }
@@ -172,8 +172,15 @@ fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
     plan.inspect_err(|why| missing.push(format!("{why}{NO_PLAN}"))).ok()
 }
 
+/// Returns the history file of a run or of a folder that Jepsen stored, or else the path itself.
+pub fn history_file(path: &Path) -> PathBuf {
+    let path = newest(path);
+    let own = Some(path.join(file::HISTORY)).filter(|file| file.is_file());
+    own.or_else(|| jepsen_history(&path)).unwrap_or(path)
+}
+
 /// Returns the history file in a folder that Jepsen stored, if it is one.
-pub fn jepsen_history(folder: &Path) -> Option<PathBuf> {
+fn jepsen_history(folder: &Path) -> Option<PathBuf> {
     // After a crash, the log has events that the binary file lacks.
     let names = ["history.edn", "history.txt", "jepsen.log", "test.jepsen"];
     names.into_iter().map(|name| folder.join(name)).find(|path| path.is_file())

@@ -9,7 +9,7 @@ use crate::report;
 use crate::report::dot;
 use crate::run::results::VerdictFile;
 use crate::terminal::out::{self, Style};
-use crate::terminal::output;
+use crate::terminal::output::{self, STDOUT};
 use crate::terminal::summary;
 use crate::text;
 use crate::{errln, outln};
@@ -25,9 +25,6 @@ use quorate_checkers::verdict::Verdict;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-
-/// The file name that means stdout.
-const STDOUT: &str = "-";
 
 /// Check a recorded history for consistency violations.
 #[derive(clap::Args, Debug)]
@@ -71,7 +68,7 @@ pub struct Args {
     /// Threads that check keys in parallel [default: one per core]
     #[arg(long, value_name = "N")]
     threads: Option<usize>,
-    /// Shrink a failing history and write the result to this file
+    /// Shrink a failing history and write it to this file. `-` prints it instead of the verdict
     #[arg(long, value_name = "FILE")]
     minimal: Option<PathBuf>,
     /// Write an HTML report to this file. `-` prints it instead of the verdict
@@ -105,10 +102,16 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     if args.threads == Some(0) {
         return Err(usage_error("--threads must be at least 1"));
     }
+    let outputs = || [&args.dot, &args.html, &args.minimal].into_iter().flatten();
+    let input = load::history_file(&args.history);
+    if let Some(path) = outputs().find(|path| output::is_same(&input, path)) {
+        let file = path.display();
+        return Err(usage_error(format!("{file} is the history to check; write to another file")));
+    }
     let read = load::to_check(Path::new("results"), &args.history, args.from, args.timeout)?;
     let Some((mut loaded, deadline)) = read else {
         let verdict = checking::undecided(format!("{LATE} before the history was read."));
-        for path in [&args.dot, &args.html, &args.minimal].into_iter().flatten() {
+        for path in outputs() {
             write_text(path, None)?;
         }
         match args.format {
@@ -150,7 +153,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             None => write_text(path, None)?,
         }
     }
-    if [&args.dot, &args.html].contains(&&Some(STDOUT.into())) {
+    if outputs().any(|path| path == Path::new(STDOUT)) {
         return Ok(exit_code(verdict.valid));
     }
     match args.format {

@@ -4,7 +4,7 @@ use super::{usage_error, usage_error_from};
 use crate::checking::load;
 use crate::errln;
 use crate::terminal::out;
-use crate::terminal::output;
+use crate::terminal::output::{self, STDOUT};
 use crate::text;
 use anyhow::{Context, Result};
 use flate2::Compression;
@@ -19,10 +19,10 @@ use std::process::ExitCode;
 /// Convert a history to another format.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Formats: jsonl, edn, elle-json, jepsen-log, kv-log\nRead only: intervals, dbcop, cobra, plume, awdit, jepsen-store\nFiles whose names end in .gz are compressed.\n\nExamples:\n  quorate convert results/latest/history.jsonl history.edn\n  quorate convert etcd_007.log history.jsonl\n  quorate convert jepsen.txt - --from edn --to jsonl | head"
+    after_help = "Formats: jsonl, edn, elle-json, jepsen-log, kv-log\nRead only: intervals, dbcop, cobra, plume, awdit, jepsen-store\nFiles whose names end in .gz are compressed.\n\nExamples:\n  quorate convert results/latest history.edn\n  quorate convert etcd_007.log history.jsonl\n  quorate convert jepsen.txt - --from edn --to jsonl | head"
 )]
 pub struct Args {
-    /// The history to read, or a folder of Jepsen, etcd or Cobra; `-` is stdin
+    /// The history to read, a run, or a folder of Jepsen, etcd or Cobra; `-` is stdin
     #[arg(value_name = "IN")]
     input: PathBuf,
     /// The file to write; `-` is stdout
@@ -48,8 +48,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let Some(to) = args.to.or(Format::of_name(name.strip_suffix(".gz").unwrap_or(&name))) else {
         return Err(usage_error("cannot infer the format of OUT from its name; set it with --to"));
     };
-    let input = load::newest(&args.input);
-    let input = load::jepsen_history(&input).unwrap_or(input);
+    let input = load::history_file(&args.input);
     if output::is_same(&input, &args.output) {
         let file = args.output.display();
         return Err(usage_error(format!("IN and OUT are the same file, {file}; name another OUT")));
@@ -58,23 +57,20 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     for note in notes {
         errln!("{note}");
     }
-    if args.output == Path::new("-") {
-        let mut bytes = Vec::new();
-        encode(&mut bytes, to, &history)?;
-        out::bytes(&bytes);
-        return Ok(ExitCode::SUCCESS);
-    }
     write_as(&args.output, &history, to)?;
-    errln!(
-        "{} written to {} as {to}",
-        text::count_plain(history.events().len(), "event"),
-        args.output.display()
-    );
+    if args.output != Path::new(STDOUT) {
+        let events = text::count_plain(history.events().len(), "event");
+        errln!("{events} written to {} as {to}", args.output.display());
+    }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Writes a history to a file, compressed if the file name ends in `.gz`.
+/// Writes a history to stdout or a file, compressed if the file name ends in `.gz`.
 pub(super) fn write_as(path: &Path, history: &History, to: Format) -> Result<()> {
+    if path == Path::new(STDOUT) {
+        let mut bytes = Vec::new();
+        return encode(&mut bytes, to, history).map(|()| out::bytes(&bytes));
+    }
     let packed = path.extension().is_some_and(|extension| extension == "gz");
     output::write(path, |out| {
         if !packed {

@@ -9,6 +9,9 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+/// The file name that means stdout.
+pub const STDOUT: &str = "-";
+
 /// Writes the file. A bad path is an error of the user, a full disk is not.
 pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
     let cannot = |error| file_error(error, format!("cannot write {}", path.display()));

@@ -212,7 +212,7 @@ fn a_folder_of_jepsen_is_converted_but_not_overwritten() {
     expect(&quorate(bench.path(), &["convert", "bad.jsonl", "store/history.edn"]), 0);
     expect(&quorate(bench.path(), &["convert", "store", "again.jsonl"]), 0);
     expect(&quorate(bench.path(), &["check", "again.jsonl"]), 1);
-    std::os::unix::fs::symlink("store", bench.path().join("latest")).unwrap();
+    symlink("store", bench.path().join("latest")).unwrap();
     expect(&quorate(bench.path(), &["convert", ".", "again.jsonl"]), 0);
     let same = quorate(bench.path(), &["convert", "store", "store/history.edn"]);
     assert!(complaint(&same, 254).contains("the same file"));
@@ -601,4 +601,18 @@ fn a_minimal_history_has_the_explanation_of_the_whole() {
     check(&ops, &["-w", "watch"], "change 5 of");
     let book = ("book", r#"{"orders":[[{"order":"a"},"refused"],[{"order":"b"},"refused"]]}"#);
     check(&[("place", r#""placed""#), book], &["-w", "orders"], r#""phantom-order": 1"#);
+}
+
+#[test]
+fn a_check_does_not_overwrite_its_history() {
+    let (bench, file) = (bench(), "history.jsonl");
+    fs::rename(bench.path().join("bad.jsonl"), bench.path().join(file)).unwrap();
+    for (input, option) in [(file, "--minimal"), (file, "--html"), (".", "--dot")] {
+        let same = quorate(bench.path(), &["check", input, option, file]);
+        assert!(complaint(&same, 254).contains("is the history to check"));
+    }
+    let kept = quorate(bench.path(), &["convert", ".", "-", "--to", "jsonl"]);
+    assert_eq!(expect(&kept, 0).lines().count(), STALE.len());
+    let small = expect(&quorate(bench.path(), &["check", file, "--minimal", "-"]), 1);
+    expect(&with_stdin(bench.path(), &["check", "-"], &small), 1);
 }
