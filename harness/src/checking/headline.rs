@@ -150,7 +150,7 @@ pub(super) fn satisfies(models: &[String]) -> String {
 /// Returns `is not serializable`, or `does not satisfy read-committed`.
 pub(super) fn violates(models: &[String]) -> String {
     let verb = if are_adjectives(models) { "is not" } else { "does not satisfy" };
-    format!("{verb} {}", text::list(models))
+    format!("{verb} {}", models.join(" or "))
 }
 
 fn are_adjectives(models: &[String]) -> bool {

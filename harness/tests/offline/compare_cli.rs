@@ -654,3 +654,17 @@ fn the_smallest_history_fails_beyond_doubt() {
         assert!(printed.contains(finding), "{printed}");
     }
 }
+
+#[test]
+fn lists_that_are_not_linearizable_may_be_causal() {
+    let bench = tempfile::tempdir().unwrap();
+    for (reader, strongest) in [(1, "causal"), (0, "none")] {
+        let steps = [(0, "append", "x", json!(1)), (reader, "read", "x", json!([]))];
+        write(&bench.path().join("h.jsonl"), &steps);
+        let text = expect(&quorate(bench.path(), &["compare", "h.jsonl"]), 0);
+        let row = text.lines().find_map(|line| line.strip_prefix("strongest"));
+        assert_eq!(row.map(str::trim), Some(strongest), "{text}");
+    }
+    let both = quorate(bench.path(), &["check", "h.jsonl", "-m", "linearizable", "-m", "causal"]);
+    assert!(expect(&both, 1).contains("is not linearizable or causal"));
+}

@@ -9,7 +9,7 @@ use crate::report::goodput::work;
 use crate::terminal::summary;
 use crate::text;
 use quorate_checkers::checker::Claims;
-use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, ModelResult, SmallestK};
+use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, SmallestK};
 use quorate_checkers::final_phase;
 use quorate_checkers::history::History;
 use quorate_checkers::invariants::is_log;
@@ -279,8 +279,8 @@ fn undecided(family: Option<Family>, why: &str) -> Results {
 }
 
 /// Returns the family of models that applies to a history. There is none for other objects, which
-/// are checked for linearizability at most, and for operations that only their workload's checker
-/// supports.
+/// are checked for linearizability (and lists for causal consistency), and for operations that only
+/// their workload's checker supports.
 fn family(history: &History) -> Option<Family> {
     if Table::others(history) < history.operations().len() && !is_log(history) {
         return Some(Family::Transactions);
@@ -293,10 +293,7 @@ fn family(history: &History) -> Option<Family> {
 fn registers(history: &History, options: &linearizable::Options<'_>) -> Results {
     let (guarantees, models): (Vec<Model>, Vec<Model>) =
         Family::Registers.models().partition(|model| model.decided_by() == DecidedBy::Guarantees);
-    let results = ConsistencyChecker::new(history, *options).all(&models);
-    let anomaly = |j: &ModelResult| Some((j.model, j.anomaly.clone()?));
-    let mut anomalies: BTreeMap<Model, Anomaly> = results.iter().filter_map(anomaly).collect();
-    let mut cells: BTreeMap<Model, Cell> = results.iter().map(|j| (j.model, Cell::of(j))).collect();
+    let (mut cells, mut anomalies) = decide(history, &models, options);
     // The checker of the session guarantees runs only if these results do not imply them.
     let result = |(model, cell): (&Model, &Cell)| (*model, cell.valid);
     let decided: Vec<(Model, Valid)> = cells.iter().map(result).collect();
@@ -330,8 +327,17 @@ fn object(history: &History, options: &linearizable::Options<'_>) -> Results {
     let (model, unit) = (Model::Linearizable, consistency::unit(Model::Linearizable));
     let violations = report.anomalies.len() as u64;
     let cell = Cell { valid: report.valid, violations, unit, why: report.why, implied_by: None };
-    let anomalies = report.anomalies.into_iter().take(1).map(|anomaly| (model, anomaly)).collect();
-    (BTreeMap::from([(model, cell)]), anomalies)
+    let weaker = consistency::is_lists(history).then(|| decide(history, &[Model::Causal], options));
+    let (mut cells, mut anomalies) = weaker.unwrap_or_default();
+    cells.insert(model, cell);
+    anomalies.extend(report.anomalies.into_iter().take(1).map(|anomaly| (model, anomaly)));
+    (cells, anomalies)
+}
+
+fn decide(history: &History, models: &[Model], options: &linearizable::Options<'_>) -> Results {
+    let results = ConsistencyChecker::new(history, *options).all(models);
+    let cells = results.iter().map(|it| (it.model, Cell::of(it))).collect();
+    (cells, results.into_iter().filter_map(|it| Some((it.model, it.anomaly?))).collect())
 }
 
 /// Returns the satisfied models that no stronger satisfied model implies.
