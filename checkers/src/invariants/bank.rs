@@ -97,7 +97,7 @@ impl Bank {
         };
         let total = rules.total.or(number("total")?);
         let total = total.ok_or_else(|| format!("event {index} does not define the total"))?;
-        let rivals = || opens().filter(|it| it.outcome == op.outcome && !it.input().is_null());
+        let rivals = || opens().filter(|it| !it.input().is_null());
         let others = |name| rivals().map(move |it| it.input().get(name).unwrap_or(&Value::Null));
         let differs = |name| others(name).any(|it| !it.is_null() && Some(it) != open.get(name));
         // An `open` with other arguments than a total may add an account, and money with it.
