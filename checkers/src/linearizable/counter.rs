@@ -95,11 +95,12 @@ fn with_sums(
     let results: Vec<_> =
         all.iter().copied().filter(|(at, ..)| names.contains(op(*at).f().as_str())).collect();
     // A number that never changes is a status, such as the number of changed rows. But without a
-    // read, only these numbers can show whether increments were lost.
+    // read that can have seen two increments, only these numbers show whether one was lost.
     let is_status = results.windows(2).all(|pair| pair[0].2 == pair[1].2);
-    let is_read = calls.calls.iter().any(|call| call.input == CounterInput::Read);
+    let second = Some(calls.calls[all.get(1)?.0].invoke);
+    let is_read = calls.calls.iter().any(|c| c.input == CounterInput::Read && c.complete > second);
     let has_amount = all.iter().any(|(at, ..)| !op(*at).input().is_null());
-    if is_status && (is_read || has_amount || all.len() < 2) {
+    if is_status && (is_read || has_amount) {
         let size = |call: &Call<CounterInput, _>| match call.input {
             CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
             CounterInput::Read => 0,
