@@ -14,7 +14,7 @@
 
 use super::Outcome;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
-use super::describe::{describe, had_ended};
+use super::describe::{describe, events, had_ended};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
 use super::objects::{outcome, success};
 use super::options::Unknown;
@@ -79,6 +79,9 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
             let mut report = register::decide(context, &calls);
             if let Some(found) = &mut report.anomaly {
                 found.explanation.push_str(" A single element means the list that ends with it.");
+                if report.algorithm != Algorithm::Zones {
+                    add_read(context, found);
+                }
             }
             report
         }
@@ -86,6 +89,19 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     report.anomaly =
         report.anomaly.map(|found| wrong_element(context, &found.ops).unwrap_or(found));
     Ok(report)
+}
+
+/// Adds the read that shows the last append of an anomaly, which alone fits any list.
+fn add_read(context: &KeyContext<'_, '_>, found: &mut Anomaly) -> Option<()> {
+    let named = found.ops.iter().filter_map(|at| context.history.op_at(*at));
+    let append = named.max_by_key(|op| op.position).filter(|op| op.verb() == "append")?;
+    let element = append.input();
+    let mut reads = context.group.ops().filter(|op| op.verb() == "read");
+    let read = reads.find(|op| op.output().and_then(items).is_some_and(|l| l.contains(element)))?;
+    let text = format!(" The {} shows to which list {element} was appended.", describe(&read));
+    found.explanation.push_str(&text);
+    found.ops = events(found.ops.iter().filter_map(|at| context.history.op_at(*at)).chain([read]));
+    Some(())
 }
 
 /// Returns the violation that is easiest to understand: a read with an element that nobody

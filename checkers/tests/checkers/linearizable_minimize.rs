@@ -120,6 +120,7 @@ fn the_right_operation_is_blamed() {
         (ModelKind::GrowOnlySet, "add 5 1; add 6 0; add 7 0; read null [6]", "add 7"),
         (ModelKind::AppendList, "append 1; append 1; append 2; read null [1,2,1]", "[1,1,2]"),
         (ModelKind::AppendList, "append 1; append 2; append 1; read null [1,2]", "[1,2,1]"),
+        (ModelKind::AppendList, "write []; append 2; append 3; read null [3]", "read [3]"),
         (ModelKind::Register, "cas [1,2]; read null 2; write 1; write 1", "read 2"),
         (ModelKind::Register, "cas [9,2]; read null 2; write 1; write 1", "never written"),
         (ModelKind::Register, "write 1; read null 5; write 5; read null 9", "returned 9"),
