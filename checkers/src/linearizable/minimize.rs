@@ -384,13 +384,20 @@ fn observers(history: &History, _: ModelKind) -> Vec<Option<u32>> {
 /// Puts each operation into a group of its own, except the latest source of each thing that the
 /// last one found, as often as it found it. The type of anomaly may not show that one is missing.
 fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
-    if let Some(lists) = (kind == ModelKind::AppendString).then(|| as_lists(history)).flatten() {
+    let may_split = kind == ModelKind::AppendString && filling(history, kind).1.is_empty();
+    if may_split && let Some(lists) = as_lists(history) {
         return singles(&lists, ModelKind::AppendList);
     }
     let mut groups: Vec<_> = (0..history.operations().len() as u32).map(Some).collect();
     let last = history.events().last().and_then(|event| history.op_at(event.index));
     let mut sources: BTreeMap<_, VecDeque<usize>> = BTreeMap::new();
+    // If a text was not split, any piece in it may be a source.
+    let text = last.and_then(|op| op.output()?.as_str());
+    let is_piece = |piece: &str| !piece.is_empty() && text.is_some_and(|it| it.contains(piece));
     for op in history.ops().filter(|op| outcome(op) != EventType::Fail) {
+        if kind == ModelKind::AppendString && op.input().as_str().is_some_and(is_piece) {
+            groups[op.position] = None;
+        }
         for given in contents(&op, kind, true) {
             sources.entry(given).or_default().push_back(op.position);
         }

@@ -97,6 +97,7 @@ fn a_part_keeps_the_operations_that_give_the_last_one_its_meaning() {
     for (kind, ops) in [
         (ModelKind::Set, "add 1 true; remove 1 true; contains 1 true"),
         (ModelKind::AppendList, "write []; append 1; write []; read null [1]"),
+        (ModelKind::AppendString, r#"append "a"; append "aa"; read null "aa""#),
         (ModelKind::MultiRegister, r#"txn [["w",1,1]]; txn [["w",1,2]]; txn [["r",1,1]]"#),
     ] {
         let mut text = String::new();
