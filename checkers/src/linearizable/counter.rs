@@ -26,12 +26,12 @@ use super::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
 use super::objects::{INTEGER, counter_by_search, counter_calls, hides_number};
 use super::options::Unknown;
 use super::{Call, Outcome};
-use crate::history::OpView;
+use crate::history::{History, OpView};
 use crate::model::{Counter, CounterInput};
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 /// Checks one counter.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
@@ -77,6 +77,20 @@ fn returns_other_number(op: &OpView<'_>) -> bool {
     })
 }
 
+/// Returns the functions whose results, over all keys, are neither one number nor their arguments.
+fn functions_with_sums(history: &History) -> Vec<String> {
+    let mut seen = BTreeMap::new();
+    for op in history.ops() {
+        let Some(result) = op.output().and_then(Value::as_int) else { continue };
+        let (first, varies, differs) =
+            seen.entry(op.f().as_str()).or_insert((result, false, false));
+        *varies |= result != *first;
+        *differs |= result.unsigned_abs() != op.input().as_int().map_or(1, i64::unsigned_abs);
+    }
+    seen.retain(|_, (_, varies, differs)| *varies && *differs);
+    seen.into_keys().map(str::to_owned).collect()
+}
+
 /// Checks the numbers that steps returned; `None` if they only repeat the arguments. They must be
 /// the sums after each step, as for `INCR`, or those before it, as for fetch-and-add.
 fn with_sums(
@@ -100,7 +114,9 @@ fn with_sums(
     let second = Some(calls.calls[all.get(1)?.0].invoke);
     let is_read = calls.calls.iter().any(|c| c.input == CounterInput::Read && c.complete > second);
     let has_amount = all.iter().any(|(at, ..)| !op(*at).input().is_null());
-    if is_status && (is_read || has_amount) {
+    let sums = context.sums.get_or_init(|| functions_with_sums(context.history));
+    let has_sums = all.iter().all(|(at, ..)| sums.iter().any(|f| f == op(*at).f().as_str()));
+    if is_status && (is_read || has_amount) && !has_sums {
         let size = |call: &Call<CounterInput, _>| match call.input {
             CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
             CounterInput::Read => 0,
@@ -121,7 +137,7 @@ fn with_sums(
     let end = |report: &KeyReport| report.anomaly.as_ref()?.ops.last().copied();
     Some(match (&after.outcome, &before.outcome) {
         (Outcome::Violation, Outcome::Violation) if is_status => {
-            let why = "the results are not the sums, and no read shows whether they are a status";
+            let why = "the results are not the sums, and it is unclear whether they are a status";
             undecided(Algorithm::Levels, Unknown::Input(why.into()))
         }
         (Outcome::Violation, Outcome::Violation) if end(&before) > end(&after) => before,

@@ -8,6 +8,7 @@ use super::variant::Deadlines;
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup, OpView};
 use crate::verdict::Anomaly;
+use std::sync::OnceLock;
 
 crate::named_enum! {
     /// How a key was decided. All algorithms are exact.
@@ -75,6 +76,8 @@ pub(crate) struct KeyContext<'a, 'b> {
     pub(crate) deadlines: Option<&'a Deadlines>,
     /// Whether to skip the special algorithms, because only the search finds the longest prefix.
     pub(crate) must_search: bool,
+    /// The functions of counters that return sums. The first key that needs them finds them.
+    pub(crate) sums: &'a OnceLock<Vec<String>>,
 }
 
 impl<'a> KeyContext<'a, '_> {

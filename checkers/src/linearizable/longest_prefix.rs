@@ -13,6 +13,7 @@ use super::{initial, minimize};
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup};
 use crate::value::Value;
+use std::sync::OnceLock;
 
 /// The memory limit of the search. Containers with many items have large states.
 const BYTES_MAX: usize = 256 << 20;
@@ -53,9 +54,10 @@ fn searched(
     kind: ModelKind,
     options: &Options<'_>,
 ) -> Option<Evidence> {
-    let budget = SharedBudget::new(options);
+    let (budget, sums) = (SharedBudget::new(options), &OnceLock::new());
     let meter = Meter::new(options, &budget, options.bytes);
-    let mut context = KeyContext { history, group, meter, deadlines: None, must_search: true };
+    let mut context =
+        KeyContext { history, group, meter, deadlines: None, must_search: true, sums };
     let evidence = check_key(&mut context, kind).anomaly?.evidence;
     evidence.longest_prefix.is_some().then_some(evidence)
 }

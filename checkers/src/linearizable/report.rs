@@ -17,6 +17,7 @@ use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 /// The steps that each key may take before any key may take more.
 const FIRST_ROUND_STEPS: u64 = 1 << 18;
@@ -112,7 +113,7 @@ fn check_until(
         return report;
     }
     let partition = history.by_key();
-    let budget = SharedBudget::new(options);
+    let (budget, sums) = (SharedBudget::new(options), &OnceLock::new());
     let groups: Vec<KeyGroup<'_>> = partition.groups().collect();
     let decide = |at: usize, bytes: usize, steps_max: u64| {
         let mut meter = Meter::new(options, &budget, bytes);
@@ -121,7 +122,8 @@ fn check_until(
         let has_one =
             |all: &&Deadlines| group.positions.iter().any(|at| all.get(*at as usize).is_some());
         let deadlines = deadlines.filter(has_one);
-        check_key(&mut KeyContext { history, group, meter, deadlines, must_search: false }, kind)
+        let mut key = KeyContext { history, group, meter, deadlines, must_search: false, sums };
+        check_key(&mut key, kind)
     };
     let all = (0..groups.len()).collect();
     let first = if groups.len() > 1 { FIRST_ROUND_STEPS } else { u64::MAX };
