@@ -11,7 +11,7 @@ use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
 use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
-use crate::transactions::{is_transaction, is_transactional};
+use crate::transactions::{best_event, is_transaction, is_transactional};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -123,7 +123,7 @@ impl History {
     fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
         for op in self.accessing_ops() {
-            for step in op.output().unwrap_or(op.input()).as_list()? {
+            for step in best_event(&op).value().as_list()? {
                 let [name, key, value] = step.as_list()? else { return None };
                 match (name.as_str()?, value.as_items()) {
                     ("append", _) => drop(appended.insert((key, value))),
@@ -281,7 +281,8 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
             accesses.push(Access { object, value, writes, begin: op.invoke.index, end });
         }
     };
-    let output = op.output().unwrap_or(op.input());
+    let output = if is_transaction(op) { Some(best_event(op).value()) } else { op.output() };
+    let output = output.unwrap_or(op.input());
     // Transactions can be called `read` and `write` too, as in `long-fork`.
     let step = output.as_list().and_then(|steps| steps.first()?.as_list());
     let is_txn = matches!(step, Some([name, _, _]) if matches!(name.as_str(), Some("r" | "w")));
@@ -309,6 +310,7 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
                 let value = rest.first().unwrap_or(&Value::Null);
                 match name.as_str() {
                     Some("w" | "write" | "insert" | "delete") => add(Some(key), value, true),
+                    Some("r") if op.output() == Some(&Value::Null) && value.is_null() => {}
                     Some("rp") => {
                         for (row, value) in value.as_map().unwrap_or_default() {
                             add(Some(row), value, false);
@@ -361,7 +363,8 @@ mod tests {
             let (f, key, value) = (words[0], words[1], words[2]);
             let begin = format!(r#"{{"time":0,"process":{at},"f":"{f}","key":"{key}""#);
             let input = if f == "read" { "null" } else { value };
-            [("invoke", input), (words.get(3).copied().unwrap_or("ok"), value)]
+            let output = words.get(4).copied().unwrap_or(value);
+            [("invoke", input), (words.get(3).copied().unwrap_or("ok"), output)]
                 .map(|(kind, value)| format!("{begin},\"type\":\"{kind}\",\"value\":{value}}}\n"))
         };
         for (ops, writes) in [
@@ -373,6 +376,8 @@ mod tests {
             ("cas x [9,9]", 1),
             ("cas x [0,1] info", 1),
             ("cas x [9,1] info", 0),
+            (r#"txn x [["r",1,7]]; txn x [["w",1,2]] ok null"#, 1),
+            (r#"txn x [["r",1,[7]]]; txn x [["append",1,2]] ok null"#, 1),
         ] {
             let text: String = ops.split("; ").enumerate().flat_map(events).collect();
             let history = jsonl::read(text.as_bytes(), "test").unwrap();
