@@ -124,7 +124,8 @@ impl History {
         let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
         for op in self.accessing_ops() {
             for step in best_event(&op).value().as_list()? {
-                let [name, key, value] = step.as_list()? else { return None };
+                let [name, key, rest @ ..] = step.as_list()? else { return None };
+                let value = rest.first().unwrap_or(&Value::Null);
                 match (name.as_str()?, value.as_items()) {
                     ("append", _) => drop(appended.insert((key, value))),
                     ("r", Some(elements)) => reads.push(((op.key(), Some(key)), elements)),
@@ -378,6 +379,7 @@ mod tests {
             ("cas x [9,1] info", 0),
             (r#"txn x [["r",1,7]]; txn x [["w",1,2]] ok null"#, 1),
             (r#"txn x [["r",1,[7]]]; txn x [["append",1,2]] ok null"#, 1),
+            (r#"txn x [["r",1,[7]]]; txn x [["r",1]] info"#, 1),
         ] {
             let text: String = ops.split("; ").enumerate().flat_map(events).collect();
             let history = jsonl::read(text.as_bytes(), "test").unwrap();
