@@ -298,7 +298,7 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
             }
         }
         "cas" => {
-            let [old, new] = op.input().as_list()? else { return None };
+            let Some([old, new]) = op.input().as_list() else { return (!may_read).then_some(()) };
             add(None, old, false);
             // One that replaces a value by itself cannot be the origin of that value.
             if new != old {
@@ -377,6 +377,7 @@ mod tests {
             ("cas x [9,9]", 1),
             ("cas x [0,1] info", 1),
             ("cas x [9,1] info", 0),
+            ("read x 7; cas x null fail", 1),
             (r#"txn x [["r",1,7]]; txn x [["w",1,2]] ok null"#, 1),
             (r#"txn x [["r",1,[7]]]; txn x [["append",1,2]] ok null"#, 1),
             (r#"txn x [["r",1,[7]]]; txn x [["r",1]] info"#, 1),
