@@ -138,7 +138,13 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         Some(report) if report.anomaly.is_none() => Ok(report),
         // The search explains the failure by holders; zones would explain it by values.
         Some(report) => {
-            Ok(KeyReport { anomaly: owned_lock(context)?.anomaly.or(report.anomaly), ..report })
+            let anomaly = owned_lock(context)?.anomaly.or_else(|| {
+                let events = &report.anomaly.as_ref()?.ops;
+                let ops = context.group.ops().filter(|op| events.contains(&op.invoke.index));
+                let text = "Two clients must have held the lock at the same time.";
+                Some(context.anomaly("nonlinearizable", &ops.collect::<Vec<_>>(), text))
+            });
+            Ok(decided(report.algorithm, anomaly))
         }
     }
 }

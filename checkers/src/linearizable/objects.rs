@@ -123,6 +123,20 @@ pub(crate) fn owned_lock(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, 
         let Some(client) = lock_client(op, &names)? else { return Ok(None) };
         Ok(lock_input(op)?.map(|input| ((client, input), Some(()))))
     };
+    let mut releases = BTreeSet::new();
+    for op in context.group.ops() {
+        if let Some(((client, MutexInput::Release), _)) = read(&op)? {
+            let end = op.complete.filter(|_| op.outcome == EventType::Ok);
+            releases.insert((client, end.map_or(u32::MAX, |end| end.index.0)));
+        }
+    }
+    // A crashed acquire that no release can follow explains nothing, and slows the search down.
+    let read = |op: &OpView<'_>| -> Result<Option<InputOutput<OwnedLock>>, Unknown> {
+        Ok(read(op)?.filter(|&((client, _), _)| {
+            let later = (client, op.invoke.index.0)..=(client, u32::MAX);
+            op.outcome == EventType::Ok || releases.range(later).next().is_some()
+        }))
+    };
     check_as(context, &OwnedLock, read, |holder| {
         let name = holder.and_then(|number| names.get(number as usize));
         name.map_or_else(|| json!(holder.map(u64::cast_signed)), |name| json!(name))

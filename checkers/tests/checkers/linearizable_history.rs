@@ -96,6 +96,20 @@ fn a_release_by_another_process_orders_the_tokens() {
 }
 
 #[test]
+fn a_lock_with_many_crashed_acquires_is_explained_by_its_holders() {
+    let acquire =
+        |process: u32, end: &str| format!("{process} invoke acquire\n{process} {end} acquire\n");
+    let crashed: String = (2..100).map(|process| acquire(process, "info")).collect();
+    let holds = (acquire(0, "ok") + "0 invoke release\n0 ok release\n").repeat(50);
+    let history = history(&[crashed, holds, acquire(0, "ok"), acquire(1, "ok")].concat());
+    for (steps, words) in [(2000, "must have been 0"), (1, "held the lock at the same time")] {
+        let report =
+            check(&history, ModelKind::OwnedLock, &Options { steps, ..Options::default() });
+        assert!(report.anomalies[0].explanation.contains(words), "{report:?}");
+    }
+}
+
+#[test]
 fn a_failed_write_did_not_happen() {
     let report = register(
         "0 invoke write 1
