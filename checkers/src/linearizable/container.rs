@@ -69,10 +69,15 @@ fn by_algorithm(
 ) -> KeyReport {
     // The intervals cannot represent deadlines, but a violation without them is also one with them.
     if !context.must_search
-        && let Some(found) = by_lifetimes(container, order, &context.meter)
+        && let Some((found, is_example)) = by_lifetimes(container, order, &context.meter)
         && (found.is_err() || context.deadlines.is_none())
     {
-        let anomaly = found.err().map(|fault| explain::explain(context, container, kind, &fault));
+        let mut anomaly = found.err().map(|why| explain::explain(context, container, kind, &why));
+        if is_example && let Some(anomaly) = &mut anomaly {
+            let text = "No order fits, whichever items the takes of unknown outcome removed. With \
+                        one choice of these items: ";
+            anomaly.explanation.insert_str(0, text);
+        }
         return decided(Algorithm::Intervals, anomaly);
     }
     match order {
@@ -83,15 +88,16 @@ fn by_algorithm(
     }
 }
 
-/// Decides by the intervals of the items, if that is possible.
+/// Decides by the intervals of the items, if that is possible. Also returns whether a contradiction
+/// is only an example, which depends on the items that unknown takes took.
 fn by_lifetimes(
     container: &ContainerCalls<'_>,
     kind: ModelKind,
     meter: &Meter<'_>,
-) -> Option<Result<(), Contradiction>> {
+) -> Option<(Result<(), Contradiction>, bool)> {
     let mut lifetimes = match Lifetimes::of(container)? {
         Ok(lifetimes) => lifetimes,
-        Err(fault) => return Some(Err(fault)),
+        Err(fault) => return Some((Err(fault), false)),
     };
     let order = match kind {
         ModelKind::Stack => stack::order,
@@ -118,7 +124,7 @@ fn by_lifetimes(
             let checks = WORK_MAX / (container.calls.len() + 1);
             let mut takes = UnknownTakes { container, decide: &decide, checks, meter };
             if let Some(unavoidable) = takes.unavoidable(&mut lifetimes, first) {
-                return Some(Err(unavoidable));
+                return Some((Err(unavoidable), false));
             }
             let fits = |trial: &Lifetimes| (!meter.is_stopped()).then(|| decide(trial).is_none());
             let fits = deadlines::can_fit(container, kind, &lifetimes, fits);
@@ -129,7 +135,7 @@ fn by_lifetimes(
     let found = fault.map_or(Ok(()), Err);
     // Whether a stack had an item on top when somebody peeked at it, only the search decides.
     let is_open = kind == ModelKind::Stack && !lifetimes.peeks.is_empty() && found.is_ok();
-    (!is_open).then_some(found)
+    (!is_open).then_some((found, !lifetimes.unknown.is_empty()))
 }
 
 /// The maximum number of calls that are examined to find the items that unknown takes took.

@@ -115,6 +115,7 @@ fn a_part_keeps_the_operations_that_give_the_last_one_its_meaning() {
 fn the_right_operation_is_blamed() {
     for (kind, ops, words) in [
         (ModelKind::Stack, "push 1 true; push 2 true; pop null 2; pop null", "at first 1"),
+        (ModelKind::Stack, "push 1; push 2; push 3; take null; pop null 2; pop null", "whichever"),
         (ModelKind::Counter, "inc null 0; inc null 1; inc null 1", "explains inc 1"),
         (ModelKind::Set, "add 1 true; contains 1 false", "explains contains 1 → false"),
         (ModelKind::GrowOnlySet, "add 5 0; add 6 1; add 7 1; read null [6]", "add 7"),
@@ -129,7 +130,7 @@ fn the_right_operation_is_blamed() {
         let mut text = String::new();
         for (process, op) in ops.split("; ").enumerate() {
             let op: Vec<&str> = op.split(' ').collect();
-            let end = if op[0] == "cas" { "info" } else { "ok" };
+            let end = if matches!(op[0], "cas" | "take") { "info" } else { "ok" };
             event(&mut text, process, "invoke", op[0], op[1]);
             event(&mut text, process, end, op[0], op[op.len() - 1]);
         }
