@@ -1,10 +1,10 @@
 //! A map of objects of the same kind.
 
 use super::{Effect, Model};
-use rustc_hash::FxHasher;
+use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::hash::{Hash, Hasher};
+use std::hash::{BuildHasher, Hash};
 use std::marker::PhantomData;
 
 /// A map of objects of the same kind, one for each key. An object that was never used is in its
@@ -75,8 +75,6 @@ where
     }
 
     fn object(&self, (key, _): &(K, M::Input)) -> u64 {
-        let mut hasher = FxHasher::default();
-        key.hash(&mut hasher);
-        hasher.finish()
+        FxBuildHasher.hash_one(key)
     }
 }

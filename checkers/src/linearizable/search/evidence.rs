@@ -160,15 +160,9 @@ impl<const N: usize> Search<'_, N> {
             open.extend(self.slots.crashed[at].get(taken));
         }
         open.sort_unstable();
-        let (possible, impossible) = open
-            .into_iter()
-            .partition::<Vec<u32>, _>(|call| !self.step(config.state, *call).as_slice().is_empty());
-        let indices = |calls: Vec<u32>| calls.into_iter().map(|call| call as usize).collect();
-        Alternative {
-            state: config.state,
-            possible: indices(possible),
-            impossible: indices(impossible),
-        }
+        let fits = |call: &usize| !self.step(config.state, *call as u32).as_slice().is_empty();
+        let (possible, impossible) = open.into_iter().map(|call| call as usize).partition(fits);
+        Alternative { state: config.state, possible, impossible }
     }
 
     /// Returns the steps of `path`, and before each overwriting one the calls that it hid: those

@@ -3,8 +3,8 @@
 use crate::linearizable::call::Call;
 use crate::model::Model;
 use hashbrown::{HashMap, HashTable};
-use rustc_hash::{FxBuildHasher, FxHasher};
-use std::hash::{Hash, Hasher};
+use rustc_hash::FxBuildHasher;
+use std::hash::BuildHasher;
 
 /// The states that can follow a step.
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ impl<'a, M: Model> States<'a, M> {
     }
 
     fn intern(&mut self, state: M::State) -> u32 {
-        let hash = hash(&state);
+        let hash = FxBuildHasher.hash_one(&state);
         let states = &self.list;
         if let Some(id) = self.index.find(hash, |id| states[*id as usize] == state) {
             return *id;
@@ -73,7 +73,7 @@ impl<'a, M: Model> States<'a, M> {
         self.state_bytes += self.model.state_bytes(&state);
         self.list.push(state);
         let states = &self.list;
-        self.index.insert_unique(hash, id, |id| self::hash(&states[*id as usize]));
+        self.index.insert_unique(hash, id, |id| FxBuildHasher.hash_one(&states[*id as usize]));
         id
     }
 
@@ -151,10 +151,4 @@ impl<'a> StepCache<'a> {
     pub(super) fn describe(&self, call: u32) -> String {
         self.steps.describe(call)
     }
-}
-
-fn hash(state: &impl Hash) -> u64 {
-    let mut hasher = FxHasher::default();
-    state.hash(&mut hasher);
-    hasher.finish()
 }
