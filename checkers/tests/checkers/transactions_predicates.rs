@@ -171,6 +171,11 @@ fn a_row_that_was_read_may_be_gone_before_its_delete() {
     let restored = replaced.replace('5', "1");
     assert_eq!(valid(&restored, "read-committed"), Valid::Unknown);
     assert_eq!(valid(&restored, "snapshot-isolation"), Valid::False);
+    let gone = r#"0 init {"x":1}
+        0 ok ["r","x",1],["delete","x"]
+        1 ok ["r","x",1],["r","x",null],["delete","x"]"#;
+    assert_eq!(valid(gone, "cursor-stability"), Valid::Unknown);
+    assert_eq!(valid(gone, "snapshot-isolation"), Valid::False);
 }
 
 #[test]

@@ -90,7 +90,8 @@ fn shows_row(table: &Table, ops: &[MicroOp], at: usize, writes: &Writes) -> bool
         }
         _ => None,
     };
-    let before = ops[..at].iter().rev().find_map(version);
+    let gone = MicroOp { key, action: Action::Read(ValueId::NIL) };
+    let before = ops[..at].iter().rev().take_while(|op| **op != gone).find_map(version);
     let next = ops[at..].iter().find(|op| version(op).is_some());
     let read = next.filter(|op| matches!(op.action, Action::Read(_) | Action::ReadWhere(_)));
     let is_unique = |value: &ValueId| writes.get(&(key, *value)).is_none_or(|count| *count == 1);
