@@ -297,6 +297,8 @@ fn missed_matching_rows() {
     let words =
         "read by predicate [\"mod\",2,1] and did not find 5, although every version of it matches";
     assert!(report.anomalies[0].explanation.contains(words), "{report:#?}");
+    let report = checked(&history(&format!(r#"{missed},["w",5,4]"#)), "serializable", false);
+    assert!(report.anomalies[0].explanation.contains("5 before changing it"), "{report:#?}");
     // Only the weakest level has no requirements for reads.
     for model in ["snapshot-isolation", "read-atomic", "repeatable-read", "read-committed"] {
         check_model(missed, model, &["predicate-read-miss"]);

@@ -91,6 +91,7 @@ impl Universe {
             let by = writer.map(|writer| (kind, writer));
             return self.report_wrong_match(table, txn, predicate, observation.key, by, || {
                 match writer {
+                    None if !all.is_empty() => format!("did not find {name} before changing it"),
                     None => format!("did not find {name}, although every version of it matches"),
                     Some(writer) => format!(
                         "did not find {name}, which {only}{} explains; but that transaction {but}",
