@@ -176,6 +176,10 @@ fn a_row_that_was_read_may_be_gone_before_its_delete() {
         1 ok ["r","x",1],["r","x",null],["delete","x"]"#;
     assert_eq!(valid(gone, "cursor-stability"), Valid::Unknown);
     assert_eq!(valid(gone, "snapshot-isolation"), Valid::False);
+    for (predicate, expected) in [("true", Valid::Unknown), (r#"["=",2]"#, Valid::False)] {
+        let text = gone.replace(r#"["r","x",null]"#, &format!(r#"["rp",{predicate},{{}}]"#));
+        assert_eq!(valid(&text, "cursor-stability"), expected, "{predicate}");
+    }
 }
 
 #[test]

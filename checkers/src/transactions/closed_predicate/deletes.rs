@@ -5,6 +5,7 @@
 //! show which deletes these are. An anomaly can vanish only if one of its own transactions has
 //! such a delete, so these are replaced by reads one by one, and the history is checked again.
 
+use super::{Predicate, predicate_of};
 use crate::transactions::table::{Action, KeyId, MicroOp, Outcome, Table, ValueId};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::collections::BTreeMap;
@@ -90,10 +91,15 @@ fn shows_row(table: &Table, ops: &[MicroOp], at: usize, writes: &Writes) -> bool
         }
         _ => None,
     };
-    let gone = MicroOp { key, action: Action::Read(ValueId::NIL) };
-    let before = ops[..at].iter().rev().take_while(|op| **op != gone).find_map(version);
+    let Some(before) = ops[..at].iter().rev().find_map(version) else { return false };
+    let mut since = ops[..at].iter().rev().take_while(|op| version(op).is_none());
+    let is_gone = since.any(|op| match op.action {
+        Action::ReadWhere(_) => Predicate::of(predicate_of(table.key(op.key)))
+            .is_some_and(|predicate| predicate.matches(table.value(before))),
+        action => (op.key, action) == (key, Action::Read(ValueId::NIL)),
+    });
     let next = ops[at..].iter().find(|op| version(op).is_some());
     let read = next.filter(|op| matches!(op.action, Action::Read(_) | Action::ReadWhere(_)));
-    let is_unique = |value: &ValueId| writes.get(&(key, *value)).is_none_or(|count| *count == 1);
-    before.is_some() && read.is_none_or(|op| version(op) == before.filter(is_unique))
+    let is_unique = writes.get(&(key, before)).is_none_or(|count| *count == 1);
+    !is_gone && read.is_none_or(|op| version(op) == Some(before) && is_unique)
 }
