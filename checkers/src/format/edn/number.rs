@@ -2,7 +2,7 @@
 
 use super::{EdnError, Scanner};
 use crate::format::json::number_value;
-use crate::value::Value;
+use crate::value::{Number, Value};
 
 /// Parses a number that starts at the current position.
 pub(super) fn number(scanner: &mut Scanner<'_>) -> Result<Value, EdnError> {
@@ -22,7 +22,8 @@ fn parse(token: &str) -> Option<Value> {
         let whole = is_integer(above) && is_integer(below) && below != "0";
         // Larger ratios could not be compared with other numbers.
         let fits = above.parse::<u64>().is_ok() && below.parse::<u64>().is_ok();
-        return (whole && fits).then(|| Value::Ratio(text.into()));
+        let ratio = (whole && fits).then(|| Value::Ratio(text.into()))?;
+        return Some(Number::of(&ratio)?.to_integer::<i128>().map_or(ratio, Value::integer));
     }
     if let Some(digits) = unsigned.strip_suffix('M') {
         let text = &text[..text.len() - 1];

@@ -127,7 +127,7 @@ pub(crate) fn edn_values() -> BoxedStrategy<Value> {
         token().prop_map(|text| Value::Symbol(text.into())),
         any::<char>().prop_map(Value::Char),
         any::<f64>().prop_map(Value::from),
-        "-?(0|[1-9][0-9]{0,17})/[1-9][0-9]{0,3}".prop_map(|text| Value::Ratio(text.into())),
+        "-?[1-9]{0,17}[13579]/[1-9]{0,3}[2468]".prop_map(|text| Value::Ratio(text.into())),
         "-?[1-9]\\.[0-9]{17}[1-9](e-[0-9]{1,3})?".prop_map(|text| Value::Decimal(text.into())),
     ];
     leaf.prop_recursive(3, 12, 4, move |inner| {
