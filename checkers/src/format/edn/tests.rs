@@ -60,6 +60,7 @@ fn reads_numbers() {
     check("1e400M", Value::Decimal("1e400".into()), "1e400M");
     check("-2/3", Value::Ratio("-2/3".into()), "-2/3");
     check("-4/2", Value::Int(-2), "-2");
+    check("1.e400M", Value::Decimal("1e400".into()), "1e400M");
     check("0x1f2e", Value::Int(7982), "7982");
     check("##NaN", Value::Float(f64::NAN), "##NaN");
     check("##-Inf", Value::Float(f64::NEG_INFINITY), "##-Inf");

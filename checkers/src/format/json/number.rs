@@ -79,5 +79,7 @@ pub(crate) fn number_value(text: &str) -> Option<Value> {
         return Some(Value::BigInt(text.into()));
     }
     let double = text.parse().ok().filter(|double| number.is(*double));
-    Some(double.map_or_else(|| Value::Decimal(text.into()), Value::Float))
+    // EDN allows a point without digits after it, but JSON does not.
+    let json = || text.trim_end_matches('.').replace(".e", "e").replace(".E", "E");
+    Some(double.map_or_else(|| Value::Decimal(json().into()), Value::Float))
 }
