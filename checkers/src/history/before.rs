@@ -128,6 +128,7 @@ impl History {
                 let value = rest.first().unwrap_or(&Value::Null);
                 match (name.as_str()?, value.as_items()) {
                     ("append", _) => drop(appended.insert((key, value))),
+                    ("r", Some(_)) if op.outcome == EventType::Fail => {}
                     ("r", Some(elements)) => reads.push(((op.key(), Some(key)), elements)),
                     ("r", None) if value.is_null() => {}
                     _ => return None,
@@ -378,6 +379,7 @@ mod tests {
             ("cas x [0,1] info", 1),
             ("cas x [9,1] info", 0),
             ("read x 7; cas x null fail", 1),
+            (r#"txn x [["r",1,null]] fail [["r",1,[7]]]"#, 0),
             (r#"txn x [["r",1,7]]; txn x [["w",1,2]] ok null"#, 1),
             (r#"txn x [["r",1,[7]]]; txn x [["append",1,2]] ok null"#, 1),
             (r#"txn x [["r",1,[7]]]; txn x [["r",1]] info"#, 1),
