@@ -289,6 +289,7 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
     let step = output.as_list().and_then(|steps| steps.first()?.as_list());
     let is_txn = matches!(step, Some([name, _, _]) if matches!(name.as_str(), Some("r" | "w")));
     match if is_txn { "txn" } else { op.verb() } {
+        "read" if !may_read => {}
         "read" if output.as_items().is_none() || (has_lists && op.input().is_null()) => {
             add(None, output, false);
         }
@@ -312,7 +313,7 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
                 let value = rest.first().unwrap_or(&Value::Null);
                 match name.as_str() {
                     Some("w" | "write" | "insert" | "delete") => add(Some(key), value, true),
-                    Some("r") if op.output() == Some(&Value::Null) && value.is_null() => {}
+                    Some("r") if op.output() == Some(&Value::Null) => {}
                     Some("rp") => {
                         for (row, value) in value.as_map().unwrap_or_default() {
                             add(Some(row), value, false);
@@ -379,6 +380,8 @@ mod tests {
             ("cas x [0,1] info", 1),
             ("cas x [9,1] info", 0),
             ("read x 7; cas x null fail", 1),
+            ("read x 7; get x [] fail", 1),
+            (r#"txn x [["r",1,0]] ok null"#, 0),
             (r#"txn x [["r",1,null]] fail [["r",1,[7]]]"#, 0),
             (r#"txn x [["r",1,7]]; txn x [["w",1,2]] ok null"#, 1),
             (r#"txn x [["r",1,[7]]]; txn x [["append",1,2]] ok null"#, 1),
