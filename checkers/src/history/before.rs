@@ -79,7 +79,7 @@ impl History {
     }
 
     /// Turns Jepsen's `init` operations into events of the nemesis, if all have the same value and
-    /// succeeded before the others began. A list, or the number of a counter, becomes the initial
+    /// succeeded before the others began. A list, a count or a number of permits is the initial
     /// value. All events keep their indices. Transactions and writes of registers stay as they are.
     pub fn apply_setup(&mut self) {
         let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
@@ -89,7 +89,7 @@ impl History {
         let is_done = |op: OpView<'_>| op.outcome == EventType::Ok && op.precedes(&first);
         let (verbs, keys) = (self.verbs(), inits().map(|op| op.key()).collect::<BTreeSet<_>>());
         let is_initial = (value.as_items().is_some()
-            || value.as_int().is_some() && verbs.contains("add"))
+            || value.as_int().is_some() && (verbs.contains("add") || verbs.contains("acquire")))
             && self.ops().all(|op| keys.contains(&op.key()))
             && !verbs.contains("transfer");
         if !(is_initial || value.is_null() || verbs.contains("transfer"))

@@ -834,6 +834,8 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-m counter", 1, "inc nil 1; inc nil 3"),
         ("-m counter", 0, "init 5 5; add 1 1; read nil 6"),
         ("-m counter", 1, "init 5 5; add 1 1; read nil 7"),
+        ("-m semaphore", 0, "init 2 2; acquire 1 1; acquire 1 1"),
+        ("-m semaphore", 1, "init 1 1; acquire 1 1; acquire 1 1"),
         ("-m queue", 0, "init [7] [7]; enqueue 1 1; dequeue nil 7"),
         ("-m queue", 1, "init [7] [7]; enqueue 1 1; dequeue nil 1"),
         ("-m append-text", 2, r#"append "a" "a"; get nil "xa""#),
