@@ -171,6 +171,7 @@ fn refused_cas_without_a_value_excludes_only_the_expected_one() {
         assert_eq!(refused("1", error).valid, Valid::False);
     }
     assert_eq!(refused("1", "\"timeout\"").valid, Valid::True);
+    assert_eq!(refused(r#""a\u0020b""#, r#"["precondition-failed","no"]"#).valid, Valid::True);
 }
 
 #[test]

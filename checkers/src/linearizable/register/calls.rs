@@ -144,7 +144,7 @@ pub(crate) fn refusal(completion: EventView<'_>) -> Option<Option<&Value>> {
     // A text or a map is a message, unless the register holds such values.
     let arguments = completion.value().as_list().unwrap_or_default();
     let has_words = |value: &Value| value.as_str().is_some_and(|text| text.contains(' '));
-    let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && (has_words(a) || !has_words(b));
+    let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && has_words(a) == has_words(b);
     let is_value = |seen: &Value| {
         let is_plain = seen.as_str().is_none() && seen.as_map().is_none();
         is_plain || arguments.iter().any(|argument| is_alike(argument, seen))
