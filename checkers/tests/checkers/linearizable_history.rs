@@ -3,7 +3,7 @@
 use quorate_checkers::consistency::ConsistencyChecker;
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process};
 use quorate_checkers::linearizable::{
-    ModelKind, Options, Variant, check, check_each, guess, minimize, undeclared,
+    ModelKind, Options, Variant, check, check_each, guess, minimize, staleness, undeclared,
 };
 use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
@@ -139,6 +139,13 @@ fn a_stale_read_is_explained() {
         anomaly.explanation
     );
     assert_eq!(report.why.as_ref(), Some(&anomaly.explanation));
+}
+
+#[test]
+fn staleness_is_measured_despite_a_refused_cas() {
+    let text = "0 invoke write 1\n0 ok write 1\n0 invoke write 2\n0 ok write 2\n0 invoke read
+                0 ok read 1\n0 invoke cas [1,3]\n0 fail cas [1,3] \"precondition-failed\"";
+    assert_eq!(staleness(&history(text), &Options::default()).stale, [(None, Nanos(1_000_000))]);
 }
 
 #[test]

@@ -53,16 +53,18 @@ pub(in crate::linearizable) fn staleness(
     KeyStaleness::By(Nanos(right))
 }
 
-/// Moves the start of every read earlier by `delta`.
+/// Moves the start of every read earlier by `delta`. Doubles all positions, so that such a start
+/// lies between two events.
 fn relaxed<'a>(history: &History, register: &RegisterCalls<'a>, delta: u64) -> RegisterCalls<'a> {
     let earlier = |call: &RegisterCall| {
+        let complete = call.complete.saturating_mul(2);
         if delta == 0 || !matches!(call.action, Action::Read(_)) {
-            return *call;
+            return RegisterCall { invoke: 2 * call.invoke, complete, ..*call };
         }
         // Positions are event indices plus one.
         let begins = history.event(OpIndex(call.invoke - 1)).time().0.saturating_sub(delta);
-        let after = history.events().before(Nanos(begins)) as u32 + 1;
-        RegisterCall { invoke: after.min(call.invoke), ..*call }
+        let invoke = 2 * history.events().before(Nanos(begins)) as u32 + 1;
+        RegisterCall { invoke, complete, ..*call }
     };
     let calls = register.calls.iter().map(earlier).collect();
     RegisterCalls { calls, values: register.values.clone() }
