@@ -25,11 +25,10 @@ pub(super) fn decide(
     calls: &[RegisterCall],
     zones: &[(ValueId, Zone)],
 ) -> Option<Result<(), Conflict>> {
-    let mut refused: Vec<(ValueId, u32)> = calls
-        .iter()
-        .enumerate()
+    let mut refused: Vec<(ValueId, u32)> = (0u32..)
+        .zip(calls)
         .filter_map(|(index, call)| match call.action {
-            Action::Refused(old) => Some((old, index as u32)),
+            Action::Refused(old) => Some((old, index)),
             _ => None,
         })
         .filter(|(old, _)| *old == INITIAL || clusters.clusters[*old as usize].took_effect)

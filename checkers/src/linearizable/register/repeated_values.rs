@@ -208,10 +208,8 @@ fn by_versions(
 fn thin_air(register: &RegisterCalls<'_>) -> Option<u32> {
     let mut written = vec![false; register.values.len()];
     written[INITIAL as usize] = true;
-    for call in &register.calls {
-        if let Some(value) = installs(call.action) {
-            written[value as usize] = true;
-        }
+    for value in register.calls.iter().filter_map(|call| installs(call.action)) {
+        written[value as usize] = true;
     }
     let thin = |call: &RegisterCall| {
         call.complete != OPEN && observes(call.action).is_some_and(|value| !written[value as usize])

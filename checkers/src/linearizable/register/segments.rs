@@ -67,8 +67,7 @@ pub(super) fn cut(register: &RegisterCalls<'_>) -> Vec<Segment> {
     }
     let ends: Vec<u32> = cuts.iter().map(|cut| stretches[*cut].end).collect();
     let mut homes = home.into_iter().peekable();
-    for (index, call) in calls.iter().enumerate() {
-        let index = index as u32;
+    for (index, call) in (0u32..).zip(calls) {
         let at = if call.complete != OPEN {
             ends.partition_point(|end| *end < call.invoke)
         } else if let Some((_, stretch)) = homes.next_if(|(crashed, _)| *crashed == index) {

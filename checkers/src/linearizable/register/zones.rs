@@ -127,8 +127,7 @@ impl<'a> Clusters<'a> {
             took_effect: false,
         };
         let mut this = Clusters { calls, clusters: vec![empty; values] };
-        for (index, call) in calls.iter().enumerate() {
-            let index = index as u32;
+        for (index, call) in (0u32..).zip(calls) {
             match call.action {
                 Action::Read(value) => this.add_read(value, index),
                 Action::Cas(old, new) if old == new => {

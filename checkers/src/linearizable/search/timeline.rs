@@ -86,12 +86,10 @@ fn most_open(events: &[(EventKind, u32)], last: &[Option<u64>]) -> usize {
     for (end, call) in events {
         match end {
             EventKind::Invoke if last[*call as usize].is_none() => {}
-            EventKind::Invoke => {
-                open += 1;
-                most = most.max(open);
-            }
+            EventKind::Invoke => open += 1,
             EventKind::Return | EventKind::Expire => open -= 1,
         }
+        most = most.max(open);
     }
     most
 }
