@@ -217,13 +217,12 @@ impl<'a> Consumers<'_, 'a> {
                 let reading = &mut self.readings.all[*reading as usize];
                 (reading.reached, reading.last) = (reading.reached.max(offset), by);
             }
-            if message.offset.is_none() {
-                let what = || describe(self.steps, step.message);
-                findings.undecided(|| format!("{} was polled, but has no offset", what()));
-            } else if offset.is_none() {
-                client.unplaced.insert(key, by);
-            }
-            let Some(offset) = offset else { continue };
+            let Some(offset) = offset else {
+                let (value, log) = (message.value, &self.steps.keys[key as usize]);
+                findings.undecided(|| format!("{value} of {} has an unknown offset", name(log)));
+                client.unplaced.extend(message.offset.map(|_| (key, by)));
+                continue;
+            };
             let before = within.iter_mut().find(|(other, _)| *other == key);
             let (last, Position { from, since, .. }, kinds) = if let Some((_, last)) = before {
                 let next = Position { offset, ..*last };
@@ -288,7 +287,8 @@ impl<'a> Consumers<'_, 'a> {
         let process = op.process();
         let Message { key, value, .. } = self.steps.messages[message as usize];
         let missed = self.offsets.between(key, last.offset, offset);
-        if offset > last.offset && missed.is_none() {
+        if offset > last.offset && (missed.is_none() || client.unplaced.get(&key) >= Some(&last.by))
+        {
             return;
         }
         let what = || {
@@ -303,10 +303,6 @@ impl<'a> Consumers<'_, 'a> {
                     "client {process} skipped messages or polled them again, but it may have \
                      been in a group of subscribers before this excerpt began"
                 )
-            });
-        } else if missed.is_some() && client.unplaced.get(&key) >= Some(&last.by) {
-            findings.undecided(|| {
-                format!("client {process} polled a repeated value without its offset")
             });
         } else if let Some(missed) = missed {
             findings.add(skip, ops(), || format!("{}, but skipped offset {missed}.", what()));
