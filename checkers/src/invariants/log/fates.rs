@@ -43,7 +43,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     if final_phase::complete(steps.history).is_none() {
         mark_slow(steps, readings, &in_reading, &mut logs);
     }
-    let (mut unread, copies) = (0, copies(steps));
+    let (mut unread, copies) = (0, copies(steps, readings, &logs));
     for (number, message) in steps.messages.iter().enumerate() {
         let number = number as u32;
         let log = &logs[message.key as usize];
@@ -57,7 +57,14 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
                 usize::from(!find(steps, number, log, missed_by, past, findings))
             }
             // Nothing shows which of several messages with one value are missing.
-            _ => copies.get(&number).map_or(0, Copies::missing),
+            _ => {
+                let missing = copies.get(&number).map_or(0, Copies::missing);
+                if missing > 0 {
+                    let (value, log) = (message.value, name(&steps.keys[message.key as usize]));
+                    findings.undecided(|| format!("{log} may lack a copy of the repeated {value}"));
+                }
+                if message.reader.is_none() { missing } else { 0 }
+            }
         };
     }
     findings.detail("never-polled", unread);
@@ -118,8 +125,9 @@ struct Copies {
     polled: BTreeSet<Option<i64>>,
 }
 
-/// Returns the copies of all messages that several operations sent.
-fn copies(steps: &Steps<'_>) -> BTreeMap<u32, Copies> {
+/// Returns the copies of all messages that several operations sent. If a log was read to its end,
+/// polls from before that reading do not count: what they returned may be gone.
+fn copies(steps: &Steps<'_>, readings: &Readings, logs: &[Log]) -> BTreeMap<u32, Copies> {
     let mut all: BTreeMap<u32, Copies> = BTreeMap::new();
     let is_copied = |step: &&Step| steps.messages[step.message as usize].sends > 1;
     for step in steps.sent.iter().filter(is_copied) {
@@ -129,7 +137,11 @@ fn copies(steps: &Steps<'_>) -> BTreeMap<u32, Copies> {
         }
     }
     for step in steps.polled.iter().filter(is_copied) {
-        all.entry(step.message).or_default().polled.insert(step.offset);
+        let log = &logs[steps.messages[step.message as usize].key as usize];
+        let last = log.reading.map(|it| &readings.all[it as usize]).filter(|it| it.ended);
+        if steps.op(step.txn).complete.map(|end| end.index.0) > last.map(|it| it.begin) {
+            all.entry(step.message).or_default().polled.insert(step.offset);
+        }
     }
     all
 }
