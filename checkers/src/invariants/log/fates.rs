@@ -20,6 +20,8 @@ struct Log {
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
     sent_until: Option<OpIndex>,
+    /// The lowest offset of a new message. The initial ones come before it.
+    first_new: Option<i64>,
     /// Whether the empty polls of the reading came before the end: its process was only slow.
     is_slow: bool,
 }
@@ -90,7 +92,10 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         }
     }
     for step in &steps.sent {
-        let log = &mut logs[steps.messages[step.message as usize].key as usize];
+        let message = &steps.messages[step.message as usize];
+        let log = &mut logs[message.key as usize];
+        let new = message.only_sender().and(message.offset);
+        log.first_new = log.first_new.into_iter().chain(new).min();
         let end = steps.op(step.txn).complete.map_or(OpIndex(u32::MAX), |event| event.index);
         log.sent_until = log.sent_until.max(Some(end));
     }
@@ -221,7 +226,10 @@ fn find(
         let process = steps.history.op(reading.last as usize).process();
         let origin = if message.is_initial { "there at first" } else { "acknowledged" };
         let acknowledged = || format!("Message {} was {origin}", describe(steps, number));
-        if message.offset.is_some() && message.offset < reading.reached {
+        let is_covered = message.offset.is_some() || reading.from <= 0;
+        let at_most =
+            message.offset.or(log.first_new.filter(|_| message.is_initial).map(|it| it - 1));
+        if is_covered && at_most.is_some() && at_most < reading.reached {
             report("lost-write", reading.last, &|| {
                 format!(
                     "{}, but lost. Client {process} later read {} from the beginning, and got \
@@ -232,7 +240,6 @@ fn find(
             });
             return true;
         }
-        let is_covered = message.offset.is_some() || reading.from <= 0;
         // A message that came after the empty polls was only late.
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
         if is_covered && has_ended && !log.is_slow && log.sent_until < Some(OpIndex(reading.begin))

@@ -146,6 +146,21 @@ fn a_slow_poll_may_return_a_message_after_the_empty_polls() {
 }
 
 #[test]
+fn initial_messages_come_before_new_ones() {
+    for (from, expected) in [(0, Valid::False), (1, Valid::True)] {
+        let mut history = history(&[
+            r#"0 invoke send - [["send","a",2]]"#,
+            &format!(r#"1 invoke assign - {{"a":{from}}}"#),
+            "1 ok assign - null",
+            r#"1 invoke poll - [["poll"]]"#,
+            r#"1 ok poll - [["poll",{"a":[[1,2]]}]]"#,
+        ]);
+        history.set_initial(Value::from([1_i64]));
+        assert_eq!(check(&history).valid, expected, "{from}");
+    }
+}
+
+#[test]
 fn unread_messages_make_the_verdict_unknown() {
     assert_eq!(checked(&[ONE, TWO]).valid, Valid::Unknown);
     let last = poll("8", r#"[["poll",{"a":[[4,3]]}]]"#);
