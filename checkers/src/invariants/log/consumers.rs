@@ -308,7 +308,7 @@ impl<'a> Consumers<'_, 'a> {
             findings.add(skip, ops(), || format!("{}, but skipped offset {missed}.", what()));
         } else {
             findings.add(back, ops(), || {
-                format!("{}, although it had already reached offset {}.", what(), last.offset)
+                format!("{}, although it had to continue after offset {}.", what(), last.offset)
             });
         }
     }
