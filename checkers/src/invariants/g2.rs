@@ -12,8 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Checks whether at most one insert per group succeeds, if each requires the group to be empty.
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("g2").only(history, &["insert", "read"]);
-    if !history.initial().is_null() && history.initial().as_items().is_none_or(|it| !it.is_empty())
-    {
+    let has_rows = |it: &Value| !it.is_null() && it.as_items().is_none_or(|it| !it.is_empty());
+    let initial = history.initial();
+    if initial.as_map().map_or(has_rows(initial), |all| all.iter().any(|(_, it)| has_rows(it))) {
         findings.undecided(|| "the groups must be empty at first".to_owned());
     }
     let mut first: BTreeMap<&Value, OpView<'_>> = BTreeMap::new();
@@ -86,6 +87,8 @@ mod tests {
         let mut filled = history(&["0 invoke insert 0 1", "0 ok insert 0 1"]);
         filled.set_initial(Value::from([7_i64]));
         assert_eq!(check(&filled).valid, Valid::Unknown);
+        filled.set_initial(Value::from(serde_json::json!({"0": []})));
+        assert_eq!(check(&filled).valid, Valid::True);
         let two = [insert(0, "ok", 0, 0), insert(1, "ok", 0, 1)];
         assert_eq!(kinds(&report(&two)), ["G2"]);
         assert_eq!(report(&[insert(0, "info", 0, 0)]).valid, Valid::Unknown);
