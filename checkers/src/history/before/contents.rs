@@ -199,7 +199,7 @@ impl<'a> Collection<'a> {
     /// Notes a message of a log as `[offset,value]`, and returns its value.
     fn place(&mut self, message: &'a Value) -> Option<&'a Value> {
         let [offset, value] = message.as_list()? else { return None };
-        let placed = offset.as_int().map(|offset| (offset, value));
+        let placed = offset.as_int().filter(|it| *it >= 0).map(|offset| (offset, value));
         self.oldest = self.oldest.into_iter().chain(placed).min();
         Some(value)
     }
