@@ -198,6 +198,7 @@ fn may_rest_on_dirty_reads(report: &CheckerReport, options: &Options) -> bool {
     // A kind that is allowed is reported only because it counts as a lost update.
     let needs_commit = |kind: AnomalyKind| {
         kind.name().starts_with("G0")
+            || kind == AnomalyKind::DirtyUpdate
             || options.if_order_unknown == IfOrderUnknown::Search
                 && (kind >= AnomalyKind::LostUpdate || !forbidden.contains(kind))
     };
@@ -216,7 +217,7 @@ fn may_rest_on_order(report: &CheckerReport, options: &Options) -> bool {
 /// Returns whether all violations depend on who wrote a value, while dirty reads are allowed. The
 /// inference credits a retry, but a read may have seen the aborted attempt.
 fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options) -> bool {
-    use AnomalyKind::{CyclicVersions, DuplicateElements, FutureRead, G1a, G1b};
+    use AnomalyKind::{CyclicVersions, DirtyUpdate, DuplicateElements, FutureRead, G1a, G1b};
     let forbidden = options.forbidden();
     let has = |kind: AnomalyKind| report.figures.found.contains_key(kind.name());
     // Whether its value is among the `last` writes of an aborted transaction to its key.
@@ -235,8 +236,9 @@ fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options)
         Some(DuplicateElements) => {
             !options.anomalies.contains(DuplicateElements) && is_aborted(anomaly, usize::MAX)
         }
+        Some(CyclicVersions | DirtyUpdate) => true,
         // The other basic kinds show in the values alone, unless they count only as lost updates.
-        Some(kind) => kind >= FutureRead || kind == CyclicVersions || !forbidden.contains(kind),
+        Some(kind) => kind >= FutureRead || !forbidden.contains(kind),
         None => false,
     };
     !forbidden.contains(G1a) && report.anomalies.iter().all(needs_writers)

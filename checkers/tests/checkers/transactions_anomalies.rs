@@ -630,6 +630,12 @@ fn a_retry_may_hide_an_aborted_read() {
             r#"0 fail ["w",1,1];1 ok ["r",1,1],["w",1,2]
             0 fail ["w",1,1];1 ok ["r",1,1],["w",1,3]"#,
         ),
+        (Kind::DirtyUpdate, r#"0 fail ["append",1,1];1 info ["append",1,2];2 ok ["r",1,[1,2]]"#),
+        (
+            Kind::DirtyUpdate,
+            r#"0 fail ["append",1,1];1 fail ["append",1,2]
+            2 ok ["r",1,[1,2]];1 ok ["append",1,2]"#,
+        ),
         (Kind::G1b, r#"0 fail ["w",1,1],["w",1,2];0 ok ["r",1,1],["w",1,1]"#),
         (
             Kind::G1b,
