@@ -52,8 +52,8 @@ pub use graph::DependencyKind;
 pub use intern::Interner;
 pub use kind::{AnomalyKind, KindSet};
 pub use options::{CHECKER, IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
-pub use parse::{Malformed, is_transactional};
-pub(crate) use parse::{best_event, is_transaction};
+pub(crate) use parse::is_transaction;
+pub use parse::{Malformed, best_event, is_transactional};
 pub use predicate::Predicate;
 pub use table::{
     Action, KeyId, ListId, MicroOp, Outcome, RowsId, Session, Table, Txn, TxnId, ValueId,

@@ -370,7 +370,7 @@ fn outcome(op: &OpView<'_>) -> Outcome {
 }
 
 /// Returns the event that best describes what an operation did.
-pub(crate) fn best_event<'a>(op: &OpView<'a>) -> EventView<'a> {
+pub fn best_event<'a>(op: &OpView<'a>) -> EventView<'a> {
     // Some clients record the steps only in the completion.
     let requested = op.input().as_list().map(<[Value]>::len);
     let same = |event: &EventView<'_>| {

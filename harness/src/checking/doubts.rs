@@ -10,7 +10,7 @@ use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Boundary, Family, Model};
-use quorate_checkers::transactions::{Workload, is_transactional};
+use quorate_checkers::transactions::{Workload, best_event, is_transactional};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
@@ -45,6 +45,8 @@ const PAIRS: &str = "The history has gaps, and a completion has another value th
                      so it may be that of a later operation. Check the whole history";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
+const STEPS: &str = "A transaction of unknown outcome lists no steps, and may have written the \
+                     values that were read. Record the steps in the invocation";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
 const REMAINS: &str = "The violation that remains";
@@ -232,6 +234,17 @@ pub(super) fn of_excerpt(
     found: &[String],
     certain: &[String],
 ) -> Option<String> {
+    let lacks_steps = |op: OpView<'_>| {
+        (op.f().as_str(), op.outcome) == ("txn", EventType::Info)
+            && matches!(best_event(&op).value().as_list(), Some([]))
+    };
+    let is_garbage = |kind: &String| kind == "garbage-read";
+    if found.iter().any(is_garbage)
+        && certain.iter().all(is_garbage)
+        && history.ops().any(lacks_steps)
+    {
+        return Some(STEPS.to_owned());
+    }
     let lacks_amount = |op: OpView<'_>| {
         is_cut(&op) && (op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null())
     };
@@ -729,6 +742,19 @@ mod tests {
             );
             let read = format::read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
             assert_eq!(may_have_tuples(&read.unwrap().history), is_doubted, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_transaction_without_steps_may_have_written_anything() {
+        for (end, is_doubted) in
+            [(":info :txn []", true), (":info :txn [[:w 1 1]]", false), (":ok :txn []", false)]
+        {
+            let text = format!("0 :invoke :txn []\n0 {end}\n");
+            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
+            let kinds = ["garbage-read".to_owned()];
+            let why = of_excerpt(&read.unwrap().history, &[], &kinds, &kinds);
+            assert_eq!(why.as_deref() == Some(STEPS), is_doubted, "{text}");
         }
     }
 
