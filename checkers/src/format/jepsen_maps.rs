@@ -186,6 +186,9 @@ pub(super) fn assemble(
     }
     let mut builder = Builder::default();
     let mut last = Nanos::default();
+    // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
+    let has_items =
+        drafts.iter().any(|draft| matches!(micro_op_name(&draft.value), Some(Value::Keyword(_))));
     for mut draft in drafts {
         let index = builder.next_index();
         keep_index(&mut draft, index.0, &mut notes);
@@ -205,7 +208,7 @@ pub(super) fn assemble(
             kind: draft.kind,
             f: draft.f,
             key: draft.key,
-            value: plain_txn(draft.value),
+            value: if has_items { draft.value } else { plain_txn(draft.value) },
             error: draft.error,
             node: draft.node,
             extra: (!draft.extra.is_empty()).then(|| draft.extra.into()),
@@ -461,13 +464,13 @@ const MICRO_OPS: [&str; 6] = ["r", "w", "append", "rp", "insert", "delete"];
 /// Returns the micro-operations `[f k v]` of a value if it is a transaction.
 fn micro_ops(value: &Value) -> Option<impl ExactSizeIterator<Item = &[Value]>> {
     let items = value.as_list().filter(|items| !items.is_empty())?;
-    let micro = |item: &Value| {
-        item.as_list().is_some_and(|parts| {
-            let name = parts.first().and_then(Value::as_str);
-            (2..=3).contains(&parts.len()) && name.is_some_and(|name| MICRO_OPS.contains(&name))
-        })
-    };
-    items.iter().all(micro).then(|| items.iter().map(|item| item.as_list().unwrap_or_default()))
+    let is_txn = items.iter().all(|item| micro_op_name(item).is_some());
+    is_txn.then(|| items.iter().map(|item| item.as_list().unwrap_or_default()))
+}
+
+fn micro_op_name(value: &Value) -> Option<&Value> {
+    let name = value.as_list().filter(|parts| (2..=3).contains(&parts.len()))?.first()?;
+    MICRO_OPS.contains(&name.as_str()?).then_some(name)
 }
 
 /// Converts the names of micro-operations from keywords, as in EDN, to strings.

@@ -170,7 +170,9 @@ fn parts_of_a_valid_history_are_not_misread() {
     let marked = "{:index 0 :process 0 :type :ok :f :write :value 1 :excerpt true}\n\
                   {:index 2 :process 0 :type :ok :f :read :value 1}\n";
     let more = [(summary, 0), (set, 0), (aligned, 1), (queue, 0), (no_read, 2), (marked, 0)];
-    for (text, code) in cases.into_iter().chain(more) {
+    let commands = "0 :invoke :enqueue [:insert 1]\n0 :ok :enqueue [:insert 1]\n\
+                    0 :invoke :drain nil\n0 :ok :drain [[:insert 1]]\n";
+    for (text, code) in cases.into_iter().chain(more).chain([(commands, 0)]) {
         expect(&with_stdin(bench.path(), &["check", "-"], text), code);
     }
 }
