@@ -177,6 +177,7 @@ fn key_text(key: &Value) -> Cow<'_, str> {
     match key {
         Value::Ratio(text) => text.as_ref().into(),
         Value::Char(c) => c.to_string().into(),
+        Value::Tagged(tagged) => key_text(&tagged.1),
         key => key.as_str().map_or_else(|| key.to_string().into(), Cow::Borrowed),
     }
 }
@@ -211,7 +212,8 @@ mod tests {
         check(&Value::Map([(Value::Null, Value::Null)].into()), r#"{"null":null}"#);
         let clash = [(Value::Int(1), Value::Null), (Value::str("1"), Value::Bool(true))];
         check(&Value::Map(clash.into()), r#"[[1,null],["1",true]]"#);
-        check(&Value::Tagged(Box::new(("inst".into(), Value::str("now")))), r#""now""#);
+        let now = Value::Tagged(Box::new(("inst".into(), Value::str("now"))));
+        check(&Value::Map([(now.clone(), now)].into()), r#"{"now":"now"}"#);
     }
 
     #[test]
