@@ -171,28 +171,18 @@ impl Reader<'_> {
 
 /// Parses whole lines. The last one may lack its newline.
 fn parse_piece(bytes: &[u8], sizes: &Sizes) -> ParsedPiece {
-    let (text, broken) = match std::str::from_utf8(bytes) {
-        Ok(text) => (text, None),
-        // Parses the valid lines before the invalid byte; the line with that byte is handled
-        // below.
-        Err(error) => {
-            let valid = &bytes[..error.valid_up_to()];
-            let line_begin = valid.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
-            let text = std::str::from_utf8(&valid[..line_begin]).unwrap_or_default();
-            (text, Some((error.valid_up_to() - line_begin, error.error_len(), line_begin)))
-        }
+    let error = match std::str::from_utf8(bytes) {
+        Ok(text) => return parse_lines(text, sizes),
+        Err(error) => error,
     };
-    let mut parsed = parse_lines(text, sizes);
-    if let (None, Some((column, length, begin))) = (&parsed.fault, broken) {
+    let begin = memchr::memrchr(b'\n', &bytes[..error.valid_up_to()]).map_or(0, |at| at + 1);
+    let column = error.valid_up_to() - begin + 1;
+    let mut parsed = parse_piece(&bytes[..begin], sizes);
+    parsed.fault = parsed.fault.or(Some(match error.error_len() {
         // A character that is cut off at the very end means that the line is torn, not invalid.
-        let cut = length.is_none() && !bytes[begin..].contains(&b'\n');
-        let column = column + 1;
-        parsed.fault = Some(if cut {
-            ReadErrorKind::Torn { column, field: None }
-        } else {
-            ReadErrorKind::NotUtf8 { column }
-        });
-    }
+        None => ReadErrorKind::Torn { column, field: None },
+        Some(_) => ReadErrorKind::NotUtf8 { column },
+    }));
     parsed
 }
 

@@ -25,17 +25,10 @@ fn parse(token: &str) -> Option<Value> {
         let ratio = (whole && fits).then(|| Value::Ratio(text.into()))?;
         return Some(Number::of(&ratio)?.to_integer::<i128>().map_or(ratio, Value::integer));
     }
-    if let Some(digits) = unsigned.strip_suffix('M') {
-        let text = &text[..text.len() - 1];
-        return if is_decimal(digits) { number_value(text) } else { None };
-    }
-    let (digits, text) = match unsigned.strip_suffix('N') {
-        Some(digits) => (digits, &text[..text.len() - 1]),
-        None => (unsigned, text),
-    };
-    let whole = is_integer(digits);
-    let known = whole || digits.len() == unsigned.len() && is_decimal(digits);
-    if known { number_value(text) } else { None }
+    let is_known = unsigned.strip_suffix('N').is_some_and(is_integer)
+        || is_integer(unsigned)
+        || is_decimal(unsigned.strip_suffix('M').unwrap_or(unsigned));
+    if is_known { number_value(text.trim_end_matches(['M', 'N'])) } else { None }
 }
 
 /// Returns whether `text` consists of digits without a leading zero.
