@@ -212,7 +212,7 @@ fn nodes(event: EventView<'_>) -> Vec<Option<String>> {
     let values = value.as_list().unwrap_or(std::slice::from_ref(value));
     let names = values.iter().filter(|value| value.as_str().is_some() || value.as_int().is_some());
     let names = names.map(final_phase::key_text).chain(event.node().map(str::to_owned));
-    let nodes: Vec<Option<String>> = names.map(Some).collect();
+    let nodes: Vec<Option<String>> = names.filter(|name| !name.is_empty()).map(Some).collect();
     if nodes.is_empty() { vec![None] } else { nodes }
 }
 

@@ -14,7 +14,7 @@ const SECOND: u64 = 1_000_000_000;
 /// invocation at its end. The other operations time out. Nemesis events are `SECOND:F`,
 /// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!` have an error. With
 /// `==`, the nodes are the keys of a map, and with `=@`, the field `node` of a map. With `=+`,
-/// they are its field `nodes`, and `node` is empty.
+/// they are its field `nodes`, and `node` is empty. `/NODE` sets the node of the event itself.
 fn history(seconds: &[(u64, u64)], nemesis: &str) -> History {
     history_with_error(seconds, nemesis, Some("timeout"))
 }
@@ -26,6 +26,7 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
     };
     let mut events = Vec::new();
     for word in nemesis.split_whitespace() {
+        let (word, node) = word.split_once('/').map_or((word, None), |it| (it.0, Some(it.1)));
         let error = word.ends_with('!').then(|| "crashed".into());
         let (word, nodes) = word.split_once('=').unwrap_or((word.trim_end_matches('!'), ""));
         let value = match nodes.strip_prefix('=') {
@@ -38,7 +39,7 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
         let time = parts[0].parse::<u64>().unwrap() * SECOND;
         let extra = parts.get(2).map(|outcome| [("outcome".into(), (*outcome).into())].into());
         let plain = event(time, Process::Nemesis, EventType::Info, parts[1]);
-        events.push(Event { value, error, extra, ..plain });
+        events.push(Event { value, error, extra, node: node.map(Into::into), ..plain });
     }
     for (second, (offered, answered)) in (0..).zip(seconds.iter().chain(&[(1, 0)])) {
         for at in 0..*offered {
@@ -91,6 +92,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill:installed 5:start:installed 9:kill 9:kill:skipped", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=n2 5:start=n1", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=all", "fell"),
+        ("4:kill=n1/ 5:start/", "fell"),
+        ("4:kill=n1 4:kill=n2 5:start=n1/", "\"kill\" never ended"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1 5:start=@n2", "fell"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1", "\"kill\" never ended"),
         ("4:kill=+n1 4:kill=+n2 5:start=+n1", "\"kill\" never ended"),
