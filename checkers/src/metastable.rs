@@ -156,6 +156,8 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let (mut active, mut begin, mut end) = (BTreeSet::new(), None, 0);
     let (mut first_events, mut just_ended) = (BTreeMap::new(), None);
     let mut named = BTreeSet::new();
+    let hosts = events.iter().filter_map(|event| event.node());
+    let hosts: BTreeSet<_> = hosts.map(|node| Some(node.to_owned())).collect();
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), event.field("outcome").and_then(Value::as_str));
         let has_outcome =
@@ -189,7 +191,12 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
             begin.get_or_insert(event.time().0);
         } else if !begins {
             let (count, is_partial) = (active.len(), faults.is_subset(&named));
-            active.retain(|fault| fault.0 != kind || is_partial && !faults.contains(fault));
+            // An event at one node ends no fault at another, even if its value is a status.
+            let is_local = named.contains(&(kind, event.node().map(str::to_owned)));
+            active.retain(|fault| {
+                let stays = is_partial || is_local && hosts.contains(&fault.1);
+                fault.0 != kind || stays && !faults.contains(fault)
+            });
             if active.len() < count {
                 (end, just_ended) = (event.time().0, Some(f));
             } else if is_repeated {

@@ -92,6 +92,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill:installed 5:start:installed 9:kill 9:kill:skipped", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=n2 5:start=n1", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=all", "fell"),
+        ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1", "\"kill\" never ended"),
+        ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1 5:start=up/n2", "fell"),
         ("4:kill=n1/ 5:start/", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=n1/", "\"kill\" never ended"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1 5:start=@n2", "fell"),
