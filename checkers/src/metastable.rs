@@ -159,9 +159,9 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let hosts = events.iter().filter_map(|event| event.node());
     let hosts: BTreeSet<_> = hosts.map(|node| Some(node.to_owned())).collect();
     for (at, event) in events.iter().enumerate() {
-        let (f, outcome) = (event.f().as_str(), event.field("outcome").and_then(Value::as_str));
+        let (f, outcome) = (event.f().as_str(), outcome_of(*event));
         let has_outcome =
-            |next: &EventView<'_>| next.f() == event.f() && next.field("outcome").is_some();
+            |next: &EventView<'_>| next.f() == event.f() && outcome_of(*next).is_some();
         // Quorate announces an action, and then records its outcome.
         if outcome.is_none() && events.get(at + 1).is_some_and(has_outcome) {
             continue;
@@ -231,12 +231,16 @@ fn is_result_of(event: EventView<'_>, action: EventView<'_>) -> bool {
     event.f() == action.f() && named == targets
 }
 
+fn outcome_of(event: EventView<'_>) -> Option<&str> {
+    event.field("outcome").and_then(Value::as_str)
+}
+
 /// Checks whether an action of the nemesis may not have taken effect.
 fn has_failed(event: EventView<'_>) -> bool {
     event.kind() == EventType::Fail
         || event.error().is_some()
         || event.field("exception").is_some()
-        || event.field("outcome").and_then(Value::as_str) == Some("indeterminate")
+        || outcome_of(event) == Some("indeterminate")
 }
 
 /// Checks whether goodput returned after the faults.

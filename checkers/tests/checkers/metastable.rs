@@ -37,7 +37,8 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
         };
         let parts: Vec<&str> = word.split(':').collect();
         let time = parts[0].parse::<u64>().unwrap() * SECOND;
-        let extra = parts.get(2).map(|outcome| [("outcome".into(), (*outcome).into())].into());
+        let text = |it: &str| if it.is_empty() { Value::Null } else { Value::from(it) };
+        let extra = parts.get(2).copied().map(|it| [("outcome".into(), text(it))].into());
         let plain = event(time, Process::Nemesis, EventType::Info, parts[1]);
         events.push(Event { value, error, extra, node: node.map(Into::into), ..plain });
     }
@@ -92,6 +93,7 @@ fn only_faults_that_have_ended_count() {
         ("4:kill:installed 5:start:installed 9:kill 9:kill:skipped", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=n2 5:start=n1", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=all", "fell"),
+        ("4:kill:=n1 4:kill:=n2 5:start:=n2", "\"kill\" never ended"),
         ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1", "\"kill\" never ended"),
         ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1 5:start=up/n2", "fell"),
         ("4:kill=n1/ 5:start/", "fell"),
