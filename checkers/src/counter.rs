@@ -212,10 +212,8 @@ fn within_bounds(
 impl Possible {
     fn of(group: &KeyGroup<'_>, initial: i128) -> Possible {
         let ended = |ok: bool| {
-            let adds = group
-                .ops()
-                .map(crashed_if_false)
-                .filter(move |op| (op.outcome == EventType::Ok) == ok);
+            let ops = group.ops().map(crashed_if_false);
+            let adds = ops.filter(move |op| (op.outcome == EventType::Ok) == ok);
             adds.filter_map(|op| added(&op)).filter(|by| *by != 0)
         };
         let certain = initial + ended(true).sum::<i128>();

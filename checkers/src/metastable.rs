@@ -237,8 +237,7 @@ fn outcome_of(event: EventView<'_>) -> Option<&str> {
 
 /// Checks whether an action of the nemesis may not have taken effect.
 fn has_failed(event: EventView<'_>) -> bool {
-    event.kind() == EventType::Fail
-        || event.error().is_some()
+    event.error().is_some()
         || event.field("exception").is_some()
         || outcome_of(event) == Some("indeterminate")
 }
