@@ -111,23 +111,29 @@ fn with_sums(
     // A number that never changes is a status, such as the number of changed rows. But without a
     // read that can have seen two increments, only these numbers show whether one was lost.
     let is_status = results.windows(2).all(|pair| pair[0].2 == pair[1].2);
-    let second = Some(calls.calls[all.get(1)?.0].invoke);
+    let second = Some(calls.calls[all.get(1).or(all.first())?.0].invoke);
     let is_read = calls.calls.iter().any(|c| c.input == CounterInput::Read && c.complete > second);
     let has_amount = all.iter().any(|(at, ..)| !op(*at).input().is_null());
     let sums = context.sums.get_or_init(|| functions_with_sums(context.history));
-    let has_sums = all.iter().all(|(at, ..)| sums.iter().any(|f| f == op(*at).f().as_str()));
-    if is_status && (is_read || has_amount) && !has_sums {
+    let mut known = all.clone();
+    known.retain(|(at, ..)| sums.iter().any(|f| f == op(*at).f().as_str()));
+    let mut checked = if is_status { &all } else { &results };
+    if is_status && (is_read || has_amount || all.len() < 2) && known.len() < all.len() {
         let size = |call: &Call<CounterInput, _>| match call.input {
             CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
             CounterInput::Read => 0,
         };
         let total: u128 = calls.calls.iter().map(size).sum();
-        let may_be_sum = (2..=total).contains(&u128::from(results.get(1)?.2.unsigned_abs()));
+        let repeated = results.get(1).map_or(0, |(.., result)| result.unsigned_abs());
+        let may_be_sum = (2..=total).contains(&u128::from(repeated));
         let why = "several additions return the same number, which may be a status or a wrong sum";
-        return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));
+        if may_be_sum || known.is_empty() {
+            return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));
+        }
+        checked = &known;
     }
     let mut check = |is_before: bool| {
-        for (at, delta, result) in if is_status { &all } else { &results } {
+        for (at, delta, result) in checked {
             calls.calls[*at].output = Some(result.checked_add(if is_before { *delta } else { 0 }));
         }
         counter_by_search(context, &calls)

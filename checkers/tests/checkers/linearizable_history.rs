@@ -569,6 +569,10 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     counter null Unknown 0 add 1 1; 0 add 1 2; 0 add b/1 b/1; 0 add b/1 b/1
     counter null True 0 add 1 1; 0 add 1 2; 0 add b/1 b/1; 0 add b/1 b/2
     counter null True 0 add 2 1; 0 add 3 1; 0 add b/1 b/1; 0 add b/1 b/1
+    counter null Unknown 0 add 1 1; 0 add 1 2; 0 add b/1 b/2
+    counter null True 0 add 1 1; 0 add 1 2; 0 add b/1 b/1
+    counter null Unknown 0 inc 1 1; 0 inc 1 2; 0 inc b/1 b/1; 0 inc b/1 b/1; 0 dec b/1 b/0
+    counter null True 0 inc 1 1; 0 inc 1 2; 0 inc b/1 b/1; 0 add b/5 b/5
     - null Unknown 0 inc null 1; 1 inc null 1; 0 dec null 0
     - null True 0 inc null 1; 0 dec null 0; 1 inc null 1; 1 dec null 0
     - null True 0 dec null false; 0 read null 0
