@@ -8,16 +8,25 @@
 //! that were released before it began are left by all acquires that began before it ended. If that
 //! finds no violation either, the search decides.
 
+use super::Outcome;
 use super::by_model::ModelCalls;
 use super::describe::{counted, describe};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
-use super::objects::semaphore_calls;
+use super::objects::{semaphore_calls, unclear_results};
 use super::options::Unknown;
-use crate::model::{PermitInput, Semaphore};
+use crate::model::{MutexInput, PermitInput, Semaphore};
 use serde_json::json;
 
 /// Checks one semaphore.
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let report = decide(context)?;
+    let is_violation = report.outcome == Outcome::Violation;
+    let unclear = is_violation.then(|| unclear_results(&context.group, MutexInput::Acquire));
+    unclear.flatten().map_or(Ok(report), |why| Err(Unknown::Input(why)))
+}
+
+/// Checks one semaphore, given that only the result `false` means a refusal.
+fn decide(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let calls = semaphore_calls(context)?;
     if !context.must_search {
         let anomaly = violation(&calls).map(|(call, bound, permits)| {

@@ -581,6 +581,8 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null aborted-read 0 append 1 false; 0 read null [1]
     - null True 0 append "a" false; 0 append "ab" true; 0 get null "ab"
     semaphore null True 0 release 1 false; 0 acquire 1 false
+    semaphore 1 Unknown 0 acquire null true; 1 acquire null null
+    semaphore 1 nonlinearizable 0 acquire 1 null; 1 acquire 1 null
     lock null True 0 acquire null 0; 0 release null 0; 1 acquire null 0
     - null Unknown 0 lock null 1; 0 unlock null 1; 1 lock null 1
     - null Unknown 0 lock null 1; 1 lock null 0
