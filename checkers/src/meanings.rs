@@ -44,7 +44,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ("duplicate", "a message is in a log or a feed twice"),
     ("duplicate-effect", "a request, a step of an order or its compensation took effect twice"),
     ("duplicate-increment", "two increments returned the same number"),
-    ("duplicated", "an item that was added once is there twice, or was taken twice"),
+    ("duplicated", "an item is there, or was taken, more often than it was added"),
     ("duplicated-element", "a read shows an element more than once"),
     ("falling-token", "a lock returned a fencing token that is not greater than an earlier one"),
     (

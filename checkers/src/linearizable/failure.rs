@@ -1,6 +1,7 @@
 //! Turns a failure of the search into an anomaly with an explanation.
 
 use super::describe::{CHECKER, describe, events, of_key};
+use super::objects::success;
 use super::search::{self, Failure};
 use crate::evidence::{Alternative, Evidence, LinearizedOperation, LongestPrefix};
 use crate::history::{EventType, KeyGroup, OpView};
@@ -66,12 +67,14 @@ fn pattern<'a, S>(
     match (culprit.f().as_str(), seen) {
         (_, None) if takes(culprit) => "false-empty",
         (_, seen) if takes(culprit) => {
-            let added = |op: OpView<'a>| !takes(&op) && Some(op.input()) == seen;
-            let again =
-                |op: OpView<'a>| op.f().as_str() != "peek" && takes(&op) && op.output() == seen;
-            if !group.ops().any(added) {
+            let begun = group.ops().filter(|op| !culprit.precedes(op) && !takes(op));
+            let done =
+                begun.filter(|op| op.outcome != EventType::Fail && success(op) != Some(false));
+            let adds = done.filter(|op| Some(op.input()) == seen).count();
+            let taken = placed.filter(|op| op.verb() != "peek" && takes(op) && op.output() == seen);
+            if adds == 0 {
                 "phantom"
-            } else if placed.any(again) && group.ops().filter(|op| added(*op)).count() == 1 {
+            } else if taken.count() >= adds {
                 "duplicated"
             } else {
                 "reordered"

@@ -635,6 +635,8 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     queue null True 0 enqueue [] []; 0 dequeue null []
     - null nonlinearizable 0 lock null "a"; 2 lock null false; 1 lock null "b"
     queue null phantom 0 dequeue null 1; 0 dequeue null 1
+    queue null duplicated 0 enq 1 1; 0 enq 1 1; 0 deq null 1; 0 deq null 1; 0 deq null 1
+    queue null phantom 0 enq 1 1; 0 enq 1 1; 0 enq 2 false; 0 deq null 2; 0 enq 2 2
     - null Unknown 0 enqueue 1 1; 0 dequeue null 1; 0 dequeue null -1
     - null Unknown 0 enqueue "a" "a"; 0 dequeue null "a"; 0 dequeue null ""
     - null phantom 0 dequeue null null; 0 enqueue "a" "a"; 0 dequeue null "b"
