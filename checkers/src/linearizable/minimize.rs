@@ -81,6 +81,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
     if !has_sums || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
+        smaller.shrink(empty_writes);
     }
     if may_merge {
         smaller.merge_processes();
@@ -381,6 +382,19 @@ fn observers(history: &History, _: ModelKind) -> Vec<Option<u32>> {
     history.ops().map(|op| if observes(&op) { singles.next() } else { None }).collect()
 }
 
+/// Returns whether an operation empties a list or a text. No element shows which reads depend on
+/// it, so it is removed last.
+fn empties(op: &OpView<'_>, kind: ModelKind) -> bool {
+    let new = op.input();
+    matches!((kind, op.verb()), (ModelKind::AppendList | ModelKind::AppendString, "write"))
+        && (new.is_null() || new.as_str() == Some("") || matches!(new.as_list(), Some([])))
+}
+
+/// Puts each operation that [`empties`] into a group of its own.
+fn empty_writes(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
+    history.ops().map(|op| empties(&op, kind).then_some(op.position as u32)).collect()
+}
+
 /// Puts each operation into a group of its own, except the latest source of each thing that the
 /// last one found, as often as it found it. The type of anomaly may not show that one is missing.
 fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
@@ -395,7 +409,9 @@ fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     let text = last.and_then(|op| op.output()?.as_str());
     let is_piece = |piece: &str| !piece.is_empty() && text.is_some_and(|it| it.contains(piece));
     for op in history.ops().filter(|op| outcome(op) != EventType::Fail) {
-        if kind == ModelKind::AppendString && op.input().as_str().is_some_and(is_piece) {
+        if kind == ModelKind::AppendString && op.input().as_str().is_some_and(is_piece)
+            || empties(&op, kind)
+        {
             groups[op.position] = None;
         }
         for given in contents(&op, kind, true) {

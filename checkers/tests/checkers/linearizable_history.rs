@@ -761,7 +761,9 @@ fn undeclared_permits_and_reversed_priorities_are_no_violations() {
 fn a_minimal_history_shows_the_same_anomaly_as_the_whole() {
     let queue = "0 enq 7 7; 0 deq null 7; 0 enq 1 1; 0 enq 2 2; 0 deq null 2; 0 deq null 1";
     let register = "0 write 7 7; 0 read null 7; 0 read null 1; 0 write 1 1";
+    let list = "0 append 1 1; 1 write [] ?; 0 read null []; 0 append 5 5; 0 read null []";
     for (kind, text, expected) in [
+        (ModelKind::AppendList, list, ("stale-read", 5)),
         (ModelKind::Queue, queue, ("reordered", 4)),
         (ModelKind::Register, register, ("future-read", 2)),
         (ModelKind::Counter, "0 add 1 1; 0 read null 1; 0 add 1 1; 0 read null 7", ("phantom", 3)),
