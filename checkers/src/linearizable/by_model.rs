@@ -116,29 +116,3 @@ pub(crate) fn malformed_output(op: &OpView<'_>, expected: &str) -> Unknown {
         end.value()
     ))
 }
-
-#[cfg(test)]
-mod tests {
-    use crate::history::{Event, EventType, History, Nanos, OpIndex, Process};
-    use crate::linearizable::{ModelKind, Options, check};
-    use crate::value::Value;
-    use crate::verdict::Valid;
-
-    #[test]
-    fn second_acquire_of_a_held_mutex_is_a_violation() {
-        let event = |index: u32, process: u64, kind| Event {
-            index: OpIndex(index),
-            time: Nanos(u64::from(index)),
-            ..Event::new(Process::Client(process), kind, "acquire".into(), Value::Null)
-        };
-        let (invoke, ok) = (EventType::Invoke, EventType::Ok);
-        let events =
-            vec![event(0, 0, invoke), event(1, 0, ok), event(2, 1, invoke), event(3, 1, ok)];
-        let check = |events: Vec<Event>| {
-            let history = History::from_events(events).unwrap();
-            check(&history, ModelKind::Mutex, &Options::default()).valid
-        };
-        assert_eq!(check(events[..2].to_vec()), Valid::True);
-        assert_eq!(check(events), Valid::False);
-    }
-}

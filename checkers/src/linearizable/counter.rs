@@ -63,10 +63,8 @@ fn by_steps(
         };
     };
     let note = format!(" Each step adds {unit}, so a larger addition counts as several steps.");
-    decided(
-        Algorithm::Levels,
-        Some(explain(context, calls, &why, if is_mixed { &note } else { "" })),
-    )
+    let anomaly = explain(context, calls, &why, if is_mixed { &note } else { "" });
+    decided(Algorithm::Levels, Some(anomaly))
 }
 
 /// Returns whether an operation returned what may be a sum, but not as a plain integer.

@@ -378,8 +378,7 @@ fn observes(op: &OpView<'_>) -> bool {
 
 /// Puts each operation that only observes into a group of its own.
 fn observers(history: &History, _: ModelKind) -> Vec<Option<u32>> {
-    let mut singles = 0..;
-    history.ops().map(|op| if observes(&op) { singles.next() } else { None }).collect()
+    history.ops().map(|op| observes(&op).then_some(op.position as u32)).collect()
 }
 
 /// Returns whether an operation empties a list or a text. No element shows which reads depend on

@@ -28,13 +28,10 @@ pub(super) fn as_lists(history: &History) -> Option<History> {
     for group in partition.groups() {
         // Without appends, each string is a single piece.
         let appends = group.ops().any(|op| op.verb() == "append");
-        let pieces = if appends { Some(Pieces::of(&group)?) } else { None };
+        let pieces = if appends { Pieces::of(&group)? } else { Pieces(Vec::new()) };
+        let split = |value: &Value| pieces.split(value);
         for op in group.ops() {
             let name = names.iter().find(|name| name.as_str() == op.verb())?;
-            let split = |value: &Value| match &pieces {
-                Some(pieces) => pieces.split(value),
-                None => text(value).map(|text| Value::from(Vec::from_iter(non_empty(text)))),
-            };
             for event in [Some(op.invoke), op.complete].into_iter().flatten() {
                 let copy = &mut events[event.index.0 as usize];
                 copy.f = name.clone();
@@ -104,10 +101,6 @@ impl<'a> Pieces<'a> {
         list.reverse();
         is_unique.then(|| Value::from(list))
     }
-}
-
-fn non_empty(text: &str) -> Option<Value> {
-    (!text.is_empty()).then(|| Value::str(text))
 }
 
 fn text(value: &Value) -> Option<&str> {

@@ -589,6 +589,8 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null Unknown 0 lock null 1; 1 unlock null 0; 0 unlock null 1
     - null nonlinearizable 0 lock null 1; 1 lock null 1; 0 unlock null 0
     mutex true Unknown 0 release null null
+    mutex null True 0 acquire null null
+    mutex null nonlinearizable 0 acquire null null; 1 acquire null null
     - null Unknown 0 add 1 1; 0 add -1 -1; 0 read null null
     - null Unknown 0 read null null; 0 add 5 5; 0 add 3 8; 0 add 3 8
     - null lost 0 add 1 1; 0 read null null
