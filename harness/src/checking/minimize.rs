@@ -9,7 +9,7 @@ use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_checkers::{linearizable, reduce};
 use serde_json::Value as Json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the smallest part found of the history that still fails in the same way, or `None` if
 /// `verdict` does not say that the history fails.
@@ -144,8 +144,12 @@ fn is_beyond_doubt(
 }
 
 /// Checks whether a part has all writes of the values that it found, if a model needs them. A read
-/// of a repeated value may seem stale without one of its writes.
+/// of a repeated value may seem stale without one of its writes. Linearizable registers keep one
+/// write of each value, which would otherwise count as a second initial value.
 fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
+    if claims.objects.contains(&linearizable::ModelKind::Register) {
+        return writers(part, part).keys().eq(writers(history, part).keys());
+    }
     claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
         || writers(part, part) == writers(history, part)
 }
@@ -205,8 +209,11 @@ fn sources(history: &History, events: &[OpIndex]) -> Vec<OpIndex> {
     history.ops().filter(|op| items.contains(op.input())).map(|op| op.invoke.index).collect()
 }
 
-/// Counts the writes in `history`, also those of transactions, of the values that `part` found.
-fn writers<'a>(history: &'a History, part: &'a History) -> usize {
+/// The key of an operation, the key of its step, and a value.
+type KeyedValue<'a> = (Option<&'a Value>, Option<&'a Value>, &'a Value);
+
+/// Counts the writes in `history`, also those of transactions, of each value that `part` found.
+fn writers<'a>(history: &'a History, part: &'a History) -> BTreeMap<KeyedValue<'a>, usize> {
     let result = |op: OpView<'a>| match (op.verb(), op.outcome) {
         ("cas", EventType::Fail) => op.complete?.error()?.as_list()?.get(1),
         ("cas", _) => op.input().as_list()?.first(),
@@ -221,11 +228,14 @@ fn writers<'a>(history: &'a History, part: &'a History) -> usize {
             found.extend(values.map(|it| (op.key(), key, it)));
         }
     }
-    let count = |op: OpView<'a>| {
+    let mut counts = BTreeMap::new();
+    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
         let writes = accesses(&op, op.written()).filter(|it| !matches!(it.0, "r" | "read"));
-        writes.filter(|it| found.contains(&(op.key(), it.1, it.2))).count()
-    };
-    history.ops().filter(|op| op.outcome != EventType::Fail).map(count).sum()
+        for value in writes.map(|it| (op.key(), it.1, it.2)).filter(|it| found.contains(it)) {
+            *counts.entry(value).or_insert(0) += 1;
+        }
+    }
+    counts
 }
 
 /// The type of an anomaly, and its subject or else the original indices of its events.

@@ -440,6 +440,16 @@ fn a_minimal_history_that_looks_like_another_object_names_its_model() {
 }
 
 #[test]
+fn a_minimal_history_does_not_blame_reads_whose_writes_it_removed() {
+    let bench = tempfile::tempdir().unwrap();
+    let (r, w) = ("read", "write");
+    let steps = [(r, "x", 90), (r, "y", 91), (w, "x", 1), (w, "y", 2), (r, "y", 2), (r, "x", 90)];
+    write(&bench.path().join("h.jsonl"), &steps.map(|(f, key, value)| (0, f, key, json!(value))));
+    let small = expect(&quorate(bench.path(), &["check", "h.jsonl", "--minimal", "-"]), 1);
+    assert!(small.contains(r#""key":"x""#), "{small}");
+}
+
+#[test]
 fn a_run_with_gaps_is_an_excerpt() {
     let bench = tempfile::tempdir().unwrap();
     for (first, is_excerpt) in [(1, false), (40, true)] {
