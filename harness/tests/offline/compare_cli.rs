@@ -677,4 +677,9 @@ fn lists_that_are_not_linearizable_may_be_causal() {
     }
     let both = quorate(bench.path(), &["check", "h.jsonl", "-m", "linearizable", "-m", "causal"]);
     assert!(expect(&both, 1).contains("is not linearizable or causal"));
+    let excerpt = "10 0 invoke append 3; 11 0 ok append 3; 12 1 invoke read nil; 13 1 ok read []; \
+                   14 0 invoke read nil; 15 0 ok read [2,3]";
+    write_events(&bench.path().join("h.edn"), excerpt);
+    let text = expect(&quorate(bench.path(), &["compare", "h.edn"]), 0);
+    assert!(text.contains("is not linearizable") && text.contains("is an excerpt"), "{text}");
 }

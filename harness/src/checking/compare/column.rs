@@ -219,12 +219,19 @@ fn add_doubts(
         }
     }
     // Each model has its own name for an effect without a cause, so none of the types is certain.
-    let found: Vec<_> =
-        remaining.values().chain(first.values()).map(|it| it.kind.clone()).collect();
     let objects = linearizable::guess(history);
-    let why = doubts::of_excerpt(history, &objects, &found, &[]);
-    if let Some(why) = why.or_else(|| doubts::undeclared(history, &objects, options)) {
-        undecide(cells, models(cells, Valid::False), why);
+    let doubt = |ignored: Option<Model>| {
+        let all = remaining.iter().chain(&first).filter(|(model, _)| Some(**model) != ignored);
+        let found: Vec<_> = all.map(|(_, anomaly)| anomaly.kind.clone()).collect();
+        let why = doubts::of_excerpt(history, &objects, &found, &[]);
+        why.or_else(|| doubts::undeclared(history, &objects, options))
+    };
+    if let Some(why) = doubt(None) {
+        // The linearizability of lists is decided without their result for `causal`.
+        let is_certain = family(history).is_none() && doubt(Some(Model::Causal)).is_none();
+        let mut doubted = models(cells, Valid::False);
+        doubted.retain(|model| !is_certain || *model != Model::Linearizable);
+        undecide(cells, doubted, why);
     }
     if !models(cells, Valid::False).is_empty()
         && let Some((mut likely, shown)) = with_likely_initial(history, check)
