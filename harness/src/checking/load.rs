@@ -5,6 +5,7 @@ use crate::errln;
 use crate::plan::Plan;
 use crate::run::remarks;
 use crate::run::results::{self, file};
+use crate::terminal::output::is_same;
 use crate::usage::{file_error, usage_error, usage_error_from};
 use anyhow::{Context, Result};
 use flate2::bufread::MultiGzDecoder;
@@ -170,6 +171,12 @@ fn load_file(path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
 fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
     let plan = results::parse_plan(path, results::read(path));
     plan.inspect_err(|why| missing.push(format!("{why}{NO_PLAN}"))).ok()
+}
+
+/// Fails if writing `output` would destroy the history at `input`.
+pub fn protect(input: &Path, output: &Path) -> Result<()> {
+    let why = format!("input and output are the same file, {}; name another", output.display());
+    if is_same(&history_file(input), output) { Err(usage_error(why)) } else { Ok(()) }
 }
 
 /// Returns the history file of a run or of a folder that Jepsen stored, or else the path itself.

@@ -103,11 +103,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         return Err(usage_error("--threads must be at least 1"));
     }
     let outputs = || [&args.dot, &args.html, &args.minimal].into_iter().flatten();
-    let input = load::history_file(&args.history);
-    if let Some(path) = outputs().find(|path| output::is_same(&input, path)) {
-        let file = path.display();
-        return Err(usage_error(format!("{file} is the history to check; write to another file")));
-    }
+    outputs().try_for_each(|path| load::protect(&args.history, path))?;
     let read = load::to_check(Path::new("results"), &args.history, args.from, args.timeout)?;
     let Some((mut loaded, deadline)) = read else {
         let verdict = checking::undecided(format!("{LATE} before the history was read."));

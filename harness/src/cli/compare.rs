@@ -99,6 +99,7 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
 
 /// Checks a recorded history.
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
+    args.html.iter().try_for_each(|page| load::protect(path, page))?;
     let late = || usage_error(format!("{} was not read in time; raise --timeout", path.display()));
     let read = load::to_check(&args.options.output.results, path, None, args.timeout)?;
     let (loaded, deadline) = read.ok_or_else(late)?;

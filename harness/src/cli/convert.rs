@@ -48,11 +48,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let Some(to) = args.to.or(Format::of_name(name.strip_suffix(".gz").unwrap_or(&name))) else {
         return Err(usage_error("cannot infer the format of OUT from its name; set it with --to"));
     };
+    load::protect(&args.input, &args.output)?;
     let input = load::history_file(&args.input);
-    if output::is_same(&input, &args.output) {
-        let file = args.output.display();
-        return Err(usage_error(format!("IN and OUT are the same file, {file}; name another OUT")));
-    }
     let ParsedHistory { history, notes } = load::read(&input, args.from, false)?;
     for note in notes {
         errln!("{note}");

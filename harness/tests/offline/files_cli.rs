@@ -618,8 +618,9 @@ fn a_check_does_not_overwrite_its_history() {
     fs::rename(bench.path().join("bad.jsonl"), bench.path().join(file)).unwrap();
     for (input, option) in [(file, "--minimal"), (file, "--html"), (".", "--dot")] {
         let same = quorate(bench.path(), &["check", input, option, file]);
-        assert!(complaint(&same, 254).contains("is the history to check"));
+        assert!(complaint(&same, 254).contains("the same file"));
     }
+    complaint(&quorate(bench.path(), &["compare", file, "--html", file]), 254);
     let kept = quorate(bench.path(), &["convert", ".", "-", "--to", "jsonl"]);
     assert_eq!(expect(&kept, 0).lines().count(), STALE.len());
     let small = expect(&quorate(bench.path(), &["check", file, "--minimal", "-"]), 1);
