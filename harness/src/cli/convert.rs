@@ -3,6 +3,7 @@
 use super::{usage_error, usage_error_from};
 use crate::checking::load;
 use crate::errln;
+use crate::run::results::file;
 use crate::terminal::out;
 use crate::terminal::output::{self, STDOUT};
 use crate::text;
@@ -50,7 +51,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     };
     load::protect(&args.input, &args.output)?;
     let input = load::history_file(&args.input);
-    let ParsedHistory { history, notes } = load::read(&input, args.from, false)?;
+    let is_run = args.input.is_dir() && input.ends_with(file::HISTORY);
+    let ParsedHistory { history, notes } = load::read(&input, args.from, is_run)?;
     for note in notes {
         errln!("{note}");
     }

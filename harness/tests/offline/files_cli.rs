@@ -625,4 +625,7 @@ fn a_check_does_not_overwrite_its_history() {
     assert_eq!(expect(&kept, 0).lines().count(), STALE.len());
     let small = expect(&quorate(bench.path(), &["check", file, "--minimal", "-"]), 1);
     expect(&with_stdin(bench.path(), &["check", "-"], &small), 1);
+    // The last line of a run that crashed is incomplete.
+    fs::write(bench.path().join(file), lines(&STALE) + r#"{"time":9,"pro"#).unwrap();
+    expect(&quorate(bench.path(), &["convert", ".", "crashed.edn"]), 0);
 }
