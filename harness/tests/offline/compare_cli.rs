@@ -582,6 +582,25 @@ fn an_undecided_model_is_not_explained_by_the_violation_of_another() {
     assert!(printed.contains("no anomaly rules out monotonic-snapshot-read"), "{printed}");
 }
 
+#[test]
+fn rows_are_compared_as_they_are_checked() {
+    let folder = tempfile::tempdir().unwrap();
+    let skew = |a: &str, b: &str| json!([["delete", "x"], ["r", a, null], ["insert", b, 1]]);
+    let cases = [
+        (skew("y", "z"), skew("z", "y"), "snapshot-isolation", json!("unknown")),
+        (skew("y", "z"), skew("z", "y"), "repeatable-read", json!(false)),
+    ];
+    for (a, b, model, valid) in cases {
+        let events = format!("0 0 invoke txn {a};1 0 ok txn {a};2 1 invoke txn {b};3 1 ok txn {b}");
+        write_events(&folder.path().join("h.edn"), &events.replace("null", "nil"));
+        let output = quorate(folder.path(), &["compare", "h.edn", "--format", "json"]);
+        let json: Value = serde_json::from_str(&expect(&output, 0)).unwrap();
+        let row = json["models"].as_array().unwrap().iter().find(|row| row["model"] == model);
+        let cell = &row.unwrap()["columns"]["h.edn"];
+        assert!(cell["valid"] == valid && cell["implied_by"].is_null(), "{model}: {cell}");
+    }
+}
+
 /// Writes successive events `index process type f value`, with the index as their time.
 fn write_events(path: &Path, events: &str) {
     let line = |event: &str| {

@@ -7,13 +7,31 @@
 use super::cell::{Cell, Results};
 use quorate_checkers::history::History;
 use quorate_checkers::models::{Boundary, Family, Model, deduce};
-use quorate_checkers::transactions::{self, AnomalyKind, IfOrderUnknown, Options};
+use quorate_checkers::transactions::{self, AnomalyKind, IfOrderUnknown, Options, Workload};
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
+use std::collections::BTreeMap;
 
 /// Returns the cells for a history of transactions.
 pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Results {
     let options = Options { if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
-    let report = transactions::check_until(history, &options, stop);
+    let mut report = transactions::check_until(history, &options, stop);
+    // Deletes that found no row may explain a violation, except of serializability. Only a check
+    // of the model itself considers that. Weaker models come first.
+    let has_rows = Workload::guess(history) == Ok(Workload::ClosedPredicate);
+    let (mut certain, mut doubted) = (vec![Model::Serializable], BTreeMap::new());
+    for model in Family::Transactions.models().rev().filter(|_| has_rows) {
+        let is_violated = report.models.get(model.name()) == Some(&Valid::False);
+        if is_violated && !certain.iter().any(|weaker| model.implies(*weaker)) {
+            let options = Options { models: vec![model], ..options.clone() };
+            let alone = transactions::check_until(history, &options, stop);
+            if alone.valid == Valid::Unknown {
+                report.models.remove(model.name());
+                doubted.insert(model, Cell::new(Valid::Unknown, alone.why));
+            } else {
+                certain.push(model);
+            }
+        }
+    }
     let valid = |model: Model| report.models.get(model.name()).copied().unwrap_or(Valid::Unknown);
     // The results at the boundary explain all others: those of the weakest violated models and of
     // the strongest satisfied ones.
@@ -25,7 +43,7 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
     let cells = Family::Transactions.models().map(|model| {
         let by = deduce(model, decided.iter().copied(), Model::implies_by_key);
         let by = by.map(|(_, by)| by).filter(|by| *by != model);
-        (model, cell(&report, model, valid(model), by))
+        (model, doubted.remove(&model).unwrap_or_else(|| cell(&report, model, valid(model), by)))
     });
     let evidence = |model: &Model| Some((*model, smallest(&report, *model)?));
     (cells.collect(), boundary.weakest_violated.iter().filter_map(evidence).collect())
