@@ -586,9 +586,11 @@ fn an_undecided_model_is_not_explained_by_the_violation_of_another() {
 fn rows_are_compared_as_they_are_checked() {
     let folder = tempfile::tempdir().unwrap();
     let skew = |a: &str, b: &str| json!([["delete", "x"], ["r", a, null], ["insert", b, 1]]);
+    let phantom = |key: &str| json!([["rp", true, {}], ["insert", key, 1]]);
     let cases = [
         (skew("y", "z"), skew("z", "y"), "snapshot-isolation", json!("unknown")),
         (skew("y", "z"), skew("z", "y"), "repeatable-read", json!(false)),
+        (phantom("x"), phantom("y"), "repeatable-read", json!(true)),
     ];
     for (a, b, model, valid) in cases {
         let events = format!("0 0 invoke txn {a};1 0 ok txn {a};2 1 invoke txn {b};3 1 ok txn {b}");

@@ -40,8 +40,9 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
     let violated = boundary.weakest_violated.iter().map(|model| (*model, Valid::False));
     let satisfied = strongest.strongest.iter().map(|model| (*model, Valid::True));
     let decided: Vec<(Model, Valid)> = violated.chain(satisfied).collect();
+    let implies = if has_rows { Model::implies } else { Model::implies_by_key };
     let cells = Family::Transactions.models().map(|model| {
-        let by = deduce(model, decided.iter().copied(), Model::implies_by_key);
+        let by = deduce(model, decided.iter().copied(), implies);
         let by = by.map(|(_, by)| by).filter(|by| *by != model);
         (model, doubted.remove(&model).unwrap_or_else(|| cell(&report, model, valid(model), by)))
     });
