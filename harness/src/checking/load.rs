@@ -479,9 +479,7 @@ fn parse(
     let format = format.or_else(|| Format::detect(name, &head)).ok_or_else(|| {
         usage_error(format!("{origin}: unknown history format; set it with --from"))
     })?;
-    // Our own format has no tuples, even if another reader has to read it, and allows no gaps.
-    let tuples = if format == Format::Jsonl { format::Tuples::Never } else { options.tuples };
-    let options = format::Options { tuples, ..options };
+    // Our own format allows no gaps.
     let format =
         if options.has_gaps && format == Format::Jsonl { Format::ElleJson } else { format };
     let read = source.open_as(format).map_err(cannot)?;

@@ -178,13 +178,6 @@ fn parts_of_a_valid_history_are_not_misread() {
 }
 
 #[test]
-fn pairs_in_concatenated_files_are_not_tuples() {
-    let one = lines(&STALE[..2]).replace(r#""write","value":1"#, r#""acquire","value":["a","x"]"#);
-    let other = one.replace(":0", ":1").replace(r#""a""#, r#""b""#);
-    expect(&with_stdin(bench().path(), &["check", "-", "--model=mutex"], &(one + &other)), 1);
-}
-
-#[test]
 fn a_completion_is_shown_with_the_key_of_its_invocation() {
     let text = lines(&STALE).replace(r#""invoke""#, r#""invoke","key":"a""#);
     let show = with_stdin(bench().path(), &["show", "-", "--type=ok", "--format=json"], &text);
