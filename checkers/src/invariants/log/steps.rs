@@ -264,7 +264,7 @@ impl<'a> Steps<'a> {
             let [offset, value] = message.as_list()? else { return None };
             let offset = if offset.is_null() { None } else { Some(offset.as_int()?) };
             let message = self.message(key, value);
-            self.polled.push(Step { txn, message, offset: offset.filter(|it| *it >= 0) });
+            self.polled.push(Step { txn, message, offset });
             let message = &mut self.messages[message as usize];
             message.last_polled = end.max(message.last_polled);
             if message.reader.is_none() || message.first_polled > end {
