@@ -113,6 +113,10 @@ pub fn main_anomaly(verdict: &Verdict) -> Option<&Anomaly> {
 /// `This history is not serializable: write skew (twice).` Returns `None` if the user named no
 /// model or if the result is unknown.
 pub fn answer(verdict: &Verdict, requested: &[String]) -> Option<String> {
+    // A variant of linearizability has another name in the verdict, and a sentence of its own.
+    if requested.iter().any(|name| name == "linearizable" && !verdict.models.contains_key(name)) {
+        return None;
+    }
     let of = |wanted: Valid| -> Vec<String> {
         let names = requested.iter().filter(|name| verdict.models.get(*name) == Some(&wanted));
         names.map(|name| text::label(name)).collect()

@@ -86,6 +86,21 @@ pub struct Args {
     quiet: bool,
 }
 
+impl Args {
+    /// Returns the files to write.
+    fn outputs(&self) -> impl Iterator<Item = &PathBuf> {
+        [&self.dot, &self.html, &self.minimal].into_iter().flatten()
+    }
+
+    /// Refuses wrong arguments before a long history is read.
+    fn validate(&self) -> Result<()> {
+        if self.threads == Some(0) {
+            return Err(usage_error("--threads must be at least 1"));
+        }
+        self.outputs().try_for_each(|path| load::protect(&self.history, path))
+    }
+}
+
 /// The variants of linearizability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum VariantName {
@@ -99,15 +114,11 @@ enum VariantName {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    if args.threads == Some(0) {
-        return Err(usage_error("--threads must be at least 1"));
-    }
-    let outputs = || [&args.dot, &args.html, &args.minimal].into_iter().flatten();
-    outputs().try_for_each(|path| load::protect(&args.history, path))?;
+    args.validate()?;
     let read = load::to_check(Path::new("results"), &args.history, args.from, args.timeout)?;
     let Some((mut loaded, deadline)) = read else {
         let verdict = checking::undecided(format!("{LATE} before the history was read."));
-        for path in outputs() {
+        for path in args.outputs() {
             write_text(path, None)?;
         }
         match args.format {
@@ -149,7 +160,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             None => write_text(path, None)?,
         }
     }
-    if outputs().any(|path| path == Path::new(STDOUT)) {
+    if args.outputs().any(|path| path == Path::new(STDOUT)) {
         return Ok(exit_code(verdict.valid));
     }
     match args.format {
@@ -238,7 +249,9 @@ fn request(args: &Args, loaded: &LoadedHistory) -> Result<Request> {
 /// Describes the measured staleness.
 fn staleness(verdict: &Verdict) -> &str {
     let words = verdict.figures().find_map(|figures| figures.staleness.as_deref());
-    words.unwrap_or("not measured: it applies to registers whose linearizability was decided")
+    words.unwrap_or(
+        "not measured: it needs a verdict on registers, with linearizability as the only model",
+    )
 }
 
 /// Writes the smallest failing part of a history.

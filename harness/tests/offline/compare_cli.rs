@@ -696,8 +696,6 @@ fn lists_that_are_not_linearizable_may_be_causal() {
         let row = text.lines().find_map(|line| line.strip_prefix("strongest"));
         assert_eq!(row.map(str::trim), Some(strongest), "{text}");
     }
-    let both = quorate(bench.path(), &["check", "h.jsonl", "-m", "linearizable", "-m", "causal"]);
-    assert!(expect(&both, 1).contains("is not linearizable or causal"));
     let excerpt = "10 0 invoke append 3; 11 0 ok append 3; 12 1 invoke read nil; 13 1 ok read []; \
                    14 0 invoke read nil; 15 0 ok read [2,3]";
     write_events(&bench.path().join("h.edn"), excerpt);

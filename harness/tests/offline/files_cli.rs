@@ -191,6 +191,10 @@ fn a_variant_keeps_its_name_beside_weaker_models() {
     let args = ["check", "-", "--variant=strict", "-m", "linearizable", "-m", "sequential"];
     let printed = expect(&with_stdin(bench().path(), &args, text), 1);
     assert!(printed.contains("is not strict-linearizable"), "{printed}");
+    let printed = expect(&with_stdin(bench().path(), &args, &lines(&STALE).replace('7', "1")), 0);
+    assert!(printed.contains("is sequential and strict-linearizable"), "{printed}");
+    let plain = quorate(bench().path(), &[&["check", "bad.jsonl"], &args[3..]].concat());
+    assert!(expect(&plain, 1).contains("is not linearizable or sequential"));
 }
 
 #[test]
