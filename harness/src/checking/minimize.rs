@@ -147,7 +147,9 @@ fn is_beyond_doubt(
 /// of a repeated value may seem stale without one of its writes. Linearizable registers keep one
 /// write of each value, which would otherwise count as a second initial value.
 fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
-    if claims.objects.contains(&linearizable::ModelKind::Register) {
+    // Each cas would need the one before it, so their whole chain would stay.
+    let is_register = claims.objects.contains(&linearizable::ModelKind::Register);
+    if is_register && history.ops().all(|op| op.verb() != "cas") {
         return writers(part, part).keys().eq(writers(history, part).keys());
     }
     claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
