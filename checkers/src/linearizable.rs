@@ -44,6 +44,7 @@ mod variant;
 
 pub use call::Call;
 pub use describe::CHECKER;
+pub(crate) use describe::success;
 pub use from_calls::{Request, check_calls, history_of};
 pub use guess::{check_each, guess, has_rows};
 pub(crate) use initial::{filling, same_initial};
@@ -51,7 +52,7 @@ pub use key::Algorithm;
 pub use kind::{ModelKind, NoSuchModel};
 pub use longest_prefix::longest_prefix;
 pub use minimize::{minimize, original};
-pub(crate) use objects::{crashed_if_false, falling_tokens, outcome, success, unclear_tokens};
+pub(crate) use objects::{crashed_if_false, falling_tokens, outcome, unclear_tokens};
 pub use options::{Options, Span, Unknown};
 pub use precedence::{Chain, NoOrder, NoPrecedence, Precedence, PrecedenceEdge, precedence};
 pub(crate) use register::{linearizable_by_zones, no_other_value, old_and_new, refusal};

@@ -14,9 +14,9 @@
 
 use super::Outcome;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
-use super::describe::{describe, events, had_ended};
+use super::describe::{describe, events, had_ended, success};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
-use super::objects::{outcome, success};
+use super::objects::outcome;
 use super::options::Unknown;
 use super::register::{self, Action, INITIAL, RegisterCall, RegisterCalls, ValueId};
 use super::values::Numbers;

@@ -1,4 +1,4 @@
-//! Formats operations, times and keys for explanations.
+//! Describes operations, their results, times and keys for explanations.
 
 use crate::history::{EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
@@ -6,6 +6,17 @@ use std::fmt;
 
 /// The name of this checker in reports.
 pub const CHECKER: &str = "linearizable";
+
+/// Returns the result of an operation that completed with `true`, `[argument, true]`, or the same
+/// with `false`.
+pub(crate) fn success(op: &OpView<'_>) -> Option<bool> {
+    let output = op.output()?;
+    match (output, output.as_list()) {
+        (_, Some([element, Value::Bool(result)])) if element == op.input() => Some(*result),
+        (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
+        _ => None,
+    }
+}
 
 /// Formats a time in milliseconds.
 pub(crate) struct Millis(pub(crate) Nanos);

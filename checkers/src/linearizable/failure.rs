@@ -1,7 +1,6 @@
 //! Turns a failure of the search into an anomaly with an explanation.
 
-use super::describe::{CHECKER, describe, events, of_key};
-use super::objects::success;
+use super::describe::{CHECKER, describe, events, of_key, success};
 use super::search::{self, Failure};
 use crate::evidence::{Alternative, Evidence, LinearizedOperation, LongestPrefix};
 use crate::history::{EventType, KeyGroup, OpView};

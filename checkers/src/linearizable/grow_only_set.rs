@@ -21,9 +21,9 @@
 //! return both 0 and 1, a violation must remain whichever of them means a refusal.
 
 use super::by_model::{ModelCalls, interval, malformed_output, unsupported};
-use super::describe::{describe, had_ended};
+use super::describe::{describe, had_ended, success};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
-use super::objects::{bit, name, numeric_functions, success};
+use super::objects::{bit, name, numeric_functions};
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::history::{EventType, OpView};

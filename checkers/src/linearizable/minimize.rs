@@ -16,9 +16,10 @@
 //! processes as possible, unless the verdict depends on the processes. (Delta debugging: Zeller and
 //! Hildebrandt, "Simplifying and isolating failure-inducing input", 2002.)
 
+use super::describe::success;
 use super::initial::filling;
 use super::kind::ModelKind;
-use super::objects::{outcome, success};
+use super::objects::outcome;
 use super::options::Options;
 use super::register::refusal;
 use super::report::check;

@@ -3,7 +3,7 @@
 use super::by_model::{
     InputOutput, ModelCalls, check_as, malformed_input, malformed_output, unsupported,
 };
-use super::describe::{describe, on_key};
+use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport};
 use super::options::Unknown;
 use crate::final_phase::has_flag;
@@ -382,17 +382,6 @@ pub(crate) fn set_operation<'a>(
         (Contains | Remove, Some(false), _) | (Add, Some(true), _) => Some(Absent),
     };
     Ok(Some((op.input(), (input, output))))
-}
-
-/// Returns the result of an operation that completed with `true`, `[argument, true]`, or the same
-/// with `false`.
-pub(crate) fn success(op: &OpView<'_>) -> Option<bool> {
-    let output = op.output()?;
-    match (output, output.as_list()) {
-        (_, Some([element, Value::Bool(result)])) if element == op.input() => Some(*result),
-        (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
-        _ => None,
-    }
 }
 
 /// Returns whether an operation returned 1, if it returned 0 or 1.

@@ -262,10 +262,8 @@ fn find(
         |(_, since): &Span| !(steps.polls_crashed || is_moved_past(steps, number, *since));
     if let Some((past, _)) = past.filter(is_certain) {
         report("lost-write", past, &|| {
-            let (message, key) = (describe(steps, number), key());
-            format!(
-                "Message {message} was lost. No poll returned it, but consumers of {key} read past it."
-            )
+            let why = format!("No poll returned it, but consumers of {} read past it", key());
+            format!("Message {} was lost. {why}.", describe(steps, number))
         });
         return true;
     }

@@ -4,8 +4,8 @@ use crate::history::{EventType, EventView, OpView};
 use crate::linearizable::by_model::{
     ModelCalls, interval, malformed_input, malformed_output, unsupported,
 };
+use crate::linearizable::describe::success;
 use crate::linearizable::key::{KeyContext, KeyReport};
-use crate::linearizable::objects::success;
 use crate::linearizable::options::Unknown;
 use crate::linearizable::values::Numbers;
 use crate::model::{ContainerInput, ContainerOutput, Model};
