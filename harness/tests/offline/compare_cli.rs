@@ -447,9 +447,9 @@ fn a_minimal_history_does_not_blame_reads_whose_writes_it_removed() {
     write(&bench.path().join("h.jsonl"), &steps.map(|(f, key, value)| (0, f, key, json!(value))));
     let small = expect(&quorate(bench.path(), &["check", "h.jsonl", "--minimal", "-"]), 1);
     assert!(small.contains(r#""key":"x""#), "{small}");
-    let mut chain = vec![(0, r, "x", json!(100)), (0, r, "y", json!(91))];
-    chain.extend((100..130).map(|old| (0, "cas", "x", json!([old, old + 1]))));
-    chain.push((0, r, "x", json!(100)));
+    let mut chain = vec![(1, r, "y", json!(-1)), (1, r, "x", json!(0))];
+    chain.extend((0..300).map(|old| (0, "cas", "x", json!([old, old + 1]))));
+    chain.push((1, r, "x", json!(0)));
     write(&bench.path().join("h.jsonl"), &chain);
     let small = expect(&quorate(bench.path(), &["check", "h.jsonl", "--minimal", "-"]), 1);
     assert!(small.lines().count() <= 6, "{small}");
