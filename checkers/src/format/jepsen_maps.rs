@@ -29,7 +29,7 @@ mod tuples;
 pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 
 use super::{Options, syntax};
-use crate::history::fields::{self, F, NODE, PROCESS, TYPE};
+use crate::history::fields::{self, F, PROCESS, TYPE};
 use crate::history::{
     Builder, EXCERPT, Event, EventType, INHERITED, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_TIME,
     ParsedHistory, Process, REAL_TIME, ReadErrorKind, TIES, set_field,
@@ -133,11 +133,7 @@ pub(super) fn draft(
             "key" => draft.key = Some(value),
             "value" => draft.value = value,
             "error" => draft.error = Some(value).filter(|error| !error.is_null()),
-            "node" => match value.as_str() {
-                Some(node) => draft.node = Some(names.get(node)),
-                None if value.is_null() => {}
-                None => return Err(fields::wrong("node", NODE, &value)),
-            },
+            "node" => draft.node = fields::node(&value, names)?,
             other => draft.extra.push((names.get(other), value)),
         }
     }

@@ -1,9 +1,9 @@
 //! Converts the fields of an event from values, with error messages that describe the expected
 //! value.
 
-use super::{EventType, Nanos, Process};
+use super::{EventType, Names, Nanos, Process};
 use crate::history::ReadErrorKind;
-use crate::value::Value;
+use crate::value::{Name, Value};
 
 /// The standard fields of the format. Extra fields must have other names.
 pub(crate) const FIELDS: [&str; 9] =
@@ -14,7 +14,7 @@ pub(crate) const TIME: &str = "nanoseconds since the run began, an integer from 
 pub(crate) const PROCESS: &str = "an integer from 0, or \"nemesis\"";
 pub(crate) const TYPE: &str = "invoke, ok, fail or info";
 pub(crate) const F: &str = "the operation's name, a string";
-pub(crate) const NODE: &str = "a node's name, a string";
+const NODE: &str = "a node's name or number";
 
 pub(crate) fn index(value: &Value) -> Result<u32, ReadErrorKind> {
     let index = value.as_int().and_then(|n| u32::try_from(n).ok());
@@ -40,6 +40,15 @@ pub(crate) fn kind(value: &Value) -> Result<EventType, ReadErrorKind> {
 pub(crate) fn kind_of(text: &str) -> Result<EventType, ReadErrorKind> {
     let kind = EventType::ALL.into_iter().find(|kind| kind.as_str() == text);
     kind.ok_or_else(|| wrong("type", TYPE, &Value::str(text)))
+}
+
+pub(crate) fn node(value: &Value, names: &mut Names) -> Result<Option<Name>, ReadErrorKind> {
+    match (value, value.as_str()) {
+        (Value::Null, _) => Ok(None),
+        (Value::Int(_) | Value::BigInt(_), _) => Ok(Some(names.get(&value.to_string()))),
+        (_, Some(name)) => Ok(Some(names.get(name))),
+        _ => Err(wrong("node", NODE, value)),
+    }
 }
 
 fn number(value: &Value) -> Option<u64> {

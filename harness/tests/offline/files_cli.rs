@@ -178,6 +178,17 @@ fn parts_of_a_valid_history_are_not_misread() {
 }
 
 #[test]
+fn the_spelling_of_other_tools_causes_no_false_verdict() {
+    let (bench, json) = (bench(), lines(&STALE).replace('7', "1"));
+    for (spelled, code) in [
+        (json.replace('}', r#","node":1}"#), 0),
+        (json.replace('}', r#","node":1}"#).replace("time", "at"), 0),
+    ] {
+        expect(&with_stdin(bench.path(), &["check", "-"], &spelled), code);
+    }
+}
+
+#[test]
 fn a_completion_is_shown_with_the_key_of_its_invocation() {
     let text = lines(&STALE).replace(r#""invoke""#, r#""invoke","key":"a""#);
     let show = with_stdin(bench().path(), &["show", "-", "--type=ok", "--format=json"], &text);

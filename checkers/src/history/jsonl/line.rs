@@ -2,7 +2,7 @@
 
 use super::Names;
 use crate::format::json::{JsonError, Problem, Scanner};
-use crate::history::fields::{self, F, NODE, PROCESS, TIME, TYPE};
+use crate::history::fields::{self, F, PROCESS, TIME, TYPE};
 use crate::history::{Event, EventType, Nanos, OpIndex, Process, ReadErrorKind};
 use crate::value::{Name, Value};
 
@@ -115,11 +115,7 @@ impl Fields {
                 let f = value.as_str().ok_or_else(|| fields::wrong("f", F, &value))?;
                 put(&mut self.f, names.get(f))
             }
-            "node" => match &value {
-                Value::Null => self.put_node(None),
-                Value::Str(node) => self.put_node(Some(names.get(node))),
-                _ => return Err(fields::wrong("node", NODE, &value)),
-            },
+            "node" => self.put_node(fields::node(&value, names)?),
             "key" => put(&mut self.key, value),
             "value" => put(&mut self.value, value),
             "error" => put(&mut self.error, value),

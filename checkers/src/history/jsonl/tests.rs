@@ -113,8 +113,8 @@ fn rejects_malformed_events() {
         "field `f`: expected the operation's name, a string, found a list",
     );
     refuse_second(
-        r#"{"time":6,"process":3,"type":"ok","f":"write","node":5}"#,
-        "field `node`: expected a node's name, a string, found 5",
+        r#"{"time":6,"process":3,"type":"ok","f":"write","node":[5]}"#,
+        "field `node`: expected a node's name or number, found [5]",
     );
     refuse_second(
         r#"{"time":6,"process":3,"type":"ok","f":"write","value":[1,}"#,
