@@ -34,6 +34,7 @@ pub use sessions::cobra::read as read_cobra;
 use crate::history::{History, OpIndex, ParsedHistory, Process, ReadError, ReadErrorKind, jsonl};
 use crate::value;
 use jepsen_maps::Notes;
+use std::borrow::Cow;
 use std::fmt;
 use std::io::{self, Read, Write};
 
@@ -221,7 +222,7 @@ pub fn read(
     if format == Format::JepsenStore {
         return jepsen_store::read(&bytes, origin, options);
     }
-    let text = text_of(&bytes, origin)?;
+    let text: &str = &text_of(&bytes, origin)?;
     let result = match format {
         Format::JepsenLog => log::read(text, options),
         Format::Intervals => intervals::read(text),
@@ -290,12 +291,14 @@ fn losses(format: Format, history: &History) -> Vec<String> {
     notes.sentences()
 }
 
-fn text_of<'a>(bytes: &'a [u8], origin: &str) -> Result<&'a str, ReadError> {
-    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-    std::str::from_utf8(bytes).map_err(|error| {
+/// Returns the text without the byte order marks of its concatenated parts.
+fn text_of<'a>(bytes: &'a [u8], origin: &str) -> Result<Cow<'a, str>, ReadError> {
+    let text = std::str::from_utf8(bytes).map_err(|error| {
         let (line, column) = line_and_column(&bytes[..error.valid_up_to()]);
         ReadErrorKind::NotUtf8 { column }.at(origin, line)
-    })
+    })?;
+    let lines = text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}'));
+    Ok(if text.contains('\u{feff}') { Cow::Owned(lines.collect::<String>()) } else { text.into() })
 }
 
 /// Returns an error of syntax. [`with_position`] corrects its column.

@@ -119,7 +119,7 @@ pub fn read<R: Read>(
     for (file, (client, origin, mut input)) in files.into_iter().enumerate() {
         let mut bytes = Vec::new();
         input.read_to_end(&mut bytes).map_err(|error| ReadErrorKind::Io(error).at(&origin, 1))?;
-        let text = text_of(&bytes, &origin)?;
+        let text: &str = &text_of(&bytes, &origin)?;
         if origin.ends_with("watch.json") {
             each_record(text, &origin, |watch: Watch, line| {
                 watches += 1;

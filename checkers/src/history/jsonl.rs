@@ -55,7 +55,7 @@ pub fn event(line: &str) -> Option<Event> {
 }
 
 /// Reads a whole history; `origin` is the file name in errors. An empty input is an empty
-/// history. Blank lines, CRLF and a byte order mark are ignored.
+/// history. Blank lines, CRLF and byte order marks are ignored.
 ///
 /// ```
 /// let file = concat!(
@@ -132,12 +132,9 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn read(mut self, input: &mut (dyn Read + Send)) -> Result<ParsedHistory, ReadError> {
         let sizes = Sizes::default();
-        let parse = |(number, piece): (usize, Result<Vec<u8>, ReadErrorKind>)| {
-            let piece = piece?;
-            let unmarked = piece.strip_prefix(b"\xef\xbb\xbf").filter(|_| number == 0);
-            Ok(parse_piece(unmarked.unwrap_or(&piece), &sizes))
-        };
-        in_order::map(pieces(input).enumerate(), parse, |piece| self.take(piece))?;
+        let parse =
+            |piece: Result<Vec<u8>, ReadErrorKind>| piece.map(|it| parse_piece(&it, &sizes));
+        in_order::map(pieces(input), parse, |piece| self.take(piece))?;
         Ok(ParsedHistory { history: self.builder.finish(), notes: self.notes })
     }
 

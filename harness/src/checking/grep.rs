@@ -45,7 +45,7 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
 /// matched, and with `-` if it is context. The name of a file is recognized before a map, or by the
 /// extension of a log.
 fn mark(line: &str) -> &str {
-    let before_map = line.find('{').map(|at| &line[..at]);
+    let before_map = line.find(['{', '\u{feff}']).map(|at| &line[..at]);
     // Returns the line up to the character after the number at this place.
     let numbered = |at: usize| {
         let digits = line[at..].find(|c: char| !c.is_ascii_digit()).filter(|digits| *digits > 0)?;

@@ -180,9 +180,13 @@ fn parts_of_a_valid_history_are_not_misread() {
 #[test]
 fn the_spelling_of_other_tools_causes_no_false_verdict() {
     let (bench, json) = (bench(), lines(&STALE).replace('7', "1"));
+    let log = "0 :invoke :write 1\n0 :ok :write 1\n2 :invoke :read nil\n2 :ok :read 1\n";
     for (spelled, code) in [
         (json.replace('}', r#","node":1}"#), 0),
         (json.replace('}', r#","node":1}"#).replace("time", "at"), 0),
+        (json.replace('{', "\u{feff}{"), 0),
+        (json.replace('{', "a.jsonl:\u{feff}{"), 0),
+        (log.replace('2', "\u{feff}2"), 0),
     ] {
         expect(&with_stdin(bench.path(), &["check", "-"], &spelled), code);
     }

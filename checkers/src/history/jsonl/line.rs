@@ -15,6 +15,7 @@ pub(super) fn parse<'a>(
     scanner: &mut Scanner<'a>,
     names: &mut Names,
 ) -> Result<Option<Event>, ReadErrorKind> {
+    let line = line.trim_start_matches('\u{feff}');
     let whole = line.strip_suffix('\n');
     scanner.start(whole.unwrap_or(line));
     if scanner.peek().is_none() {
