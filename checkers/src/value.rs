@@ -180,6 +180,15 @@ impl Value {
         matches!(self, Value::Null)
     }
 
+    /// Returns whether the value contains an `#object[...]`, as Clojure prints a Java object.
+    pub fn has_java_object(&self) -> bool {
+        match self {
+            Value::Tagged(it) => it.0.as_str() == "object" || it.1.has_java_object(),
+            Value::Map(it) => it.iter().any(|(a, b)| a.has_java_object() || b.has_java_object()),
+            _ => self.as_items().unwrap_or_default().iter().any(Value::has_java_object),
+        }
+    }
+
     /// Returns the type of the value for messages, such as `an integer` or `a list`.
     pub fn kind(&self) -> &'static str {
         match self {

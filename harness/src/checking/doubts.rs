@@ -34,6 +34,8 @@ const TUPLES: &str = "The values look like pairs [key,value], but were checked a
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
                     those of one register. Record each key in the field `key`";
+const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` does not show which \
+                       are equal. Record their contents as plain values";
 const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
                        instead of amounts. Check the whole history";
 const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
@@ -406,6 +408,8 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let unclear = missing_argument(history).filter(|_| !is_monotonic);
     let unclear = unclear.or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()));
     let unclear = unclear.or_else(|| may_name_keys(history).then(|| KEYS.to_owned()));
+    let has_objects = history.ops().filter_map(|op| op.output()).any(Value::has_java_object);
+    let unclear = unclear.or_else(|| has_objects.then(|| OBJECTS.to_owned()));
     let reordered = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
     let reordered = reordered.or_else(|| Some((history.in_order_of_times()?, TIMES.to_owned())));
     let after_writes = earlier(history);

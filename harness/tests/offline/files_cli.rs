@@ -187,6 +187,7 @@ fn the_spelling_of_other_tools_causes_no_false_verdict() {
         (json.replace('{', "\u{feff}{"), 0),
         (json.replace('{', "a.jsonl:\u{feff}{"), 0),
         (log.replace('2', "\u{feff}2"), 0),
+        (log.replacen('1', "#object[A 0x5 a]", 2).replace('1', "#object[A 0x6 a]"), 2),
     ] {
         expect(&with_stdin(bench.path(), &["check", "-"], &spelled), code);
     }
