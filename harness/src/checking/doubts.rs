@@ -553,7 +553,8 @@ fn may_have_tuples(history: &History) -> bool {
         op.verb() == "cas"
             && matches!(op.input().as_list(), Some([key, both]) if is_nested(key, both))
     };
-    fits && history.ops().any(|op| is_read(op) || has_swap(op)) && !history.ops().all(is_read)
+    let needs_key = |op: OpView<'_>| is_read(op) || has_swap(op) || op.verb() == "acquire";
+    fits && history.ops().any(needs_key) && !history.ops().all(is_read)
 }
 
 /// Checks whether the keys of registers may be in the arguments in another form: each write has a

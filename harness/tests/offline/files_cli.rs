@@ -191,6 +191,8 @@ fn the_spelling_of_other_tools_causes_no_false_verdict() {
     ] {
         expect(&with_stdin(bench.path(), &["check", "-"], &spelled), code);
     }
+    let locks = "0 :ok :lock [:a nil]\n0 :ok :lock [:b nil]\n";
+    expect(&with_stdin(bench.path(), &["check", "-", "--model=mutex"], locks), 2);
 }
 
 #[test]
