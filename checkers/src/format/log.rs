@@ -83,9 +83,7 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
                 add_fields(&mut draft, fields.take().as_ref(), &mut names);
                 drafts.push(draft);
             }
-            Err(_) if !whole && options.allow_torn_tail => {
-                notes.add(TORN_TAIL);
-            }
+            Err(_) if !whole && options.allow_torn_tail => notes.add(TORN_TAIL),
             Err((offset, fault)) => return Err((at + offset, fault)),
         }
     }

@@ -39,9 +39,7 @@ impl Reading<'_> {
         let unended = !self.text.ends_with('\n') && !self.text[self.begin..].contains('\n');
         let tail = unended && !self.listed;
         match result {
-            Err(_) if tail && options.allow_torn_tail => {
-                self.notes.add(TORN_TAIL);
-            }
+            Err(_) if tail && options.allow_torn_tail => self.notes.add(TORN_TAIL),
             Err((at, _)) if tail && at >= self.text.len() => {
                 return Err((at, ReadErrorKind::Torn { column: 0, field: None }));
             }

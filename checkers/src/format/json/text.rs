@@ -5,41 +5,23 @@ use std::borrow::Cow;
 
 /// Parses the rest of a string after its opening quote, including the closing quote.
 pub(super) fn string_tail<'a>(scanner: &mut Scanner<'a>) -> Result<Cow<'a, str>, JsonError> {
-    let begin = scanner.at;
-    match plain(scanner)? {
-        b'"' => {
-            let text = &scanner.text[begin..scanner.at];
-            scanner.at += 1;
-            Ok(Cow::Borrowed(text))
-        }
-        _ => escaped(scanner, begin).map(Cow::Owned),
+    let mut text = Cow::Borrowed(plain(scanner)?);
+    while !scanner.eat(b'"') {
+        text.to_mut().push(escape(scanner)?);
+        text.to_mut().push_str(plain(scanner)?);
     }
+    Ok(text)
 }
 
-/// Moves to the next quote or backslash and returns it.
-fn plain(scanner: &mut Scanner<'_>) -> Result<u8, JsonError> {
-    let rest = &scanner.text.as_bytes()[scanner.at..];
-    let stop = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20));
+/// Consumes the text before the next quote or backslash.
+fn plain<'a>(scanner: &mut Scanner<'a>) -> Result<&'a str, JsonError> {
+    let rest = &scanner.text[scanner.at..];
+    let stop = rest.bytes().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20));
     scanner.at += stop.unwrap_or(rest.len());
-    match stop.map(|stop| rest[stop]) {
-        Some(byte @ (b'"' | b'\\')) => Ok(byte),
+    match stop {
+        Some(stop) if rest.as_bytes()[stop] >= 0x20 => Ok(&rest[..stop]),
         Some(_) => Err(broken(scanner.at, "a control character in a string")),
         None => Err(JsonError { at: scanner.at, problem: Problem::End }),
-    }
-}
-
-fn escaped(scanner: &mut Scanner<'_>, begin: usize) -> Result<String, JsonError> {
-    let mut text = scanner.text[begin..scanner.at].to_string();
-    loop {
-        // The current character is a backslash.
-        text.push(escape(scanner)?);
-        let begin = scanner.at;
-        let stop = plain(scanner)?;
-        text.push_str(&scanner.text[begin..scanner.at]);
-        if stop == b'"' {
-            scanner.at += 1;
-            return Ok(text);
-        }
     }
 }
 

@@ -109,14 +109,9 @@ pub(in crate::format) fn read_awdit(input: impl Read) -> ParseResult<ParsedHisto
         }
         let mut parts = text.split_whitespace();
         let problem = |problem: String| (line, syntax(problem));
-        let write = match parts.next() {
-            Some("r") => false,
-            Some("w") => true,
-            _ => {
-                return Err(problem(
-                    "expected `r key value`, `w key value`, or a line of `-` or `=`".into(),
-                ));
-            }
+        let Some(f @ ("r" | "w")) = parts.next() else {
+            let expected = "expected `r key value`, `w key value`, or a line of `-` or `=`";
+            return Err(problem(expected.into()));
         };
         let mut field = |name: &str| {
             let missing = || problem("expected a key and a value".into());
@@ -130,7 +125,7 @@ pub(in crate::format) fn read_awdit(input: impl Read) -> ParseResult<ParsedHisto
         if parts.next().is_some() {
             return Err(problem("expected the end of the line after the value".into()));
         }
-        recording.op(write, key, Some(value));
+        recording.op(f == "w", key, Some(value));
         Ok(())
     })?;
     recording.end(session, EventType::Ok);
