@@ -145,12 +145,12 @@ fn is_beyond_doubt(
 
 /// Checks whether a part has all writes of the values that it found, if a model needs them. A read
 /// of a repeated value may seem stale without one of its writes. Linearizable registers keep one
-/// write of each value, which would otherwise count as a second initial value.
+/// write of each value that was read, which would otherwise count as a second initial value.
 fn keeps_writers(part: &History, history: &History, claims: &Claims) -> bool {
-    // Each cas would need the one before it, so their whole chain would stay.
-    let is_register = claims.objects.contains(&linearizable::ModelKind::Register);
-    if is_register && history.ops().all(|op| op.verb() != "cas") {
-        return writers(part, part).keys().eq(writers(history, part).keys());
+    if claims.objects.contains(&linearizable::ModelKind::Register) {
+        let reads = part.part(|op| op.verb() == "read", |_| false);
+        let (kept, all) = (writers(part, &reads), writers(history, &reads));
+        return kept.keys().eq(all.keys());
     }
     claims.registers.is_empty() && claims.isolation.is_empty() && claims.transactions.is_none()
         || writers(part, part) == writers(history, part)
@@ -180,27 +180,43 @@ fn despite_first_reads(
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<History> {
     let applies = !request.starts_empty && request.claims.guarantees.is_empty();
-    let (earlier, is_cut) = (applies.then(|| history.with_earlier_writes())?, is_excerpt(history));
-    let earlier = earlier.as_ref().map(|(it, _)| it).or(is_cut.then_some(history))?;
+    let marked = applies.then(|| linearizable::original(history))?;
+    let (earlier, is_cut) = (marked.with_earlier_writes(), is_excerpt(history));
+    let earlier = earlier.as_ref().map(|(it, _)| it).or(is_cut.then_some(&marked))?;
     let mut certain = run_checkers(earlier, request, stop);
     certain.anomaly_types.retain(|kind| !is_cut || !UNCAUSED.contains(&kind.as_str()));
     let remaining = Remaining::of(earlier, &certain);
     verdict.anomalies.iter().find(|anomaly| !remaining.has(history, anomaly))?;
+    let proven = certain.anomalies.iter().filter(|it| remaining.has(earlier, it));
+    let culprits: Vec<_> = proven.map(|it| origins(earlier.ops_at(&it.ops))).collect();
     let fails = |part: &History| {
         let earlier = part.with_earlier_writes();
         let reading = earlier.as_ref().map_or(part, |(earlier, _)| earlier);
         let smaller = run_checkers(reading, request, stop);
-        let count = smaller.anomalies.iter().filter(|it| remaining.has(reading, it)).count();
+        let (kept, mut found) = (origins(part.ops()), smaller.anomalies.iter());
+        // Without their writes, innocent operations show the same type of anomaly.
+        let is_same = |it: &Anomaly| {
+            let blamed = origins(reading.ops_at(&it.ops));
+            culprits.iter().any(|ops| ops.is_subset(&kept) && !ops.is_disjoint(&blamed))
+        };
         // Objects fail one by one, so the others vanish as the part shrinks.
-        let needed = if request.claims.objects.is_empty() { smaller.anomalies.len() } else { 1 };
+        let remains = match request.claims.objects[..] {
+            [] => found.all(|it| remaining.has(reading, it)),
+            _ => found.any(|it| remaining.has(reading, it) && is_same(it)),
+        };
         smaller.valid == Valid::False
-            && count >= needed
+            && remains
             && keeps_writers(part, history, &request.claims)
             && is_beyond_doubt(part.clone(), request, verdict, stop)
     };
     let mut smallest = reduce::reduce(history, &verdict.anomalies.first()?.ops, stop, fails);
     smallest.set_from_start();
     Some(smallest)
+}
+
+/// Returns the original indices of operations. Those that a reading has added have none.
+fn origins<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> BTreeSet<i64> {
+    ops.into_iter().filter_map(|op| op.invoke.field("original-index")?.as_int()).collect()
 }
 
 /// Returns the invocations whose arguments are in the lists that these operations returned.

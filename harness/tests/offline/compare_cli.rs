@@ -456,6 +456,25 @@ fn a_minimal_history_does_not_blame_reads_whose_writes_it_removed() {
 }
 
 #[test]
+fn a_minimal_history_keeps_the_guilty_operations_without_initial_values() {
+    let bench = tempfile::tempdir().unwrap();
+    let set = "read x [7]; add x 1; read x [7,1]; add x 2; read x [7,1,2]; add x 3; \
+               read x [7,1,2]; add x 4; read x [7,1,2,3,4]; add x 5; read x [7,1,2,3,4,5]";
+    for (ops, guilty) in [
+        (set, r#""value":3"#),
+        ("read x 90; read y 91; write x 1; cas y [91,2]; read y 2; read x 90", "write"),
+    ] {
+        let step = |op: &'static str| {
+            let words: Vec<&str> = op.split(' ').collect();
+            (0, words[0], words[1], serde_json::from_str::<Value>(words[2]).unwrap())
+        };
+        write(&bench.path().join("h.jsonl"), &ops.split("; ").map(step).collect::<Vec<_>>());
+        let small = expect(&quorate(bench.path(), &["check", "h.jsonl", "--minimal", "-"]), 1);
+        assert!(small.contains(guilty) && small.lines().count() <= 6, "{small}");
+    }
+}
+
+#[test]
 fn a_run_with_gaps_is_an_excerpt() {
     let bench = tempfile::tempdir().unwrap();
     for (first, is_excerpt) in [(1, false), (40, true)] {
