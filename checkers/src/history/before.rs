@@ -203,7 +203,7 @@ impl History {
     /// Returns this history after these operations have succeeded, either `in_order` or all at
     /// once, which allows any order.
     fn after_invocations(&self, invocations: Vec<Event>, in_order: bool) -> History {
-        let ok = |invoke: Event| [invoke.clone(), Event { kind: EventType::Ok, ..invoke }];
+        let ok = |invoke: Event| [invoke.clone(), completion(invoke)];
         let mut events: Vec<Event> = invocations.into_iter().flat_map(ok).collect();
         if !in_order {
             events.sort_by_key(|event| event.kind);
@@ -215,6 +215,12 @@ impl History {
         let used: BTreeSet<Process> = self.ops().map(|op| op.process()).collect();
         (0..u64::MAX).map(Process::Client).filter(move |process| !used.contains(process))
     }
+}
+
+/// Returns the success of an operation before the history, marked because no client recorded it.
+fn completion(invoke: Event) -> Event {
+    let mark = vec![("synthetic".into(), Value::Bool(true))];
+    Event { kind: EventType::Ok, extra: Some(mark.into_boxed_slice()), ..invoke }
 }
 
 /// Returns the values that the first reads of a register may have got from before the history, and

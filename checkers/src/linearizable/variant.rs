@@ -171,9 +171,11 @@ fn is_part(history: &History) -> bool {
 /// Returns whether each of these clients changes its process only after a crash, to a higher one.
 /// A selection of operations may lack the crash, but a contiguous excerpt does not.
 fn is_numbered_for(history: &History, clients: u64) -> bool {
-    let is_selection = history.skips_events();
+    // Assumed earlier writes belong to no client, and make any excerpt look like a selection.
+    let is_assumed = |op: OpView<'_>| op.complete.is_some_and(|it| it.field("synthetic").is_some());
+    let is_selection = history.skips_events() && !history.ops().any(is_assumed);
     let mut latest: BTreeMap<u64, OpView<'_>> = BTreeMap::new();
-    history.ops().filter(|op| op.complete.is_some()).all(|op| {
+    history.ops().filter(|op| op.complete.is_some() && !is_assumed(*op)).all(|op| {
         let Process::Client(process) = op.process() else { return true };
         let last = latest.insert(process.checked_rem(clients).unwrap_or(process), op);
         last.filter(|last| last.process() != op.process()).is_none_or(|last| {

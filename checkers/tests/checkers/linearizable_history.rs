@@ -293,6 +293,21 @@ fn durable_verdict_is_unknown_if_processes_are_not_numbered_as_in_jepsen() {
 }
 
 #[test]
+fn assumed_earlier_writes_belong_to_no_client() {
+    use ModelKind::{GrowOnlySet, Register};
+    let options = Options { variant: Variant::Durable, clients: Some(2), ..Options::default() };
+    for (kind, text, expected) in [
+        (Register, "0 read null 7; 1 write 1 ?; 3 read null 7; 3 read null 1", Valid::False),
+        (Register, "0 read null 7; 1 write 1 ?; 0 read null 7; 3 read null 1", Valid::True),
+        (Register, "0 read null 7; 1 write 1 ?; 2 read null 7; 2 read null 1", Valid::Unknown),
+        (GrowOnlySet, "1 add 1 ?; 3 read null [7]; 0 read null [1,7]", Valid::False),
+    ] {
+        let (assumed, _) = successive(text).with_earlier_writes().unwrap();
+        assert_eq!(check(&assumed, kind, &options).valid, expected, "{text}");
+    }
+}
+
+#[test]
 fn parts_of_a_misnumbered_history_have_no_deadlines() {
     let options = Options { variant: Variant::Durable, clients: Some(2), ..Options::default() };
     let text = "0 read null null; 1 write 1 ?; 2 read null null; 2 read null 1";

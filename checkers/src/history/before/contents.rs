@@ -128,10 +128,10 @@ pub(super) fn with_open_members(history: &History) -> Option<(History, Value)> {
     let changes = found.iter().flat_map(|element| [("add", *element), ("remove", *element)]);
     let mut events = Vec::new();
     for ((f, (_, key, item)), process) in changes.zip(history.unused_processes()) {
+        let invoke = Event::new(process, EventType::Invoke, f.into(), item.clone());
+        let invoke = Event { key: key.cloned(), ..invoke };
         // A result would hide that other results are statuses.
-        for (kind, value) in [(EventType::Invoke, item.clone()), (EventType::Ok, Value::Null)] {
-            events.push(Event { key: key.cloned(), ..Event::new(process, kind, f.into(), value) });
-        }
+        events.extend([invoke.clone(), Event { value: Value::Null, ..super::completion(invoke) }]);
     }
     events.sort_by_key(|event| event.kind);
     events.extend(history.events().iter().map(EventView::to_event));
