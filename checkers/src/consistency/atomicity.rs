@@ -141,13 +141,10 @@ fn rows_by_key(table: &Table) -> Vec<Vec<TxnId>> {
 
 fn of_key(table: &Table, rows: &[TxnId], options: &Options<'_>) -> SmallestK {
     let mut numbers: BTreeMap<ValueId, u32> = BTreeMap::from([(ValueId::NIL, 0)]);
-    for id in rows {
-        for op in table.ops(*id) {
-            let Action::Write(value) = op.action else { continue };
-            let next = numbers.len() as u32;
-            if numbers.insert(value, next).is_some() {
-                return SmallestK::Undecided;
-            }
+    for op in rows.iter().flat_map(|id| table.ops(*id)) {
+        let Action::Write(value) = op.action else { continue };
+        if numbers.insert(value, numbers.len() as u32).is_some() {
+            return SmallestK::Undecided;
         }
     }
     let mut accesses = Vec::with_capacity(rows.len());

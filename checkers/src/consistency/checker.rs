@@ -135,15 +135,10 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     }
 
     fn linearizable(&self, options: &Options<'_>) -> ModelResult {
-        let mut report = linearizable::check(self.history, self.object, options);
-        ModelResult {
-            model: Model::Linearizable,
-            valid: report.valid,
-            why: report.why,
-            violations: report.anomalies.len() as u64,
-            anomaly: (!report.anomalies.is_empty()).then(|| report.anomalies.swap_remove(0)),
-            implied_by: None,
-        }
+        let report = linearizable::check(self.history, self.object, options);
+        let (valid, why, violations) = (report.valid, report.why, report.anomalies.len() as u64);
+        let anomaly = report.anomalies.into_iter().next();
+        ModelResult { valid, why, violations, anomaly, ..holds(Model::Linearizable) }
     }
 
     fn causal_lists(&self) -> ModelResult {

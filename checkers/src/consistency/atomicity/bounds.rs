@@ -97,25 +97,16 @@ impl<'a> TimedAccesses<'a> {
         let mut moments: Vec<u64> =
             self.writes.iter().map(|write| u64::from(moment(write)) << 32).collect();
         moments[0] = 0;
-        let mut rounds = 0;
-        loop {
+        (0..ROUNDS_MAX).find(|_| {
             let mut moved = false;
             for number in 1..self.writes.len() {
                 let Some(seen) = self.writes[number].read else { continue };
                 let behind = moments[seen as usize] + 1;
-                if moments[number] < behind {
-                    moments[number] = behind;
-                    moved = true;
-                }
+                moved |= moments[number] < behind;
+                moments[number] = moments[number].max(behind);
             }
-            if !moved {
-                break;
-            }
-            rounds += 1;
-            if rounds == ROUNDS_MAX {
-                return None;
-            }
-        }
+            !moved
+        })?;
         let late = |(write, moment): (&WriteTime, &u64)| (*moment >> 32) as u32 > write.latest;
         if self.writes.iter().zip(&moments).any(late) {
             return None;

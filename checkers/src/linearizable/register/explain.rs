@@ -265,18 +265,14 @@ impl<'a> Explainer<'a, '_, '_> {
         describe(&self.op(call))
     }
 
-    fn value(&self, value: ValueId) -> Value {
-        self.register.values[value as usize].clone()
-    }
-
     /// Returns the value that a call found, or the value that a write wrote.
     fn observed(&self, call: u32) -> Value {
-        self.value(observes(self.action(call)).unwrap_or_else(|| self.id(call)))
+        self.register.values[observes(self.action(call)).unwrap_or(self.id(call)) as usize].clone()
     }
 
     /// Returns the value of the register after a call.
     fn subject(&self, call: u32) -> Value {
-        self.value(self.id(call))
+        self.register.values[self.id(call) as usize].clone()
     }
 
     fn id(&self, call: u32) -> ValueId {

@@ -179,12 +179,8 @@ impl<'a> Clusters<'a> {
             if cluster.first_end != NONE {
                 observed.push((value as ValueId, cluster.first_end));
             }
-            if cluster.installer != NONE && self.calls[cluster.installer as usize].complete != OPEN
-            {
-                self.clusters[value].took_effect = true;
-                if let Action::Cas(old, _) = self.calls[cluster.installer as usize].action {
-                    observed.push((old, cluster.installer));
-                }
+            if self.calls.get(cluster.installer as usize).is_some_and(|it| it.complete != OPEN) {
+                observed.push((value as ValueId, cluster.installer));
             }
             self.observe(&mut observed)?;
         }

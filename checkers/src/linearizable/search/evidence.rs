@@ -142,12 +142,8 @@ impl<const N: usize> Search<'_, N> {
         }
         let order = self.with_hidden(path, at);
         let mut shown = HashSet::with_hasher(FxBuildHasher);
-        let mut alternatives = Vec::new();
-        for reached in &frontier {
-            if alternatives.len() < ALTERNATIVES_MAX && shown.insert(reached.config.state) {
-                alternatives.push(self.alternative(reached));
-            }
-        }
+        let distinct = frontier.iter().filter(|reached| shown.insert(reached.config.state));
+        let alternatives = distinct.take(ALTERNATIVES_MAX).map(|it| self.alternative(it)).collect();
         Failure { call, order, alternatives, configurations: frontier.len() }
     }
 
