@@ -53,7 +53,7 @@ pub use intern::Interner;
 pub use kind::{AnomalyKind, KindSet};
 pub use options::{CHECKER, IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 pub(crate) use parse::is_transaction;
-pub use parse::{Malformed, best_event, is_transactional};
+pub use parse::{Malformed, best_event, is_transactional, request};
 pub use predicate::Predicate;
 pub use table::{
     Action, KeyId, ListId, MicroOp, Outcome, RowsId, Session, Table, Txn, TxnId, ValueId,

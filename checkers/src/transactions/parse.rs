@@ -193,7 +193,7 @@ pub(crate) fn is_transaction(op: &OpView<'_>) -> bool {
 fn has_micro_ops(op: &OpView<'_>) -> bool {
     let known = |name: &str| NAMES.contains(&name);
     let name = |item: &Value| item.as_list()?.first()?.as_str().map(known);
-    let items = op.input().as_list().unwrap_or_default();
+    let items = request(op).as_list().unwrap_or_default();
     !items.is_empty() && items.iter().all(|item| name(item) == Some(true))
 }
 
@@ -367,6 +367,12 @@ fn outcome(op: &OpView<'_>) -> Outcome {
         EventType::Fail => Outcome::Fail,
         _ => Outcome::Info,
     }
+}
+
+/// Returns the input of an operation, or the steps of a `txn` that only its completion lists.
+pub fn request<'a>(op: &OpView<'a>) -> &'a Value {
+    let is_late = op.f().as_str() == "txn" && op.input().as_list().is_none_or(<[Value]>::is_empty);
+    if is_late { best_event(op).value() } else { op.input() }
 }
 
 /// Returns the event that best describes what an operation did.

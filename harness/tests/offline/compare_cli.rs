@@ -661,6 +661,25 @@ fn other_operations_do_not_change_what_first_reads_prove() {
 }
 
 #[test]
+fn steps_may_be_missing_from_invocations() {
+    let folder = tempfile::tempdir().unwrap();
+    for (first, input, ends, options, code) in [
+        (0, "[]", "ok [[:append,1,1]]; ok [[:r,1,[1]]]", "", 0),
+        (0, "nil", "ok [[:append,1,1]]; ok [[:r,1,[]]]", "", 1),
+        (0, "[]", "ok [[:append,1,1]]", "--model causal --linearizable-keys", 0),
+    ] {
+        let txn = |(end, at): (&str, u32)| {
+            let end = end.replace(' ', " txn ");
+            format!("{} {at} invoke txn {input}; {} {at} {end}", 2 * at, 2 * at + 1)
+        };
+        let events: Vec<String> = ends.split("; ").zip(first..).map(txn).collect();
+        write_events(&folder.path().join("h.edn"), &events.join(";"));
+        let command = format!("check h.edn {options}");
+        expect(&quorate(folder.path(), &Vec::from_iter(command.split_whitespace())), code);
+    }
+}
+
+#[test]
 fn completions_alone_are_an_excerpt_if_invocations_cannot_fill_their_gaps() {
     let folder = tempfile::tempdir().unwrap();
     for ([a, b, c], code) in [([1, 2, 4], 2), ([0, 1, 3], 2), ([1, 2, 3], 1), ([1, 3, 5], 1)] {
