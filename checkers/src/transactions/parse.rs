@@ -378,11 +378,11 @@ pub fn request<'a>(op: &OpView<'a>) -> &'a Value {
 /// Returns the event that best describes what an operation did.
 pub fn best_event<'a>(op: &OpView<'a>) -> EventView<'a> {
     // Some clients record the steps only in the completion.
-    let requested = op.input().as_list().map(<[Value]>::len);
+    let requested = op.input().as_list().map_or(0, <[Value]>::len);
     let same = |event: &EventView<'_>| {
         op.outcome == EventType::Ok && !event.value().is_null()
             || event.value().as_list().is_some_and(|items| {
-                requested.is_some_and(|count| count == 0 || count == items.len())
+                (requested == 0 || requested == items.len())
                     && items.iter().all(|item| item.as_list().is_some())
             })
     };
