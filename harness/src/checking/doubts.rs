@@ -10,7 +10,7 @@ use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Boundary, Family, Model};
-use quorate_checkers::transactions::{Workload, best_event, is_transactional};
+use quorate_checkers::transactions::{Workload, best_event, is_transactional, request};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
@@ -354,7 +354,8 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
     let mut seen = BTreeSet::new();
     for event in history.events() {
         let Some(op) = history.op_at(event.index) else { continue };
-        for (f, key, value) in accesses(&op, event.value()) {
+        let steps = if event.kind() == EventType::Invoke { request(&op) } else { event.value() };
+        for (f, key, value) in accesses(&op, steps) {
             let one = slice::from_ref(value);
             let values = match (event.kind(), f) {
                 (EventType::Invoke, "enqueue" | "push" | "insert") if !value.is_null() => one,
@@ -489,7 +490,7 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
 
 /// Checks whether an operation or a step of a transaction appends.
 fn has_appends(history: &History) -> bool {
-    history.ops().any(|op| accesses(&op, op.input()).any(|(f, ..)| f == "append"))
+    history.ops().any(|op| accesses(&op, request(&op)).any(|(f, ..)| f == "append"))
 }
 
 /// Returns the history after writes of the values that its first reads returned.
@@ -502,7 +503,7 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
         );
         return Some((assumed, why));
     }
-    let mut steps = history.ops().flat_map(|op| accesses(&op, op.input()));
+    let mut steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
     if steps.any(|(f, _, written)| matches!(f, "w" | "write") && *written == value) {
         let why = format!(
             "The history writes values such as {value}, but may be right if its first reads got \

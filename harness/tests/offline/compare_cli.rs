@@ -669,6 +669,8 @@ fn steps_may_be_missing_from_invocations() {
         (0, "[]", "ok [[:append,1,1]]", "--model causal --linearizable-keys", 0),
         (0, "nil", "info [[:append,1,1]]; ok [[:r,1,[1]]]", "", 0),
         (0, "nil", "fail [[:w,1,1]]; ok [[:r,1,1]]", "", 1),
+        (9, "[]", "ok [[:append,1,1]]; ok [[:r,1,[1,1]]]", "--model serializable", 2),
+        (9, "[]", "ok [[:w,1,1]]; ok [[:w,1,1]]; ok [[:w,1,2]]; ok [[:r,1,1]]", "", 2),
     ] {
         let txn = |(end, at): (&str, u32)| {
             let end = end.replace(' ', " txn ");
