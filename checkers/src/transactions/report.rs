@@ -383,7 +383,9 @@ impl Report<'_, '_> {
         // A value that was read too early, or twice, may come from the attempt before a retry.
         let may_hide_abort = AnomalyKind::DirtyUpdate.implies().with(G1b).contains(kind)
             && (has(FutureRead) || has(DuplicateElements));
+        let lacks_steps = |id| self.table.ops(id).is_empty();
         match kind {
+            _ if has(AnomalyKind::GarbageRead) && self.table.ids().any(lacks_steps) => true,
             _ if may_hide_abort && self.table.without_reads_of_retries().is_some() => true,
             // Lost updates are found by their first read, and only if its version is certain.
             AnomalyKind::LostUpdate => {

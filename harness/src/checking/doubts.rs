@@ -47,8 +47,8 @@ const PAIRS: &str = "The history has gaps, and a completion has another value th
                      so it may be that of a later operation. Check the whole history";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
-const STEPS: &str = "A transaction of unknown outcome lists no steps, and may have written the \
-                     values that were read. Record the steps in the invocation";
+const STEPS: &str = "A transaction lists no steps, and may have made the changes that were read. \
+                     Record its steps, even if it fails or times out";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
 const REMAINS: &str = "The violation that remains";
@@ -237,7 +237,8 @@ pub(super) fn of_excerpt(
     certain: &[String],
 ) -> Option<String> {
     let lacks_steps = |op: OpView<'_>| {
-        (op.f().as_str(), op.outcome) == ("txn", EventType::Info)
+        op.f().as_str() == "txn"
+            && op.output().is_none_or(Value::is_null)
             && matches!(best_event(&op).value().as_list(), Some([]))
     };
     let is_garbage = |kind: &String| kind == "garbage-read";

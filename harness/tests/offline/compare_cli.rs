@@ -671,6 +671,10 @@ fn steps_may_be_missing_from_invocations() {
         (0, "nil", "fail [[:w,1,1]]; ok [[:r,1,1]]", "", 1),
         (9, "[]", "ok [[:append,1,1]]; ok [[:r,1,[1,1]]]", "--model serializable", 2),
         (9, "[]", "ok [[:w,1,1]]; ok [[:w,1,1]]; ok [[:w,1,2]]; ok [[:r,1,1]]", "", 2),
+        (0, "[]", "ok [[:append,1,1]]; fail []; ok [[:r,1,[1,2]]]", "--model read-uncommitted", 2),
+        (0, "[]", "ok [[:append,1,1]]; fail []; ok [[:r,1,[1,2]]]", "--anomaly G1a", 2),
+        (0, "[]", "ok [[:append,1,1]]; ok nil; ok [[:r,1,[1,2]]]", "", 2),
+        (0, "[]", "ok [[:append,1,1]]; ok []; ok [[:r,1,[1,2]]]", "", 1),
     ] {
         let txn = |(end, at): (&str, u32)| {
             let end = end.replace(' ', " txn ");
