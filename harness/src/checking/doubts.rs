@@ -242,10 +242,11 @@ pub(super) fn of_excerpt(
             && matches!(best_event(&op).value().as_list(), Some([]))
     };
     let is_garbage = |kind: &String| kind == "garbage-read";
-    if found.iter().any(is_garbage)
-        && certain.iter().all(is_garbage)
-        && history.ops().any(lacks_steps)
-    {
+    let needs_write = found.iter().any(is_garbage) && certain.iter().all(is_garbage);
+    // A delete leaves no value that would show it.
+    let has_rows = Workload::guess(history) == Ok(Workload::ClosedPredicate);
+    let may_explain = |op: &OpView<'_>| needs_write || has_rows && op.outcome != EventType::Fail;
+    if history.ops().filter(may_explain).any(lacks_steps) {
         return Some(STEPS.to_owned());
     }
     let lacks_amount = |op: OpView<'_>| {

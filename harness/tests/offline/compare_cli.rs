@@ -675,6 +675,8 @@ fn steps_may_be_missing_from_invocations() {
         (0, "[]", "ok [[:append,1,1]]; fail []; ok [[:r,1,[1,2]]]", "--anomaly G1a", 2),
         (0, "[]", "ok [[:append,1,1]]; ok nil; ok [[:r,1,[1,2]]]", "", 2),
         (0, "[]", "ok [[:append,1,1]]; ok []; ok [[:r,1,[1,2]]]", "", 1),
+        (0, "[]", "ok [[:insert,1,1]]; info []; ok [[:r,1,nil]]", "--model strict-serializable", 2),
+        (0, "[]", "ok [[:insert,1,1]]; fail []; ok [[:r,1,nil]]", "--model strict-serializable", 1),
     ] {
         let txn = |(end, at): (&str, u32)| {
             let end = end.replace(' ', " txn ");
