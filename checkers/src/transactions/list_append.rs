@@ -226,19 +226,15 @@ impl Key<'_> {
             let committed = |txn: &u32| lists.committed.contains(*txn);
             next[at] = self.writer(self.writers[at]).filter(committed).unwrap_or(next[at + 1]);
         }
-        let mut last: Option<u32> = None;
-        for (writer, next) in self.writers.iter().zip(&next) {
-            let Some(txn) = self.writer(*writer).filter(|txn| next == txn) else { continue };
-            if let Some(before) = last.replace(txn) {
-                lists.edges.push(before, txn, DependencyKind::Ww);
-            }
+        for pair in next.windows(2).filter(|pair| pair[1] != NONE) {
+            lists.edges.push(pair[0], pair[1], DependencyKind::Ww);
         }
         let unread = self.unread(lists, scratch);
         lists.has_unknown_order |= unread.len() > 1;
         // Every reader of the whole order precedes every unread append. The tree bundles these
         // edges, whose number would otherwise be quadratic.
         let mut tree = RangeTree::over(&unread);
-        if let Some(last) = last {
+        if let Some(&last) = next.iter().rfind(|txn| **txn != NONE) {
             lists.edges.push_all(last, &mut tree, DependencyKind::Ww);
         }
         for run in Accesses::runs(self.accesses) {

@@ -324,10 +324,8 @@ impl Report<'_, '_> {
 
     /// Returns the reason why a requested model is undecided although nothing contradicts it.
     fn unsettled(&self, requested: &[Model], holds: &ModelVerdicts) -> Option<String> {
-        let searched = self.workload == Workload::Register
-            && self.options.if_order_unknown == IfOrderUnknown::Search;
         let matters = |model: &Model| {
-            searched
+            self.options.if_order_unknown == IfOrderUnknown::Search
                 || self.workload != Workload::Register
                 || (self.options.everything && !model.is_exact())
         };

@@ -5,7 +5,7 @@ use crate::transactions::order::{self, Intervals};
 
 const ELSEWHERE: u32 = u32::MAX;
 /// The name of every joint.
-pub(super) const JOINT: u32 = u32::MAX;
+const JOINT: u32 = u32::MAX;
 
 /// A strongly connected component.
 #[derive(Debug)]

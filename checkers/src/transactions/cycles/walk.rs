@@ -4,7 +4,7 @@
 //! last edge was such an edge or not. Links do not change the state.
 
 use super::Cycle;
-use super::part::{JOINT, Part};
+use super::part::Part;
 use super::shape::{Shape, classify};
 use crate::transactions::graph::{Arc, DependencyKind, Reasons};
 use crate::transactions::stop::Stop;
@@ -85,27 +85,18 @@ impl Walker<'_> {
 
     /// Follows the path back from `state` to the start and removes joints.
     fn trace(&self, source: u32, mut state: u32) -> Option<Cycle> {
-        let mut steps: Vec<(DependencyKind, u32)> = Vec::new();
+        let mut steps = Vec::new();
         loop {
             let (_, _, before, why) = self.seen[state as usize];
-            steps.push((why, self.part.names[state as usize / 2]));
+            let from = if before == state { source } else { before / 2 };
+            steps.push((self.part.names[from as usize], why));
             if before == state {
                 break;
             }
             state = before;
         }
-        let mut txns = vec![self.part.names[source as usize]];
-        let (mut whys, mut reason) = (Vec::new(), DependencyKind::Link);
-        for (why, name) in steps.into_iter().rev() {
-            if why != DependencyKind::Link {
-                reason = why;
-            }
-            if name != JOINT {
-                txns.push(name);
-                whys.push(reason);
-            }
-        }
-        txns.pop(); // The path ends at the source again.
+        let steps = steps.into_iter().rev().filter(|(_, why)| *why != DependencyKind::Link);
+        let (txns, whys): (Vec<_>, Vec<_>) = steps.unzip();
         let (txns, whys) = if self.rules.adjacent { (txns, whys) } else { simple(txns, whys)? };
         Some(Cycle { kind: classify(&whys), txns, dependencies: whys })
     }

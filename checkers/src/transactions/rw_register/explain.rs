@@ -89,10 +89,7 @@ fn rule(
     {
         return Some(format!("client {process} saw them in this order"));
     }
-    if rules.linearizable {
-        return in_time(table, registers, &visits, u, v);
-    }
-    None
+    if rules.linearizable { in_time(table, registers, &visits, u, v) } else { None }
 }
 
 type FoundAndLeft = (Option<ValueId>, Option<ValueId>);
