@@ -15,7 +15,9 @@ pub fn check(history: &History) -> CheckerReport {
     for (op, id) in results(history.ops(), "generate") {
         generated += 1;
         let earlier = *first.entry((op.key(), id)).or_insert(op);
-        if earlier.position != op.position {
+        if id.is_null() {
+            findings.undecided(|| format!("the generate at event {} has no id", op.invoke.index));
+        } else if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {
                 let [one, other] = [earlier, op].map(|op| describe(&op));
                 format!("The id {id} was generated twice: by {one} and by {other}.")
