@@ -11,7 +11,7 @@
 //! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
 //! all this.
 
-use super::{Findings, results};
+use super::{Findings, is_granted, results};
 use crate::final_phase::of_key;
 use crate::history::{EventType::Fail, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::describe::describe;
@@ -68,12 +68,17 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
 impl Bank {
     /// Determines the properties. Returns an error if `open` or the initial value is malformed.
     fn of(group: &KeyGroup<'_>, rules: &Rules) -> Result<Bank, String> {
-        let opens = || group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
+        let tried = || group.ops().filter(|op| op.f().as_str() == "open" && op.outcome != Fail);
+        let opens = || tried().filter(|op| op.output().is_none() || is_granted(op));
         let (usual, opened) = usual_total(group);
         let Some(op) = opens().min_by_key(|op| op.output().is_none()) else {
             let initial = group.history().initial();
             let total = match (rules.total, initial) {
                 (Some(total), _) => i128::from(total),
+                // The result `false` may also mean that this bank existed already.
+                (None, Value::Null) if tried().next().is_some() => {
+                    return Err("`open` returned false; pass --workload-opt total=N".into());
+                }
                 (None, Value::Null) => usual,
                 // With several banks, a map may have a number for each of them.
                 (None, initial) => sum_of(initial).filter(|_| group.key.is_none()).ok_or(
@@ -113,7 +118,7 @@ impl Bank {
             Some(_) => return Err(format!("event {index} needs true or false for `negative`")),
         };
         let accounts = number("accounts")?;
-        let ends = results(group.ops(), "open").filter_map(|(op, _)| op.complete);
+        let ends = opens().filter(is_granted).filter_map(|op| op.complete);
         let opened = ends.map(|event| event.index).chain(opened).min();
         Ok(Bank { total: i128::from(total), accounts, negative, opened })
     }
