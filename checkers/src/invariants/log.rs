@@ -1,7 +1,7 @@
 //! Partitioned logs such as Kafka's: each key is a log whose messages have offsets, and consumers
 //! must not miss an acknowledged message. Values should be unique within their key. A value that
-//! several operations sent may be in the log as often; if acknowledged copies are missing, the
-//! verdict is unknown.
+//! several operations sent may be in the log as often; if acknowledged or initial copies are
+//! missing, the verdict is unknown.
 //!
 //! | operation | argument | result |
 //! |---|---|---|

@@ -45,7 +45,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     if final_phase::complete(steps.history).is_none() {
         mark_slow(steps, readings, &in_reading, &mut logs);
     }
-    let (mut unread, copies) = (0, copies(steps, readings, &logs));
+    let (mut unread, mut copies) = (0, copies(steps, readings, &logs));
     for (number, message) in steps.messages.iter().enumerate() {
         let number = number as u32;
         let log = &logs[message.key as usize];
@@ -60,8 +60,12 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             }
             // Nothing shows which of several messages with one value are missing.
             _ => {
-                let missing = copies.get(&number).map_or(0, Copies::missing);
-                if missing > 0 {
+                let copies = copies.remove(&number).unwrap_or_default();
+                let initial = message.sends as usize - copies.senders.len();
+                let new = log.first_new.unwrap_or(i64::MAX);
+                let is_due = reading.is_some_and(|it| it.ended || it.reached >= Some(new));
+                let missing = copies.missing();
+                if missing > 0 || is_due && copies.lacks_initial(initial, new) {
                     let (value, log) = (message.value, name(&steps.keys[message.key as usize]));
                     findings.undecided(|| format!("{log} may lack a copy of the repeated {value}"));
                 }
@@ -123,6 +127,8 @@ fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: 
 /// The messages with one value, which several operations sent.
 #[derive(Default)]
 struct Copies {
+    /// The operations that may have added one, in the order of their invocations.
+    senders: Vec<u32>,
     /// The number of acknowledged copies, and their offsets. A retry may return the same offset.
     acknowledged: usize,
     at: BTreeSet<i64>,
@@ -137,7 +143,9 @@ fn copies(steps: &Steps<'_>, readings: &Readings, logs: &[Log]) -> BTreeMap<u32,
     let is_copied = |step: &&Step| steps.messages[step.message as usize].sends > 1;
     for step in steps.sent.iter().filter(is_copied) {
         let copies = all.entry(step.message).or_default();
-        if steps.op(step.txn).outcome == EventType::Ok {
+        let outcome = steps.op(step.txn).outcome;
+        copies.senders.extend((outcome != EventType::Fail).then_some(step.txn));
+        if outcome == EventType::Ok {
             copies.acknowledged += usize::from(step.offset.is_none_or(|at| copies.at.insert(at)));
         }
     }
@@ -156,6 +164,12 @@ impl Copies {
     fn missing(&self) -> usize {
         let at = self.at.iter().filter(|offset| !self.polled.contains(&Some(**offset))).count();
         at.max(self.acknowledged.saturating_sub(self.polled.len()))
+    }
+
+    /// Returns whether polls lack one of the `initial` copies, which come before the offset `new`.
+    fn lacks_initial(&self, initial: usize, new: i64) -> bool {
+        self.polled.len() < initial + self.acknowledged
+            || self.polled.range(..Some(new)).count() < initial
     }
 }
 
