@@ -60,8 +60,9 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             }
             // Nothing shows which of several messages with one value are missing.
             _ => {
-                let copies = copies.remove(&number).unwrap_or_default();
+                let mut copies = copies.remove(&number).unwrap_or_default();
                 let initial = message.sends as usize - copies.senders.len();
+                copies.check_times(steps, initial, findings);
                 let new = log.first_new.unwrap_or(i64::MAX);
                 let is_due = reading.is_some_and(|it| it.ended || it.reached >= Some(new));
                 let missing = copies.missing();
@@ -129,6 +130,8 @@ fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: 
 struct Copies {
     /// The operations that may have added one, in the order of their invocations.
     senders: Vec<u32>,
+    /// The polls and the acknowledged sends.
+    shown: Vec<Step>,
     /// The number of acknowledged copies, and their offsets. A retry may return the same offset.
     acknowledged: usize,
     at: BTreeSet<i64>,
@@ -146,10 +149,12 @@ fn copies(steps: &Steps<'_>, readings: &Readings, logs: &[Log]) -> BTreeMap<u32,
         let outcome = steps.op(step.txn).outcome;
         copies.senders.extend((outcome != EventType::Fail).then_some(step.txn));
         if outcome == EventType::Ok {
+            copies.shown.push(*step);
             copies.acknowledged += usize::from(step.offset.is_none_or(|at| copies.at.insert(at)));
         }
     }
     for step in steps.polled.iter().filter(is_copied) {
+        all.entry(step.message).or_default().shown.push(*step);
         let log = &logs[steps.messages[step.message as usize].key as usize];
         let last = log.reading.map(|it| &readings.all[it as usize]).filter(|it| it.ended);
         if steps.op(step.txn).complete.map(|end| end.index.0) > last.map(|it| it.begin) {
@@ -160,6 +165,22 @@ fn copies(steps: &Steps<'_>, readings: &Readings, logs: &[Log]) -> BTreeMap<u32,
 }
 
 impl Copies {
+    /// Reports a further copy that appeared before enough sends had begun.
+    fn check_times(&mut self, steps: &Steps<'_>, initial: usize, findings: &mut Findings) {
+        let mut offsets = BTreeSet::new();
+        self.shown.sort_by_key(|step| steps.op(step.txn).complete.map(|end| end.index));
+        self.shown.retain(|step| step.offset.is_some_and(|at| offsets.insert(at)));
+        for ((at, step), sender) in self.shown.iter().enumerate().skip(initial).zip(&self.senders) {
+            let ops = [self.shown[0].txn, step.txn, *sender].map(|txn| steps.op(txn));
+            if at > 0 && ops[1].precedes(&ops[2]) {
+                findings.add("duplicate", ops, || {
+                    let (message, count) = (describe(steps, step.message), at + 1);
+                    format!("Message {message} had {count} offsets before it was sent that often.")
+                });
+            }
+        }
+    }
+
     /// Returns how many acknowledged messages no poll returned, at least.
     fn missing(&self) -> usize {
         let at = self.at.iter().filter(|offset| !self.polled.contains(&Some(**offset))).count();
