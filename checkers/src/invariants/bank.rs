@@ -253,6 +253,12 @@ mod tests {
         ])
     }
 
+    fn reads(values: &[&str]) -> CheckerReport {
+        let ends: Vec<String> = values.iter().map(|value| format!("0 ok read - {value}")).collect();
+        let lines = ends.iter().flat_map(|end| ["0 invoke read - null", end.as_str()]);
+        check(&history(&lines.collect::<Vec<_>>()))
+    }
+
     fn checked(negative: bool, read: &str) -> CheckerReport {
         check(&bank_with_read(negative, read))
     }
@@ -317,13 +323,6 @@ mod tests {
 
     #[test]
     fn sums_are_exact_and_fractions_are_not_checked() {
-        let reads = |values: &[&str]| {
-            let lines = values.iter().flat_map(|value| {
-                ["0 invoke read - null".to_owned(), format!("0 ok read - {value}")]
-            });
-            let lines: Vec<String> = lines.collect();
-            check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
-        };
         let most = r#"{"a":9223372036854775807,"b":9223372036854775807}"#;
         let less = r#"{"a":9223372036854775806,"b":9223372036854775807}"#;
         assert_eq!(reads(&[most, most]).valid, Valid::True);
@@ -365,20 +364,13 @@ mod tests {
 
     #[test]
     fn without_open_most_reads_define_the_total() {
-        let report = |reads: &[&str]| {
-            let lines = reads.iter().flat_map(|value| {
-                ["0 invoke read - null".to_owned(), format!("0 ok read - {value}")]
-            });
-            let lines: Vec<String> = lines.collect();
-            check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
-        };
         let (three, four) = (r#"{"0":1,"1":2}"#, r#"{"0":2,"1":2}"#);
-        assert_eq!(kinds(&report(&[three, four])), ["wrong-total"]);
-        assert_eq!(report(&[three, four, four]).anomalies[0].ops.len(), 2);
-        assert_eq!(report(&[three, four, four]).details["total"], 4);
+        assert_eq!(kinds(&reads(&[three, four])), ["wrong-total"]);
+        assert_eq!(reads(&[three, four, four]).anomalies[0].ops.len(), 2);
+        assert_eq!(reads(&[three, four, four]).details["total"], 4);
         // The accounts did not exist at first, but they must not disappear.
-        assert_eq!(report(&["{}", "null", three]).valid, Valid::True);
-        assert_eq!(kinds(&report(&[three, "{}"])), ["wrong-total"]);
-        assert_eq!(report(&[]).valid, Valid::Unknown);
+        assert_eq!(reads(&["{}", "null", three]).valid, Valid::True);
+        assert_eq!(kinds(&reads(&[three, "{}"])), ["wrong-total"]);
+        assert_eq!(reads(&[]).valid, Valid::Unknown);
     }
 }

@@ -61,11 +61,8 @@ pub fn check(history: &History) -> CheckerReport {
                     last = last.filter(|last| last.invoke.index > op.invoke.index).or(Some(*op));
                 }
                 Some(op) => findings.add("unexpected-row", [*op, read], || {
-                    format!(
-                        "{} saw row {row}, but {} cannot explain it.",
-                        reader(&read),
-                        describe(op)
-                    )
+                    let insertion = describe(op);
+                    format!("{} saw row {row}, but {insertion} cannot explain it.", reader(&read))
                 }),
                 None if !history.initial().is_null() => {
                     findings.add_about("unexpected", (read.key(), row), [read], || {

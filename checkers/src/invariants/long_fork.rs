@@ -89,20 +89,12 @@ fn add(
 ) {
     let read = |node: u32| reads.get((node as usize).checked_sub(keys.len())?).map(|(op, _)| *op);
     findings.add("long-fork", cycle.iter().filter_map(|node| read(*node)), || {
-        let name = |node: u32| {
-            keys.iter()
-                .find(|(_, (number, _))| *number == node)
-                .map_or(&Value::Null, |(key, _)| key)
-        };
+        let name = |node: u32| Some(*keys.iter().find(|(_, (number, _))| *number == node)?.0);
         let steps = cycle.iter().enumerate().filter_map(|(at, node)| {
-            let seen = cycle[(at + cycle.len() - 1) % cycle.len()];
-            let unseen = cycle[(at + 1) % cycle.len()];
-            Some(format!(
-                "{} saw the write of {} but not that of {}",
-                describe(&read(*node)?),
-                name(seen),
-                name(unseen)
-            ))
+            let reader = describe(&read(*node)?);
+            let seen = name(cycle[(at + cycle.len() - 1) % cycle.len()])?;
+            let unseen = name(cycle[(at + 1) % cycle.len()])?;
+            Some(format!("{reader} saw the write of {seen} but not that of {unseen}"))
         });
         let steps: Vec<String> = steps.collect();
         format!("{}. No order of these writes allows this.", steps.join("; "))
@@ -135,12 +127,12 @@ mod tests {
     }
 
     fn checked(reads: &[[&str; 3]]) -> CheckerReport {
-        let mut lines = Vec::new();
-        for key in 0..3 {
-            lines.push(format!(r#"9 invoke write - [["w",{key},1]]"#));
-            lines.push(format!(r#"9 ok write - [["w",{key},1]]"#));
-        }
-        lines.extend(reads.iter().flat_map(|values| read(1, *values)));
+        after_writes(reads.iter().flat_map(|values| read(1, *values)))
+    }
+
+    fn after_writes(reads: impl Iterator<Item = String>) -> CheckerReport {
+        let put = |key: u8| ["invoke", "ok"].map(|it| format!(r#"9 {it} write - [["w",{key},1]]"#));
+        let lines: Vec<String> = (0..3).flat_map(put).chain(reads).collect();
         check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
     }
 
@@ -163,15 +155,7 @@ mod tests {
             let value = format!(r#"[["r",{seen},1],["r",{unseen},null]]"#);
             [format!("1 invoke read - {value}"), format!("1 ok read - {value}")]
         };
-        let report = |reads: &[[u8; 2]]| {
-            let mut lines = Vec::new();
-            for key in 0..3 {
-                lines.push(format!(r#"9 invoke write - [["w",{key},1]]"#));
-                lines.push(format!(r#"9 ok write - [["w",{key},1]]"#));
-            }
-            lines.extend(reads.iter().flat_map(|keys| read(*keys)));
-            check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
-        };
+        let report = |reads: &[[u8; 2]]| after_writes(reads.iter().flat_map(|keys| read(*keys)));
         assert_eq!(report(&[[0, 1], [1, 2], [0, 2]]).valid, Valid::True);
         let fork = report(&[[0, 1], [1, 2], [2, 0]]);
         assert_eq!(kinds(&fork), ["long-fork"]);

@@ -275,11 +275,9 @@ impl<'a> Watch<'a> {
         let before = self.last().map(|(revision, _)| revision);
         let is_known = |change| known.binary_search_by_key(&change, |known| &known.0).is_ok();
         for (change, _) in message.changes.iter().filter(|(change, _)| is_known(change)) {
-            let (revision, key) = *change;
-            let what = || {
-                let process = op.process();
-                format!("The watch of client {process} reported change {revision} of {key}")
-            };
+            let ((revision, key), client) = (*change, op.process());
+            let what =
+                || format!("The watch of client {client} reported change {revision} of {key}");
             let last = self.last().map_or(0, |(revision, _)| revision);
             if revision < self.start {
                 findings.add("change-before-start", [self.opened, op], || {

@@ -245,16 +245,10 @@ impl<'h> OrderHistory<'h> {
             }
         }
         for item in items(op, book, "moves")? {
-            let Some(id) = text(item, "order") else {
-                return Err(malformed(op, "an order in each move"));
-            };
+            let id = text(item, "order").ok_or_else(|| malformed(op, "an order in each move"))?;
             let at = int(op, item, "at")?.saturating_sub(offset);
-            let moved = StageChange {
-                at,
-                to: text(item, "to").unwrap_or_default(),
-                why: text(item, "why").unwrap_or_default(),
-            };
-            self.orders.entry(id).or_default().moves.push(moved);
+            let [to, why] = ["to", "why"].map(|name| text(item, name).unwrap_or_default());
+            self.orders.entry(id).or_default().moves.push(StageChange { at, to, why });
         }
         for order in self.orders.values_mut() {
             let end = op.complete.unwrap_or(op.invoke).index;
@@ -265,9 +259,7 @@ impl<'h> OrderHistory<'h> {
 
     fn audit(&mut self, op: OpView<'h>) -> Result<(), String> {
         let Some(value) = op.output() else { return Ok(()) };
-        let Some(service) = text(value, "service") else {
-            return Err(malformed(op, "an audit"));
-        };
+        let service = text(value, "service").ok_or_else(|| malformed(op, "an audit"))?;
         let offset = offset(op, value)?;
         let pairs = value.get("accounts").map_or(Some(&[][..]), Value::as_map);
         let mut accounts = BTreeMap::new();

@@ -5,7 +5,7 @@
 //! were none, a delayed message may have placed it later, unless a client had seen it before.
 
 use super::Violation;
-use super::history::{OrderHistory, Stage};
+use super::history::OrderHistory;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = facts.orders.iter().filter_map(|(id, order)| {
@@ -16,13 +16,11 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
         {
             return None;
         }
-        let since = order
-            .moves
-            .last()
-            .map_or_else(String::new, |last| format!(" since {:.3} s", last.at as f64 / 1e9));
-        let verb = if since.is_empty() { "is still" } else { "has been" };
-        let explanation =
-            format!("Order {id} never completed: it {verb} {}{since}", Stage::name(stage));
+        let state = match order.moves.last() {
+            Some(last) => format!("has been {} since {:.3} s", stage.name(), last.at as f64 / 1e9),
+            None => format!("is still {}", stage.name()),
+        };
+        let explanation = format!("Order {id} never completed: it {state}");
         Some(Violation::of("stuck-saga", id, explanation, order.first_ops()))
     });
     open.collect()

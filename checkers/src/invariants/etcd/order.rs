@@ -64,11 +64,8 @@ pub(super) fn check<'a>(
         }
         if is_writer && let Some(other) = writers.insert(revision, op) {
             findings.add("repeated-revision", [other, op], || {
-                format!(
-                    "The {} and the {} both wrote revision {revision}.",
-                    name(&other),
-                    name(&op)
-                )
+                let (other, op) = (name(&other), name(&op));
+                format!("The {other} and the {op} both wrote revision {revision}.")
             });
         }
         let Some(at) = request.at().filter(|at| *at < revision) else { continue };

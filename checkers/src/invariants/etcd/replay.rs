@@ -223,12 +223,8 @@ impl<'a> Replay<'_, '_, 'a> {
                     fits = self.write(writer, revision);
                     continue;
                 }
-                choices.push((
-                    revision,
-                    self.store.log.len(),
-                    facts.candidates(revision, reached),
-                    None,
-                ));
+                let candidates = facts.candidates(revision, reached);
+                choices.push((revision, self.store.log.len(), candidates, None));
             }
             let Some((at, length, candidates, group)) = choices.last_mut() else {
                 return Some(false);
@@ -309,10 +305,8 @@ impl<'a> Replay<'_, '_, 'a> {
             self.store.undo(length);
             fits || self.fail(revision, Stage::Readers, |it| match (&reader.action, left) {
                 (Action::Revoke(_), Some(key)) => {
-                    let why = format!(
-                        "The {} did not delete {key}, which had its lease.",
-                        name(&reader.op)
-                    );
+                    let revoke = name(&reader.op);
+                    let why = format!("The {revoke} did not delete {key}, which had its lease.");
                     ("wrong-result", it.last_writer(key).chain([reader.op]).collect(), why)
                 }
                 _ => it.wrong_result(reader, found),
@@ -420,13 +414,8 @@ fn agrees(request: &Request<'_>, found: Option<&(bool, Vec<Value>)>) -> bool {
     pair.is_some_and(|(it, (is_else, results))| it.is_else == *is_else && it.results == results)
 }
 
-fn reported(op: &OpView<'_>, change: &Change<'_>) -> String {
-    format!(
-        "The watch of client {} reported change {} of {}",
-        op.process(),
-        change.revision,
-        change.key
-    )
+fn reported(op: &OpView<'_>, Change { revision, key, .. }: &Change<'_>) -> String {
+    format!("The watch of client {} reported change {revision} of {key}", op.process())
 }
 
 /// Compares what a watch reported about the past of a key with the update.

@@ -105,12 +105,8 @@ impl<'a> Store<'a> {
                     });
                 let rows = found.by_ref().take(limit).map(|(key, it)| {
                     let value = if keys_only { &EMPTY } else { it.value };
-                    Value::list([
-                        (*key).clone(),
-                        value.clone(),
-                        it.revision.into(),
-                        it.version.into(),
-                    ])
+                    let (at, version) = (Value::Int(it.revision), Value::Int(it.version));
+                    Value::list([(*key).clone(), value.clone(), at, version])
                 });
                 let rows: Vec<Value> = rows.collect();
                 Some(Value::list([(rows.len() + found.count()).into(), rows.into()]))

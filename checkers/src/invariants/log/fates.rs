@@ -8,7 +8,6 @@ use super::{describe, name};
 use crate::final_phase;
 use crate::history::{EventType, OpIndex, OpView};
 use crate::linearizable::describe::counted;
-use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The known facts about a log.
@@ -250,7 +249,7 @@ fn find(
     }
     let acknowledged = sent.filter(|op| op.outcome == EventType::Ok).and_then(|op| op.complete);
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
-        let log: &Value = &steps.keys[message.key as usize];
+        let log = &steps.keys[message.key as usize];
         let ops = sent.into_iter().chain([steps.history.op(by as usize)]);
         findings.add_about(kind, (Some(log), message.value), ops, explain);
     };
@@ -258,34 +257,24 @@ fn find(
     if let Some(reading) = missed_by
         && (message.is_initial || acknowledged.is_some_and(|end| end.index.0 < reading.begin))
     {
-        let process = steps.history.op(reading.last as usize).process();
-        let origin = if message.is_initial { "there at first" } else { "acknowledged" };
-        let acknowledged = || format!("Message {} was {origin}", describe(steps, number));
         let is_covered = message.offset.is_some() || reading.from <= 0;
         let at_most =
             message.offset.or(log.first_new.filter(|_| message.is_initial).map(|it| it - 1));
-        if is_covered && at_most.is_some() && at_most < reading.reached {
-            report("lost-write", reading.last, &|| {
-                format!(
-                    "{}, but lost. Client {process} later read {} from the beginning, and got \
-                     later messages but not this one.",
-                    acknowledged(),
-                    key()
-                )
-            });
-            return true;
-        }
+        let is_passed = at_most.is_some() && at_most < reading.reached;
         // A message that came after the empty polls was only late.
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
-        if is_covered && has_ended && !log.is_slow && log.sent_until < Some(OpIndex(reading.begin))
-        {
-            report("unseen", reading.last, &|| {
-                format!(
-                    "{}, but lost. Client {process} later read {} from beginning to end, and did \
-                     not get it.",
-                    acknowledged(),
-                    key()
-                )
+        let is_quiet = log.sent_until < Some(OpIndex(reading.begin));
+        if is_covered && (is_passed || has_ended && !log.is_slow && is_quiet) {
+            let (kind, how) = if is_passed {
+                ("lost-write", "from the beginning, and got later messages but not this one")
+            } else {
+                ("unseen", "from beginning to end, and did not get it")
+            };
+            report(kind, reading.last, &|| {
+                let process = steps.history.op(reading.last as usize).process();
+                let origin = if message.is_initial { "there at first" } else { "acknowledged" };
+                let what = format!("Message {} was {origin}", describe(steps, number));
+                format!("{what}, but lost. Client {process} later read {} {how}.", key())
             });
             return true;
         }
