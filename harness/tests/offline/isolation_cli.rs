@@ -852,7 +852,7 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         (
             "-w log",
             2,
-            "txn [[:send,1,8]] [[:send,1,[1,8]]]; poll [[:poll]] [[:poll,{1,[[1,8]]}]]; \
+            "txn [[:send,1,8]] [[:send,1,[-1,8]]]; poll [[:poll]] [[:poll,{1,[[1,8]]}]]; \
              assign {1,0} {1,0}; poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]",
         ),
     ] {

@@ -64,6 +64,12 @@ fn each_violation_has_its_own_type() {
 }
 
 #[test]
+fn a_poll_must_not_begin_before_the_assigned_offset() {
+    let why = checked(&[ONE, TWO, THREE, ["9", "assign", r#"{"a":1}"#, "null"], ALL]).why.unwrap();
+    assert!(why.ends_with("(offset 0), although it had to continue after offset 0."), "{why}");
+}
+
+#[test]
 fn transactions_must_not_poll_in_a_circle() {
     let both = |send: &str, poll: &str| format!(r#"[["send",{send}],["poll",{{{poll}}}]]"#);
     let (first, second) =
