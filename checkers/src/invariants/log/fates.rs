@@ -49,6 +49,11 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let number = number as u32;
         let log = &logs[message.key as usize];
         check_reader(steps, number, findings);
+        let new = log.first_new.unwrap_or(i64::MAX);
+        if message.is_initial && message.only_offset() > Some(new) {
+            let what = || describe(steps, number);
+            findings.undecided(|| format!("the initial message {} comes after a new one", what()));
+        }
         let reading = log.reading.map(|reading| &readings.all[reading as usize]);
         let missed_by = reading.filter(|_| !in_reading[number as usize]);
         unread += match message.sends {
@@ -62,7 +67,6 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
                 let mut copies = copies.remove(&number).unwrap_or_default();
                 let initial = message.sends as usize - copies.senders.len();
                 copies.check_times(steps, initial, findings);
-                let new = log.first_new.unwrap_or(i64::MAX);
                 let is_due = reading.is_some_and(|it| it.ended || it.reached >= Some(new));
                 let missing = copies.missing();
                 if missing > 0 || is_due && copies.lacks_initial(initial, new) {
