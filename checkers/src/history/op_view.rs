@@ -85,7 +85,7 @@ pub(super) fn verb<'a, 'v>(f: &'a str, input: impl Fn() -> &'v Value) -> &'a str
         "put" | "w" => "write",
         // Keys that do not exist are read as `null`.
         "delete" | "del" if input().is_null() => "write",
-        "init" if matches!(input(), Value::Int(_) | Value::Str(_)) => "write",
+        "init" if matches!(input().kind(), "an integer" | "a number" | "a string") => "write",
         "lock" => "acquire",
         "unlock" => "release",
         "inc" | "increment" | "dec" | "decrement" => "add",

@@ -847,6 +847,8 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-m queue", 2, "enq 1 1; deq nil 7; offer 2 2; take nil 1"),
         ("-w log", 2, "poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]"),
         ("-w queue", 1, "enqueue 1 1; dequeue nil 1; dequeue nil nil; dequeue nil 7"),
+        ("-q", 0, "init 1.5 1.5; read nil 1.5"),
+        ("-q", 1, "init 1.5 1.5; read nil nil"),
         ("-m register", 1, "read nil 3; read nil 5"),
         ("-m causal", 2, "read nil 3; read nil 5"),
         (
