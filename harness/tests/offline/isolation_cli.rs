@@ -849,6 +849,8 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-w queue", 1, "enqueue 1 1; dequeue nil 1; dequeue nil nil; dequeue nil 7"),
         ("-q", 0, "init 1.5 1.5; read nil 1.5"),
         ("-q", 1, "init 1.5 1.5; read nil nil"),
+        ("-m append-list", 2, "read nil [7,7]; append 1 1; read nil [7,7,1]"),
+        ("-m append-list", 1, "read nil [7]; append 1 1; read nil [7,7,1]"),
         ("-m register", 1, "read nil 3; read nil 5"),
         ("-m causal", 2, "read nil 3; read nil 5"),
         (

@@ -163,8 +163,8 @@ impl<'a> Collection<'a> {
 
     /// Returns the items that nobody added, unless the first reads should have shown some of them.
     /// A set that `has_removes` reuses its items, so one that was seen before its add counts too.
-    /// So does one that an earlier add found.
-    fn old_items(&mut self, has_removes: bool) -> Vec<&'a Value> {
+    /// So does one that an earlier add found. Only the first read of a list may repeat items.
+    fn old_items(&mut self, has_removes: bool, is_list: bool) -> Vec<&'a Value> {
         for (op, items) in self.reads.iter().filter(|(op, _)| has_removes || op.verb() == "add") {
             for item in items {
                 if self.added.get(*item).copied() > op.complete.map(|end| end.index) {
@@ -191,9 +191,12 @@ impl<'a> Collection<'a> {
         };
         let began_filled =
             self.oldest.is_some_and(|(_, item)| is_old(&item)) || self.reads.iter().any(shows_old);
-        let mut seen = BTreeSet::new();
+        let first = self.reads.first().filter(|_| is_list).into_iter().flat_map(|(_, items)| items);
+        let mut old: Vec<&Value> = first.copied().take_while(is_old).collect();
+        let mut seen: BTreeSet<&Value> = old.iter().copied().collect();
         let items = self.reads.iter().flat_map(|(_, items)| items).copied();
-        items.filter(|item| began_filled && is_old(item) && seen.insert(*item)).collect()
+        old.extend(items.filter(|item| began_filled && is_old(item) && seen.insert(*item)));
+        old
     }
 
     /// Notes a message of a log as `[offset,value]`, and returns its value.
@@ -208,7 +211,7 @@ impl<'a> Collection<'a> {
 /// Returns the history after adds of the items that were there at first, and some of these.
 pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut all, is_log) = (Collections::new(), crate::invariants::is_log(history));
-    let is_list = history.names().contains("append");
+    let is_list = !is_log && history.names().contains("append");
     for op in history.ops() {
         if is_log { collect_steps(op, &mut all) } else { collect(op, is_list, &mut all) }?;
     }
@@ -221,7 +224,7 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut events, mut example) = (Vec::new(), None);
     let has_removes = names().any(|f| f == "remove");
     for collection in all.values_mut() {
-        let ((key, log), items) = (collection.object, collection.old_items(has_removes));
+        let ((key, log), items) = (collection.object, collection.old_items(has_removes, is_list));
         for (&item, process) in items.iter().zip(&mut unused) {
             example.get_or_insert_with(|| Value::list([item.clone()]));
             let value = match log {
