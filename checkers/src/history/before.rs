@@ -109,12 +109,13 @@ impl History {
         }
     }
 
-    /// Returns the operations except for an `init` of Jepsen that does not record what it wrote,
+    /// Returns the operations except for an `init` of Jepsen that failed or does not record a value,
     /// and for others among transactions, which no violation is based on.
     fn accessing_ops(&self) -> impl Iterator<Item = OpView<'_>> {
         let has_transactions = is_transactional(self);
         self.ops().filter(move |op| match op.verb() {
-            "init" => !op.input().is_null(),
+            "init" if op.outcome != EventType::Fail => !op.input().is_null(),
+            "init" => is_transaction(op),
             _ => !has_transactions || is_transaction(op),
         })
     }

@@ -562,8 +562,11 @@ fn an_initial_zero_may_be_an_item() {
 /// Returns the events of an operation that is given as `f argument result`.
 fn events(op: &str) -> [String; 2] {
     let words: Vec<&str> = op.split(' ').collect();
-    [("invoke", words[1]), ("ok", words[2])].map(|(kind, value)| {
-        format!("{{:process 0 :type :{kind} :f :{} :value {value}}}\n", words[0])
+    // An outcome may follow the name, as in `read:info`. Such an operation has another client.
+    let (f, outcome) = words[0].split_once(':').unwrap_or((words[0], "ok"));
+    let process = u8::from(outcome != "ok");
+    [("invoke", words[1]), (outcome, words[2])].map(|(kind, value)| {
+        format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
     })
 }
 
@@ -851,6 +854,7 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-q", 1, "init 1.5 1.5; read nil nil"),
         ("-m append-list", 2, "read nil [7,7]; append 1 1; read nil [7,7,1]"),
         ("-m append-list", 1, "read nil [7]; append 1 1; read nil [7,7,1]"),
+        ("-q", 2, "init:fail [1] [1]; txn [[:r,1,nil]] [[:r,1,[7]]]"),
         ("-m register", 1, "read nil 3; read nil 5"),
         ("-m causal", 2, "read nil 3; read nil 5"),
         (
