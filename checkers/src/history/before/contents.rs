@@ -241,7 +241,9 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
 /// Notes what an operation added or saw. Returns `None` if it is not one of a collection.
 fn collect<'a>(op: OpView<'a>, is_list: bool, all: &mut Collections<'a>) -> Option<()> {
     let collection = Collection::of(all, (op.key(), None));
-    let completion = op.complete.filter(|_| op.outcome != EventType::Fail);
+    // Only the checker of queues uses the results of operations that timed out.
+    let is_partial = op.outcome == EventType::Info && matches!(op.verb(), "dequeue" | "drain");
+    let completion = op.complete.filter(|_| op.outcome == EventType::Ok || is_partial);
     let result = completion.map_or(&Value::Null, |event| event.value());
     let answer = result.as_list().and_then(<[Value]>::last).unwrap_or(result);
     let answered = |yes| result != op.input() && *answer == Value::Bool(yes);
