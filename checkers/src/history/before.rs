@@ -11,8 +11,9 @@ use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
 use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
-use crate::transactions::{best_event, is_transaction, is_transactional};
+use crate::transactions::{best_event, committed_invocations, is_transaction, is_transactional};
 use crate::value::Value;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl History {
@@ -111,25 +112,28 @@ impl History {
 
     /// Returns the operations except for an `init` of Jepsen that failed or does not record a value,
     /// and for others among transactions, which no violation is based on.
-    fn accessing_ops(&self) -> impl Iterator<Item = OpView<'_>> {
+    /// Each has a flag: whether it timed out with results that count, because its writes were read.
+    fn accessing_ops(&self) -> impl Iterator<Item = (OpView<'_>, bool)> {
         let has_transactions = is_transactional(self);
-        self.ops().filter(move |op| match op.verb() {
+        let committed = LazyCell::new(move || committed_invocations(self));
+        let ops = self.ops().filter(move |op| match op.verb() {
             "init" if op.outcome != EventType::Fail => !op.input().is_null(),
             "init" => is_transaction(op),
             _ => !has_transactions || is_transaction(op),
+        });
+        ops.map(move |op| {
+            let is_open = op.outcome == EventType::Info && best_event(&op).value() != op.input();
+            (op, is_open && committed.contains(&op.invoke.index))
         })
     }
 
     /// Returns the elements that each list had at first, or `None` if there are other objects.
     fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
-        for op in self.accessing_ops() {
-            for step in best_event(&op).value().as_list()? {
-                let [name, key, rest @ ..] = step.as_list()? else { return None };
-                let value = rest.first().unwrap_or(&Value::Null);
-                match (name.as_str()?, value.as_items()) {
+        for (op, is_seen) in self.accessing_ops() {
+            for (name, key, value) in steps(&op, is_seen)? {
+                match (name, value.as_items()) {
                     ("append", _) => drop(appended.insert((key, value))),
-                    ("r", Some(_)) if op.outcome == EventType::Fail => {}
                     ("r", Some(elements)) => reads.push(((op.key(), Some(key)), elements)),
                     ("r", None) if value.is_null() => {}
                     _ => return None,
@@ -159,8 +163,8 @@ impl History {
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
-        for op in self.accessing_ops() {
-            collect(&op, has_lists, &mut accesses)?;
+        for (op, is_seen) in self.accessing_ops() {
+            collect(&op, is_seen, has_lists, &mut accesses)?;
         }
         // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
         let keys = accesses.iter().filter_map(|access| access.object.1);
@@ -271,21 +275,35 @@ struct Access<'a> {
     value: &'a Value,
     writes: bool,
     begin: OpIndex,
-    /// The end, if the operation succeeded.
+    /// The end, if the access is known to have happened by then.
     end: Option<OpIndex>,
+}
+
+/// Returns the name, key and value of each step, except for reads without a result that counts.
+fn steps<'a>(op: &OpView<'a>, is_seen: bool) -> Option<Vec<(&'a str, &'a Value, &'a Value)>> {
+    let (mut steps, has_results) = (Vec::new(), op.output().is_some_and(|it| !it.is_null()));
+    for (at, step) in best_event(op).value().as_list()?.iter().enumerate() {
+        let [name, key, rest @ ..] = step.as_list()? else { return None };
+        let (name, value) = (name.as_str()?, rest.first().unwrap_or(&Value::Null));
+        let is_result = is_seen && !value.is_null() && op.input().as_list()?.get(at) != Some(step);
+        if has_results || is_result || !matches!(name, "r" | "read" | "rp") {
+            steps.push((name, key, value));
+        }
+    }
+    Some(steps)
 }
 
 /// Adds what an operation read and wrote. Returns `None` if it is not an operation of registers.
 /// A read of a list is one only if other operations show that lists are values, and not rows.
-fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>) -> Option<()> {
+fn collect<'a>(op: &OpView<'a>, is_seen: bool, has_lists: bool, accesses: &mut Vec<Access<'a>>) -> Option<()> {
     // A `cas` that was refused has only read, and may report the value.
     let refused = op.complete.filter(|_| op.outcome == EventType::Fail).and_then(refusal);
     let refused = refused.filter(|_| op.verb() == "cas");
     let has_answer = op.outcome == EventType::Ok || refused.is_some();
-    let end = op.complete.filter(|_| has_answer).map(|event| event.index);
     let may_read = has_answer || (op.verb() == "cas" && op.outcome != EventType::Fail);
-    let mut add = |register, value, writes| {
-        if writes || may_read {
+    let mut add = |register, value, writes: bool| {
+        if writes || may_read || is_seen {
+            let end = op.complete.filter(|_| has_answer || is_seen && !writes).map(|it| it.index);
             let object = (op.key(), register);
             accesses.push(Access { object, value, writes, begin: op.invoke.index, end });
         }
@@ -315,20 +333,15 @@ fn collect<'a>(op: &OpView<'a>, has_lists: bool, accesses: &mut Vec<Access<'a>>)
             }
         }
         "txn" | "init" => {
-            for step in output.as_list()? {
-                let [name, key, rest @ ..] = step.as_list()? else { return None };
-                let value = rest.first().unwrap_or(&Value::Null);
-                match name.as_str() {
-                    Some("w" | "write" | "insert" | "delete") => add(Some(key), value, true),
-                    Some("r") if op.output() == Some(&Value::Null) => {}
-                    Some("rp") => {
+            for (name, key, value) in steps(op, is_seen)? {
+                match name {
+                    "w" | "write" | "insert" | "delete" => add(Some(key), value, true),
+                    "rp" => {
                         for (row, value) in value.as_map().unwrap_or_default() {
                             add(Some(row), value, false);
                         }
                     }
-                    Some("r" | "read") if value.as_items().is_none() => {
-                        add(Some(key), value, false);
-                    }
+                    "r" | "read" if value.as_items().is_none() => add(Some(key), value, false),
                     _ => return None,
                 }
             }

@@ -8,7 +8,8 @@
 use super::access::{Access, Accesses};
 use super::scratch::{NONE, Scratch};
 use super::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
-use std::collections::BTreeMap;
+use crate::history::{History, OpIndex};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The set of transactions that count as committed.
 #[derive(Clone, Debug)]
@@ -54,6 +55,13 @@ impl Committed {
     pub(super) fn contains(&self, txn: u32) -> bool {
         self.0[txn as usize]
     }
+}
+
+/// Returns the invocations of the transactions on registers or lists that count as committed.
+pub(crate) fn committed_invocations(history: &History) -> BTreeSet<OpIndex> {
+    let Ok(table) = Table::from_history(history) else { return BTreeSet::new() };
+    let all = Committed::of(&table, &Accesses::of(&table), &mut Scratch::new(table.values()));
+    table.txns().iter().zip(all.0).filter_map(|(txn, yes)| txn.invoke.filter(|_| yes)).collect()
 }
 
 /// Returns the values that transactions of unknown outcome wrote to a key, each with its writer and

@@ -857,6 +857,9 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-q", 2, "init:fail [1] [1]; txn [[:r,1,nil]] [[:r,1,[7]]]"),
         ("-q", 2, "read nil [7]; add 1 1; read:info nil [:timeout]; read nil [7,1]"),
         ("-m queue", 2, "dequeue nil 7; peek:info nil :timeout; enqueue 1 1; dequeue nil 1"),
+        ("-q", 2, "txn:info [] [[:r,1,7],[:w,2,1]]; txn [[:r,2,nil]] [[:r,2,1]]"),
+        ("-q", 2, "txn:info [] [[:r,1,[7]],[:append,2,1]]; txn [[:r,2,nil]] [[:r,2,[1]]]"),
+        ("-q", 2, "txn:info [[:r,1,nil]] [[:r,1,[8,9]]]; txn [[:r,1,nil]] [[:r,1,[7]]]"),
         ("-m register", 1, "read nil 3; read nil 5"),
         ("-m causal", 2, "read nil 3; read nil 5"),
         (
