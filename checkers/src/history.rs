@@ -329,11 +329,6 @@ impl History {
         Partition::by_key(self)
     }
 
-    /// Returns the events, which take 152 bytes each, and drops the rest.
-    pub fn into_events(self) -> Vec<Event> {
-        self.events().to_vec()
-    }
-
     #[inline]
     fn is_completion(&self, row: &Row) -> bool {
         match row.body.kind() {

@@ -110,7 +110,7 @@ impl History {
         }
     }
 
-    /// Returns the operations except for an `init` of Jepsen that failed or does not record a value,
+    /// Returns the operations except for an `init` of Jepsen that failed or has no value,
     /// and for others among transactions, which no violation is based on.
     /// Each has a flag: whether it timed out with results that count, because its writes were read.
     fn accessing_ops(&self) -> impl Iterator<Item = (OpView<'_>, bool)> {
@@ -134,24 +134,20 @@ impl History {
             for (name, key, value) in steps(&op, is_seen)? {
                 match (name, value.as_items()) {
                     ("append", _) => drop(appended.insert((key, value))),
-                    ("r", Some(elements)) => reads.push(((op.key(), Some(key)), elements)),
+                    ("r", Some(elements)) => reads.push((op.key(), key, elements)),
                     ("r", None) if value.is_null() => {}
                     _ => return None,
                 }
             }
         }
-        let mut earlier: BTreeMap<Object<'_>, Value> = BTreeMap::new();
-        for ((group, list), elements) in reads {
-            let is_new =
-                |element: &Value| list.is_some_and(|key| appended.contains(&(key, element)));
-            let count = elements.iter().take_while(|element| !is_new(element)).count();
-            let known =
-                earlier.get(&(group, list)).and_then(Value::as_list).map_or(0, <[Value]>::len);
-            if count > known {
-                earlier.insert((group, list), Value::list(&elements[..count]));
+        let mut earlier: BTreeMap<Object<'_>, &[Value]> = BTreeMap::new();
+        for (group, key, elements) in reads {
+            let count = elements.iter().take_while(|it| !appended.contains(&(key, *it))).count();
+            if count > earlier.get(&(group, Some(key))).map_or(0, |known| known.len()) {
+                earlier.insert((group, Some(key)), &elements[..count]);
             }
         }
-        Some(earlier.into_iter().collect())
+        Some(earlier.into_iter().map(|(list, elements)| (list, Value::list(elements))).collect())
     }
 
     /// Returns the values that the registers had at first, or `None` if there are other objects.
@@ -295,7 +291,12 @@ fn steps<'a>(op: &OpView<'a>, is_seen: bool) -> Option<Vec<(&'a str, &'a Value, 
 
 /// Adds what an operation read and wrote. Returns `None` if it is not an operation of registers.
 /// A read of a list is one only if other operations show that lists are values, and not rows.
-fn collect<'a>(op: &OpView<'a>, is_seen: bool, has_lists: bool, accesses: &mut Vec<Access<'a>>) -> Option<()> {
+fn collect<'a>(
+    op: &OpView<'a>,
+    is_seen: bool,
+    has_lists: bool,
+    accesses: &mut Vec<Access<'a>>,
+) -> Option<()> {
     // A `cas` that was refused has only read, and may report the value.
     let refused = op.complete.filter(|_| op.outcome == EventType::Fail).and_then(refusal);
     let refused = refused.filter(|_| op.verb() == "cas");

@@ -77,11 +77,8 @@ impl History {
         let mut extra = first.extra().to_vec();
         extra.retain(|(name, _)| name.as_str() != FROM_START);
         for (field, value) in declarations {
-            if let Some(value) = value
-                && extra.iter().all(|(name, _)| name.as_str() != field)
-            {
-                extra.push((field.into(), value.clone()));
-            }
+            let value = value.filter(|_| extra.iter().all(|(name, _)| name.as_str() != field));
+            extra.extend(value.map(|value| (Name::from(field), value.clone())));
         }
         Event { extra: Some(extra.into()), ..first.to_event() }
     }
@@ -221,12 +218,10 @@ impl History {
             let is_early = event.kind() == EventType::Invoke && own != *time;
             let is_recorded = event.field("synthetic").is_none();
             // An invocation that the reader added stays as early as possible.
-            if is_recorded {
-                if own >= *time {
-                    *time = own;
-                } else if event.kind() == EventType::Invoke {
-                    (*time, *process) = (own, unused.next()?);
-                }
+            if is_recorded && own >= *time {
+                *time = own;
+            } else if is_recorded && event.kind() == EventType::Invoke {
+                (*time, *process) = (own, unused.next()?);
             }
             let shown = Nanos(u64::try_from(*time).unwrap_or(0));
             let place = (*time, !(is_early && is_recorded));

@@ -66,11 +66,8 @@ impl<'a> Partition<'a> {
 
     /// Returns the group of the key with this number.
     pub fn group(&self, number: usize) -> KeyGroup<'_> {
-        KeyGroup {
-            key: self.keys[number],
-            positions: self.positions.of(number as u32),
-            history: self.history,
-        }
+        let positions = self.positions.of(number as u32);
+        KeyGroup { key: self.keys[number], positions, history: self.history }
     }
 
     /// Returns all groups, in the order of the keys' first operations.
@@ -116,13 +113,11 @@ const CACHED: usize = 1 << 14;
 /// once; later accesses would wait one by one.
 fn prefetch(history: &History, positions: &[u32]) {
     let operations = || positions.iter().map(|position| history.operations[*position as usize]);
-    let round =
-        |fetch: fn(EventView<'_>) -> bool| {
-            let both = operations().map(|op| [op.invoke, op.complete().unwrap_or(op.invoke)]);
-            black_box(both.fold(false, |seen, [a, b]| {
-                seen ^ fetch(history.event(a)) ^ fetch(history.event(b))
-            }));
-        };
+    let round = |fetch: fn(EventView<'_>) -> bool| {
+        let both = operations().map(|op| [op.invoke, op.complete().unwrap_or(op.invoke)]);
+        let fetch = |index| fetch(history.event(index));
+        black_box(both.fold(false, |seen, [a, b]| seen ^ fetch(a) ^ fetch(b)));
+    };
     black_box(operations().fold(0, |seen, op| seen ^ op.invoke.0));
     round(|event| event.kind() == EventType::Ok);
     round(|event| event.value().is_null());

@@ -38,7 +38,7 @@ pub enum ReadErrorKind {
         column: usize,
     },
     /// The text violates the syntax of the format.
-    #[error("column {column}{}: {problem}", InField(.field.as_deref()))]
+    #[error("column {column}{}: {problem}", in_field(.field.as_deref()))]
     Syntax {
         /// The position in the line in bytes, counted from 1.
         column: usize,
@@ -48,7 +48,7 @@ pub enum ReadErrorKind {
         problem: String,
     },
     /// The last line is incomplete, because its writer was killed.
-    #[error("the last line is cut off at column {column}{}", InField(.field.as_deref()))]
+    #[error("the last line is cut off at column {column}{}", in_field(.field.as_deref()))]
     Torn {
         /// The position after the last byte of the line, counted from 1.
         column: usize,
@@ -99,25 +99,14 @@ pub enum ReadErrorKind {
 }
 
 /// Formats the field for a message, if it is known.
-struct InField<'a>(Option<&'a str>);
-
-impl fmt::Display for InField<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Some(field) => write!(f, ", field `{field}`"),
-            None => Ok(()),
-        }
-    }
+fn in_field(field: Option<&str>) -> String {
+    field.map_or_else(String::new, |field| format!(", field `{field}`"))
 }
 
 impl ReadErrorKind {
     /// Returns the field with the error, if it is known.
     pub fn field(&self) -> Option<&str> {
         match self {
-            ReadErrorKind::Io(_)
-            | ReadErrorKind::NotUtf8 { .. }
-            | ReadErrorKind::Binary { .. }
-            | ReadErrorKind::TooLong { .. } => None,
             ReadErrorKind::Syntax { field, .. } | ReadErrorKind::Torn { field, .. } => {
                 field.as_deref()
             }
@@ -126,6 +115,7 @@ impl ReadErrorKind {
                 Some(field)
             }
             ReadErrorKind::History(error) => Some(error.field()),
+            _ => None,
         }
     }
 

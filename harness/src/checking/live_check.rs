@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn a_forgotten_key_is_undecided_although_its_later_reads_lack_their_write() {
         let (mut keys, history) = (BTreeMap::new(), history([2, 2]));
-        for part in history.into_events().chunks(4) {
+        for part in history.events().to_vec().chunks(4) {
             for event in part {
                 record(event.clone(), &mut keys);
             }

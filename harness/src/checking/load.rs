@@ -507,12 +507,9 @@ fn leniently(
     options: format::Options,
     error: ReadError,
 ) -> Result<ParsedHistory, ReadError> {
-    let (field, lacks_invocations) = match &error.kind {
-        ReadErrorKind::History(error) => {
-            (error.field(), matches!(error, HistoryError::NotInvoked { .. }))
-        }
-        kind => (kind.field().unwrap_or_default(), false),
-    };
+    let field = error.kind.field().unwrap_or_default();
+    let lacks_invocations =
+        matches!(error.kind, ReadErrorKind::History(HistoryError::NotInvoked { .. }));
     if !lacks_invocations && (format != Format::Jsonl || !matches!(field, "index" | "time")) {
         return Err(error);
     }

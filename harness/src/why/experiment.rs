@@ -173,13 +173,13 @@ mod tests {
                 announced: announced(&history),
                 report: &mut |_| {},
             };
-            let (fault, events) = (experiment.announced[4], history.into_events());
+            let (fault, events) = (experiment.announced[4], history.events().to_vec());
             for at_ns in [fault - 1, fault, events[events.len() / 2].time.0] {
                 let branch = Branch { at_ns, seed: Seed(9) };
                 let retimed = Plan { branch: Some(branch), ..plan.clone() };
                 for plan in [experiment.continuation(branch), retimed] {
                     let other = trial::carry_out(&plan, Detail::Digest).unwrap().history;
-                    let mut pairs = events.iter().zip(other.into_events());
+                    let mut pairs = events.iter().zip(other.events().to_vec());
                     let (one, two) = pairs.find(|(one, two)| *one != two).expect("they differ");
                     assert!(one.time.min(two.time).0 > at_ns, "{target} {at_ns}: {one:?} {two:?}");
                 }

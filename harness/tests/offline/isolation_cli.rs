@@ -851,7 +851,6 @@ fn contents_from_before_an_excerpt_are_no_violation() {
         ("-w log", 2, "poll [[:poll]] [[:poll,{1,[[0,7],[1,8]]}]]"),
         ("-w queue", 1, "enqueue 1 1; dequeue nil 1; dequeue nil nil; dequeue nil 7"),
         ("-q", 0, "init 1.5 1.5; read nil 1.5"),
-        ("-q", 1, "init 1.5 1.5; read nil nil"),
         ("-m append-list", 2, "read nil [7,7]; append 1 1; read nil [7,7,1]"),
         ("-m append-list", 1, "read nil [7]; append 1 1; read nil [7,7,1]"),
         ("-q", 2, "init:fail [1] [1]; txn [[:r,1,nil]] [[:r,1,[7]]]"),

@@ -149,7 +149,7 @@ fn a_seed_determines_the_operations() {
     for entry in txn_workloads() {
         let asked = |seed| {
             let history = run(entry.name, &[], seed, false);
-            history.into_events().into_iter().map(|event| (event.f, event.key, event.value))
+            history.events().to_vec().into_iter().map(|event| (event.f, event.key, event.value))
         };
         assert!(asked(1).eq(asked(1)), "{}", entry.name);
         let fixed = matches!(entry.name, "g2" | "write-skew");

@@ -175,10 +175,9 @@ impl<'a> Collection<'a> {
         // At each node, the first end of a read.
         let mut ends: BTreeMap<&str, OpIndex> = BTreeMap::new();
         for (op, _) in self.reads.iter().filter(|(op, _)| !OF_MEMBERS.contains(&op.verb())) {
-            if let Some(end) = op.complete {
-                let first = ends.entry(node(op)).or_insert(end.index);
-                *first = end.index.min(*first);
-            }
+            let Some(end) = op.complete else { continue };
+            let first = ends.entry(node(op)).or_insert(end.index);
+            *first = end.index.min(*first);
         }
         let is_old = |item: &&Value| !self.added.contains_key(*item);
         let shows_old = |(op, items): &(OpView<'_>, Vec<&Value>)| {

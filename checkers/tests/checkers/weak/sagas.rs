@@ -35,7 +35,7 @@ fn random(rng: &mut ChaCha8Rng) -> History {
     let draw_op = |rng: &mut ChaCha8Rng| {
         (*["place", "place", "cancel", "read"].choose(rng).unwrap(), Some("o".into()), Value::Null)
     };
-    let mut events = overlapping(rng, draw_op, |rng, _| stage(rng, 1).into()).into_events();
+    let mut events = overlapping(rng, draw_op, |rng, _| stage(rng, 1).into()).events().to_vec();
     let mut add = |f, result: String| {
         for (kind, value) in [(EventType::Invoke, None), (EventType::Ok, Value::from_json(&result))]
         {
