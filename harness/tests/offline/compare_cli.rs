@@ -685,7 +685,7 @@ fn steps_may_be_missing_from_invocations() {
         let events: Vec<String> = ends.split("; ").zip(first..).map(txn).collect();
         write_events(&folder.path().join("h.edn"), &events.join(";"));
         let command = format!("check h.edn {options}");
-        expect(&quorate(folder.path(), &Vec::from_iter(command.split_whitespace())), code);
+        expect(&quorate(folder.path(), &command.split_whitespace().collect::<Vec<_>>()), code);
     }
 }
 
