@@ -157,7 +157,7 @@ pub fn load_run(folder: &Path) -> Result<LoadedHistory> {
 }
 
 /// The consequence of a missing plan, for messages.
-const NO_PLAN: &str = "; checking the history without its plan";
+const NO_PLAN: &str = "; reading the history without its plan";
 
 fn load_file(path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
     let (plan, mut missing) = (path.with_file_name(file::PLAN), Vec::new());
@@ -432,15 +432,9 @@ impl<R: BufRead> Read for GzipReader<R> {
     }
 }
 
-/// Reads a history file, or a folder of Cobra or etcd. Without a `format`, the file's name and
-/// first bytes decide. If `torn_allowed` is set, the last line may be incomplete. Also returns
-/// notes for the user on how the file was read.
-pub fn read(path: &Path, format: Option<Format>, torn_allowed: bool) -> Result<ParsedHistory> {
-    if path.is_dir()
-        && let Some(parsed) = read_folder(path)?
-    {
-        return Ok(parsed);
-    }
+/// Reads a history file. Without a `format`, its name and first bytes decide. If `torn_allowed` is
+/// set, the last line may be incomplete. Also returns notes for the user on how the file was read.
+fn read(path: &Path, format: Option<Format>, torn_allowed: bool) -> Result<ParsedHistory> {
     let (mut source, origin) = Source::of(path)?;
     let options = format::Options { allow_torn_tail: torn_allowed, ..format::Options::default() };
     let parsed = parse(&mut source, &origin, format, options);

@@ -3,7 +3,6 @@
 use super::{usage_error, usage_error_from};
 use crate::checking::load;
 use crate::errln;
-use crate::run::results::file;
 use crate::terminal::out;
 use crate::terminal::output::{self, STDOUT};
 use crate::text;
@@ -11,7 +10,7 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_checkers::format::{self, Format, WriteError};
-use quorate_checkers::history::{History, ParsedHistory};
+use quorate_checkers::history::History;
 use quorate_targets::names::UnknownName;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -50,15 +49,11 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         return Err(usage_error("cannot infer the format of OUT from its name; set it with --to"));
     };
     load::protect(&args.input, &args.output)?;
-    let input = load::history_file(&args.input);
-    let is_run = args.input.is_dir() && input.ends_with(file::HISTORY);
-    let ParsedHistory { history, notes } = load::read(&input, args.from, is_run)?;
-    for note in notes {
-        errln!("{note}");
-    }
-    write_as(&args.output, &history, to)?;
+    let loaded = load::load(Path::new("results"), Some(&args.input), args.from)?;
+    loaded.print_notes();
+    write_as(&args.output, &loaded.history, to)?;
     if args.output != Path::new(STDOUT) {
-        let events = text::count_plain(history.events().len(), "event");
+        let events = text::count_plain(loaded.history.events().len(), "event");
         errln!("{events} written to {} as {to}", args.output.display());
     }
     Ok(ExitCode::SUCCESS)

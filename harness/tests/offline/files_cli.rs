@@ -558,6 +558,7 @@ fn a_report_of_etcd_is_checked_shown_and_converted() {
     add(2, put, r#"{"Txn":{"Results":[{}]},"Revision":2}"#);
     expect(&quorate(folder, &["check", "report"]), 0);
     assert!(complaint(&quorate(folder, &["check", "."]), 254).contains("./report"));
+    assert!(complaint(&quorate(folder, &["convert", ".", "x.edn"]), 254).contains("./report"));
     add(3, get, nothing);
     let text = expect(&quorate(folder, &["check", "report", "--html", "report.html"]), 1);
     let page = fs::read_to_string(folder.join("report.html")).unwrap();
