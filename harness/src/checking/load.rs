@@ -176,14 +176,12 @@ fn load_plan(path: &Path, missing: &mut Vec<String>) -> Option<Plan> {
 /// Fails if writing `output` would destroy the history at `input`.
 pub fn protect(input: &Path, output: &Path) -> Result<()> {
     let why = format!("input and output are the same file, {}; name another", output.display());
-    if is_same(&history_file(input), output) { Err(usage_error(why)) } else { Ok(()) }
-}
-
-/// Returns the history file of a run or of a folder that Jepsen stored, or else the path itself.
-pub fn history_file(path: &Path) -> PathBuf {
-    let path = newest(path);
-    let own = Some(path.join(file::HISTORY)).filter(|file| file.is_file());
-    own.or_else(|| jepsen_history(&path)).unwrap_or(path)
+    let input = if input == Path::new(STDIN) { PathBuf::from("/dev/stdin") } else { newest(input) };
+    let own = Some(input.join(file::HISTORY)).filter(|file| file.is_file());
+    let mut files = vec![own.or_else(|| jepsen_history(&input)).unwrap_or_else(|| input.clone())];
+    let parts = [numbered::<u64>(&input, "T", ".log"), etcd_files(&input)];
+    files.extend(parts.into_iter().flat_map(Result::unwrap_or_default).map(|(_, path)| path));
+    if files.iter().any(|file| is_same(file, output)) { Err(usage_error(why)) } else { Ok(()) }
 }
 
 /// Returns the history file in a folder that Jepsen stored, if it is one.
@@ -201,16 +199,13 @@ fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
         let logs = logs.into_iter().map(open_numbered).collect::<Result<Vec<_>>>()?;
         return format::read_cobra(logs).map(Some).map_err(usage_error_from);
     }
-    let files = numbered(folder, "client-", "")?.into_iter().flat_map(|(client, folder)| {
-        ["operations.json", "watch.json"].map(|name| (client, folder.join(name)))
-    });
     // A file that cannot be read is an error, because its writes would seem to come from nowhere.
     let is_absent = |path: &Path| {
         let error = path.symlink_metadata().err().map(|error| error.kind());
         matches!(error, Some(io::ErrorKind::NotFound | io::ErrorKind::NotADirectory))
             && path.parent().is_some_and(Path::exists)
     };
-    let mut files = files.filter(|(_, path)| !is_absent(path)).peekable();
+    let mut files = etcd_files(folder)?.into_iter().filter(|(_, path)| !is_absent(path)).peekable();
     if files.peek().is_none() {
         return Ok(None);
     }
@@ -221,11 +216,17 @@ fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
     error.map_or(read.map(Some), Err)
 }
 
+/// Returns the files that the clients in a report of etcd may have written.
+fn etcd_files<N: FromStr + Ord + Copy>(folder: &Path) -> Result<Vec<(N, PathBuf)>> {
+    let files = numbered::<N>(folder, "client-", "")?.into_iter().flat_map(|(client, folder)| {
+        ["operations.json", "watch.json"].map(|name| (client, folder.join(name)))
+    });
+    Ok(files.collect())
+}
+
 /// Returns the first subfolder that holds a report of etcd.
 fn first_report(folder: &Path) -> Option<PathBuf> {
-    let has_clients = |path: &PathBuf| {
-        numbered::<u32>(path, "client-", "").is_ok_and(|clients| !clients.is_empty())
-    };
+    let has_clients = |path: &PathBuf| etcd_files::<u32>(path).is_ok_and(|it| !it.is_empty());
     fs::read_dir(folder).ok()?.flatten().map(|entry| entry.path()).filter(has_clients).min()
 }
 
