@@ -43,7 +43,7 @@ pub struct Args {
     /// Simulate the targets in virtual time
     #[arg(long, requires = "targets")]
     sim: bool,
-    /// Write an HTML page [default with --targets: compare.html in the results folder]
+    /// Write an HTML page; `-` prints it [default with --targets: compare.html in --results]
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Time limit for each history; models that are still undecided are reported as unknown
@@ -81,6 +81,10 @@ pub(super) fn storms(runs: Vec<Run>, output: &Output) -> Result<ExitCode> {
 /// Prints a comparison, and writes its page to `file`.
 fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<ExitCode> {
     let comparison = Comparison::of(columns);
+    if file == Some(Path::new(output::STDOUT)) {
+        out::bytes(page::render(&comparison).as_bytes());
+        return Ok(ExitCode::SUCCESS);
+    }
     if let Some(file) = file {
         output::write(file, |out| Ok(write!(out, "{}", page::render(&comparison))?))?;
     }

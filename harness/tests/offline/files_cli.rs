@@ -99,6 +99,8 @@ fn stdin_is_read() {
     assert_eq!(expect(&shown, 0).lines().count(), 2);
     let compared = with_stdin(bench.path(), &["compare", "-", "bad.jsonl"], &text);
     assert!(expect(&compared, 0).contains("stdin"));
+    let page = with_stdin(bench.path(), &["compare", "-", "--html", "-"], &text);
+    assert!(expect(&page, 0).contains("<table") && !bench.path().join("-").exists());
 }
 
 #[test]
