@@ -97,6 +97,9 @@ impl Args {
         if self.threads == Some(0) {
             return Err(usage_error("--threads must be at least 1"));
         }
+        if self.outputs().filter(|path| path.as_path() == Path::new(STDOUT)).count() > 1 {
+            return Err(usage_error("only one of --dot, --html and --minimal can be `-`"));
+        }
         self.outputs().try_for_each(|path| load::protect(&self.history, path))
     }
 }

@@ -923,6 +923,7 @@ fn options_and_operations_that_are_not_understood_give_no_verdict() {
         ("-m causal", 2, "`key`", "put {:key,1,:value,5} nil; get 1 5"),
         ("-q", 1, "INVALID", "put {:key,1,:value,5} nil; get nil 5"),
         ("--initial a", 0, "valid", r#"read nil "a"; write "b" "b""#),
+        ("--dot - --minimal -", 254, "only one of", "read nil nil"),
         ("--initial nil", 254, "not JSON", "read nil nil"),
         ("--initial .5", 254, "not a JSON number", "read nil 0.5"),
         ("--initial [a]", 254, "not JSON", r#"read nil ["a"]"#),
