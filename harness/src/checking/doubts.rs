@@ -51,7 +51,7 @@ const STEPS: &str = "A transaction lists no steps, and may have made the changes
                      Record its steps, even if it fails or times out";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
-const REMAINS: &str = "The violation that remains";
+const ASSUMED: &str = " (initial values appear as operations before the history)";
 
 /// The operations that add an item to an object.
 const GIVES: [&str; 6] = ["add", "append", "broadcast", "enqueue", "insert", "push"];
@@ -214,7 +214,9 @@ fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let names_event = is_transactional(reading) && first.kind != "garbage-read"
         || ["index ", "event "].iter().any(|it| finding.contains(it));
     let what = if names_event { format!("{}.", first.kind) } else { finding };
-    Some(format!("{REMAINS}: {what}"))
+    let mut ends = reading.ops().filter_map(|op| op.complete);
+    let has_assumed = !names_event && ends.any(|end| end.field("synthetic").is_some());
+    Some(format!("The violation that remains{}: {what}", if has_assumed { ASSUMED } else { "" }))
 }
 
 /// Returns why the guess of these `objects` may be too narrow in any reading.
