@@ -107,22 +107,15 @@ fn pick<'a>(
     kind: Option<EventType>,
     history: &'a History,
 ) -> Result<Vec<EventView<'a>>> {
-    let range = match args.around {
-        None => 0..history.events().len(),
-        Some(index) => {
-            let len = history.events().len();
-            if index as usize >= len {
-                let why = format!("the history has {}", text::count_plain(len, "event"));
-                return Err(usage_error(format!("--around {index} is out of range: {why}")));
-            }
-            index.saturating_sub(AROUND) as usize..len.min((index + AROUND + 1) as usize)
-        }
-    };
+    let len = history.events().len();
+    if let Some(index) = args.around.filter(|index| *index as usize >= len) {
+        let why = format!("the history has {}", text::count_plain(len, "event"));
+        return Err(usage_error(format!("--around {index} is out of range: {why}")));
+    }
     Ok(history
         .events()
         .iter()
-        .take(range.end)
-        .skip(range.start)
+        .filter(|event| args.around.is_none_or(|index| event.index.0.abs_diff(index) <= AROUND))
         .filter(|event| args.key.is_none() || key(history, *event).map(text::plain) == args.key)
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process().to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f().as_str() == f))
