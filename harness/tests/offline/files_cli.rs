@@ -654,3 +654,16 @@ fn a_check_does_not_overwrite_its_history() {
     fs::write(bench.path().join(file), lines(&STALE) + r#"{"time":9,"pro"#).unwrap();
     expect(&quorate(bench.path(), &["convert", ".", "crashed.edn"]), 0);
 }
+
+#[test]
+fn a_comparison_allows_for_dirty_reads_as_a_check_does() {
+    for (end, is_violated) in [("info", false), ("ok", true)] {
+        let text = format!(
+            "0 :invoke :txn []\n0 :{end} :txn [[:append 1 1] [:append 2 1]]\n\
+             1 :invoke :txn []\n1 :ok :txn [[:append 1 2] [:append 2 2]]\n\
+             2 :invoke :txn []\n2 :ok :txn [[:r 1 [1 2]] [:r 2 [2 1]]]\n"
+        );
+        let printed = expect(&with_stdin(bench().path(), &["compare", "-"], &text), 0);
+        assert_eq!(printed.contains("not satisfy read-uncommitted"), is_violated, "{printed}");
+    }
+}

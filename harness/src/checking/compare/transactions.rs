@@ -15,11 +15,12 @@ use std::collections::BTreeMap;
 pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Results {
     let options = Options { if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
     let mut report = transactions::check_until(history, &options, stop);
-    // Deletes that found no row may explain a violation, except of serializability. Only a check
-    // of the model itself considers that. Weaker models come first.
+    // Deletes that found no row may explain a violation, except of serializability, and so may
+    // dirty reads. Only a check of the model itself considers that. Weaker models come first.
     let has_rows = Workload::guess(history) == Ok(Workload::ClosedPredicate);
     let (mut certain, mut doubted) = (vec![Model::Serializable], BTreeMap::new());
-    for model in Family::Transactions.models().rev().filter(|_| has_rows) {
+    let may_be_doubted = |model: &Model| has_rows || !model.implies(Model::ReadCommitted);
+    for model in Family::Transactions.models().rev().filter(may_be_doubted) {
         let is_violated = report.models.get(model.name()) == Some(&Valid::False);
         if is_violated && !certain.iter().any(|weaker| model.implies(*weaker)) {
             let options = Options { models: vec![model], ..options.clone() };
