@@ -180,6 +180,10 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         if begins && !begins_first {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
+        let [one, many] = ["node", "nodes"].map(|field| names(event.value().get(field)));
+        if !one.is_empty() && !many.is_empty() && one != many {
+            return Err(format!("it is unclear whether {f:?} affects its `node` or its `nodes`"));
+        }
         // Jepsen records each action twice, and it is done at the second event.
         let is_repeated = just_ended.take() == Some(f) && outcome.is_none();
         let action = events[..at].last().filter(|before| is_result_of(*event, **before));
@@ -214,13 +218,17 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
 /// Returns the nodes that an event of the nemesis may name, or only `None` if it names none.
 fn nodes(event: EventView<'_>) -> Vec<Option<String>> {
     let value = event.value();
-    let node = value.get("node").filter(|node| !node.is_null() && node.as_str() != Some(""));
-    let value = node.or(value.get("nodes")).unwrap_or(value);
-    let values = value.as_list().unwrap_or(std::slice::from_ref(value));
-    let names = values.iter().filter(|value| value.as_str().is_some() || value.as_int().is_some());
-    let names = names.map(final_phase::key_text).chain(event.node().map(str::to_owned));
-    let nodes: Vec<Option<String>> = names.filter(|name| !name.is_empty()).map(Some).collect();
+    let places = [value.get("node"), value.get("nodes"), Some(value)];
+    let own = event.node().filter(|name| !name.is_empty()).map(str::to_owned);
+    let nodes: Vec<_> = places.into_iter().flat_map(names).chain(own).map(Some).collect();
     if nodes.is_empty() { vec![None] } else { nodes }
+}
+
+/// Returns the names in a value, which may be one node or several.
+fn names(value: Option<&Value>) -> BTreeSet<String> {
+    let values = value.into_iter().flat_map(|it| it.as_list().unwrap_or(std::slice::from_ref(it)));
+    let names = values.filter(|value| value.as_str().is_some() || value.as_int().is_some());
+    names.map(final_phase::key_text).filter(|name| !name.is_empty()).collect()
 }
 
 /// Checks whether an event repeats an action with a result for each of its nodes, as in Jepsen.
