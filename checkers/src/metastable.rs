@@ -226,7 +226,7 @@ fn nodes(event: EventView<'_>) -> Vec<Option<String>> {
 
 /// Returns the names in a value, which may be one node or several.
 fn names(value: Option<&Value>) -> BTreeSet<String> {
-    let values = value.into_iter().flat_map(|it| it.as_list().unwrap_or(std::slice::from_ref(it)));
+    let values = value.into_iter().flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it)));
     let names = values.filter(|value| value.as_str().is_some() || value.as_int().is_some());
     names.map(final_phase::key_text).filter(|name| !name.is_empty()).collect()
 }

@@ -14,7 +14,7 @@ const SECOND: u64 = 1_000_000_000;
 /// invocation at its end. The other operations time out. Nemesis events are `SECOND:F`,
 /// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!` have an error. With
 /// `==`, the nodes are the keys of a map, and with `=@`, the field `node` of a map. `=A+B` sets
-/// its fields `node` and `nodes`. `/NODE` sets the node of the event itself.
+/// its fields `node` and `nodes`, and `=#` makes a set. `/NODE` sets the node of the event itself.
 fn history(seconds: &[(u64, u64)], nemesis: &str) -> History {
     history_with_error(seconds, nemesis, Some("timeout"))
 }
@@ -34,6 +34,9 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
             None if nodes.starts_with('@') => Value::object([("node", &nodes[1..])]),
             None if nodes.contains('+') => {
                 Value::object(["node", "nodes"].into_iter().zip(nodes.split('+')))
+            }
+            None if nodes.starts_with('#') => {
+                Value::Set(nodes[1..].split(',').map(Value::str).collect())
             }
             None => Value::List(nodes.split_terminator(',').map(Value::str).collect()),
         };
@@ -105,6 +108,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=+n1 4:kill=+n2 5:start=+n1", "\"kill\" never ended"),
         ("4:kill=n1+n2 5:start=n1+n1", "its `node` or its `nodes`"),
         ("4:kill=n1+n1 5:start=n1+", "fell"),
+        ("4:kill=#n1,n2 5:start=#n1", "\"kill\" never ended"),
+        ("4:kill=#n1,n2 5:start=#n1,n2", "fell"),
         ("4:kill=n1,n2 5:start=n1 5:start=n1", "\"kill\" never ended"),
         ("4:kill=n1,n2 4:kill==n1,n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=n1 4:kill==n1 5:start=n1 5:start==n1", "fell"),
