@@ -245,8 +245,8 @@ fn outcome_of(event: EventView<'_>) -> Option<&str> {
 
 /// Checks whether an action of the nemesis may not have taken effect.
 fn has_failed(event: EventView<'_>) -> bool {
-    event.error().is_some()
-        || event.field("exception").is_some()
+    let mut errors = event.error().into_iter().chain(event.field("exception"));
+    errors.any(|error| !error.is_null() && error.as_str() != Some(""))
         || outcome_of(event) == Some("indeterminate")
 }
 

@@ -12,7 +12,7 @@ const SECOND: u64 = 1_000_000_000;
 
 /// Returns a history with these numbers of invocations and answers in each second, and one last
 /// invocation at its end. The other operations time out. Nemesis events are `SECOND:F`,
-/// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!` have an error. With
+/// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!TEXT` have an error. With
 /// `==`, the nodes are the keys of a map, and with `=@`, the field `node` of a map. `=A+B` sets
 /// its fields `node` and `nodes`, and `=#` makes a set. `/NODE` sets the node of the event itself.
 fn history(seconds: &[(u64, u64)], nemesis: &str) -> History {
@@ -27,8 +27,9 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
     let mut events = Vec::new();
     for word in nemesis.split_whitespace() {
         let (word, node) = word.split_once('/').map_or((word, None), |it| (it.0, Some(it.1)));
-        let error = word.ends_with('!').then(|| "crashed".into());
-        let (word, nodes) = word.split_once('=').unwrap_or((word.trim_end_matches('!'), ""));
+        let (word, error) =
+            word.split_once('!').map_or((word, None), |it| (it.0, Some(Value::str(it.1))));
+        let (word, nodes) = word.split_once('=').unwrap_or((word, ""));
         let value = match nodes.strip_prefix('=') {
             Some(keys) => Value::object(keys.split(',').map(|node| (node, "done"))),
             None if nodes.starts_with('@') => Value::object([("node", &nodes[1..])]),
@@ -110,11 +111,12 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=n1+n1 5:start=n1+", "fell"),
         ("4:kill=#n1,n2 5:start=#n1", "\"kill\" never ended"),
         ("4:kill=#n1,n2 5:start=#n1,n2", "fell"),
+        ("4:kill! 5:start!", "fell"),
         ("4:kill=n1,n2 5:start=n1 5:start=n1", "\"kill\" never ended"),
         ("4:kill=n1,n2 4:kill==n1,n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=n1 4:kill==n1 5:start=n1 5:start==n1", "fell"),
         ("4:kill=all 4:kill==n1,n2 5:start=all 5:start==n1,n2", "fell"),
-        ("4:start 4:start 5:stop 5:stop!", "\"start\" never ended"),
+        ("4:start 4:start 5:stop 5:stop!crashed", "\"start\" never ended"),
         ("4:start 4:start 5:stop 6:stop", "not 14.0 s"),
         ("4:kill 5:start 8:pause 9:resume", "not 11.0 s"),
         ("4:kill 4:pause 5:start", "\"pause\" never ended"),
