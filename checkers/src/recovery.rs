@@ -19,7 +19,7 @@ use crate::history::{EventType, EventView, History, OpIndex};
 use crate::protocol::field;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of the checker.
 pub const CHECKER: &str = "recovery";
@@ -50,8 +50,7 @@ pub fn check(history: &History) -> CheckerReport {
         let how = final_phase::key_text(event.value());
         return CheckerReport::unknown(format!("the database may need a person to recover: {how}"));
     }
-    let is_open =
-        |it: &UnansweredRequest| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
+    let is_open = |it: &Request<'_>| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
     if !unanswered.is_empty()
         && unanswered.iter().all(is_open)
         && nemesis_events(history, final_phase::RUN_ENDED).next().is_none()
@@ -60,11 +59,9 @@ pub fn check(history: &History) -> CheckerReport {
     }
     let mut sent: BTreeMap<&str, usize> = BTreeMap::new();
     for request in &unanswered {
-        *sent.entry(&request.node).or_default() += request.sent;
+        *sent.entry(request.node).or_default() += request.sent;
     }
-    let is_silent = |request: &&UnansweredRequest| sent[request.node.as_str()] > 1;
-    let (unanswered, in_doubt): (Vec<&UnansweredRequest>, Vec<&UnansweredRequest>) =
-        unanswered.iter().partition(is_silent);
+    let (unanswered, in_doubt) = unanswered.iter().partition::<Vec<_>, _>(|it| sent[it.node] > 1);
     let mut details = serde_json::Map::new();
     details.insert("final_phase".into(), begun.is_some().into());
     details.insert("unserved".into(), unanswered.len().into());
@@ -82,7 +79,7 @@ pub fn check(history: &History) -> CheckerReport {
         Some(anomaly) => Some(anomaly.explanation.clone()),
         None if begun.is_none() => disturbance.or_else(|| Some(NO_FINAL_PHASE.to_owned())),
         None => in_doubt.first().map(|request| {
-            let node = if request.node.is_empty() { "the cluster" } else { &request.node };
+            let node = if request.node.is_empty() { "the cluster" } else { request.node };
             let why = match request.sent {
                 0 => "no client process was ready to send it",
                 _ => "it was sent only once",
@@ -93,9 +90,9 @@ pub fn check(history: &History) -> CheckerReport {
     CheckerReport { details, anomalies, ..CheckerReport::new(valid, why) }
 }
 
-/// A request of the final phase that was never answered, with its last try.
-struct UnansweredRequest {
-    node: String,
+/// A request of the final phase, with its last try.
+struct Request<'a> {
+    node: &'a str,
     key: String,
     last: OpIndex,
     tries: usize,
@@ -114,31 +111,35 @@ pub fn still_open<'a>(f: &str, error: Option<&'a Value>) -> Option<&'a Value> {
     (f == "drain" && label.as_str() == Some("open")).then_some(open)
 }
 
-fn unanswered_requests(history: &History, final_phase: EventView<'_>) -> Vec<UnansweredRequest> {
-    // For each node and key: whether any try was answered, and the request.
-    let mut requests: BTreeMap<(String, String), (bool, UnansweredRequest)> = BTreeMap::new();
-    for op in history.ops().filter(|op| op.invoke.index > final_phase.index) {
-        let (node, last) = (op.invoke.node().unwrap_or("").to_owned(), op.invoke.index);
+fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Request<'a>> {
+    let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
+    let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for op in history.ops().filter(|op| op.invoke.index > begun.index) {
+        let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.
         let key = op.invoke.key().unwrap_or(op.input()).to_string();
-        let (answered, request) = requests
-            .entry((node.clone(), key.clone()))
-            .or_insert((false, UnansweredRequest { node, key, last, tries: 0, sent: 0 }));
-        (request.tries, request.last) = (request.tries + 1, last);
         let open = op.complete.and_then(|end| still_open(end.f(), end.error()));
-        *answered |= op.outcome == EventType::Ok || open.is_some();
-        *answered |= op.verb() == "cas" && crate::metastable::is_answered(&op);
+        let is_cas_answer = op.verb() == "cas" && crate::metastable::is_answered(&op);
+        if op.outcome == EventType::Ok || open.is_some() || is_cas_answer {
+            answered.entry(key.clone()).or_default().insert(node);
+        }
+        let new = Request { node, key: key.clone(), last, tries: 0, sent: 0 };
+        let request = requests.entry((node, key)).or_insert(new);
+        (request.tries, request.last) = (request.tries + 1, last);
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));
     }
-    let unanswered = requests.into_values().filter(|(answered, _)| !answered);
-    unanswered.map(|(_, request)| request).collect()
+    // A try that names no node may have gone to any.
+    requests.retain(|(node, key), _| {
+        !answered.get(key).is_some_and(|by| node.is_empty() || by.contains(node) || by.contains(""))
+    });
+    requests.into_values().collect()
 }
 
-fn unanswered_anomaly(history: &History, unanswered: &[&UnansweredRequest]) -> Option<Anomaly> {
+fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<Anomaly> {
     let first = unanswered.first()?;
-    let mut nodes: Vec<&str> = unanswered.iter().map(|request| request.node.as_str()).collect();
+    let mut nodes: Vec<&str> = unanswered.iter().map(|request| request.node).collect();
     nodes.dedup();
     let last = nodes.pop().unwrap_or_default();
     let names = match nodes.as_slice() {
@@ -152,7 +153,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&UnansweredRequest]) -> O
          after {} {}.",
         if had_faults { "After all faults had ended" } else { "At the end" },
         unanswered.len(),
-        final_phase::at(&first.node),
+        final_phase::at(first.node),
         first.tries,
         if first.tries == 1 { "try" } else { "tries" },
     );

@@ -10,7 +10,7 @@ use quorate_checkers::transactions::{isolation, serial};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use quorate_checkers::{
-    consistency, convergence, counter, linearizable, replicated_set, session, stats,
+    consistency, convergence, counter, linearizable, recovery, replicated_set, session, stats,
 };
 
 type Check = fn(&History) -> CheckerReport;
@@ -235,6 +235,20 @@ fn a_counter_may_lag_but_must_be_exact_in_the_end() {
     expect(counter::check, Valid::False, &twice, &read(0, 10));
     // The value is within the bounds, but no combination of adds gives 3.
     expect(counter::check, Valid::False, &["counter-out-of-bounds"], &read(3, 5));
+}
+
+#[test]
+fn recovery_takes_the_node_from_a_completion() {
+    let read = |end: &str, node: &str| format!("0 invoke read c null\n0 {end} read c 0 {node}\n");
+    for (node, by, valid) in [
+        ("@n1", "@n1", Valid::True),
+        ("@n2", "@n1", Valid::False),
+        ("", "@n1", Valid::True),
+        ("@n1", "", Valid::True),
+    ] {
+        let text = format!("heal\n{}{}", read("fail", node).repeat(2), read("ok", by));
+        assert_eq!(recovery::check(&history(&text)).valid, valid, "{text}");
+    }
 }
 
 #[test]
