@@ -86,7 +86,7 @@ pub fn check(history: &History) -> CheckerReport {
                     findings.add("diverged", [one.op, other.op], || explain(group.key, one, other));
                 }
             }
-        } else if begin.is_some_and(|event| event.f().as_str() != final_phase::FINAL_PHASE) {
+        } else if !history.is_run() {
             // Other tools do not record that a final read was left out.
             let key = final_phase::of_key(group.key);
             findings.undecided(|| format!("no final read{key} was answered after its last change"));

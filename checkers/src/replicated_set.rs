@@ -136,8 +136,8 @@ pub fn check(history: &History) -> CheckerReport {
             (set.finality, set.doubt) = (Finality::None, why);
         }
         // Other tools do not record that a final read was left out.
-        if begin.is_none_or(|event| event.f().as_str() != final_phase::FINAL_PHASE)
-            && set.finals == set.reads.len()
+        if set.finals == set.reads.len()
+            && (begin.is_none() || !history.is_run())
             && set.elements.iter().any(Element::may_exist)
         {
             let key = final_phase::of_key(set.key);

@@ -252,6 +252,13 @@ fn recovery_takes_the_node_from_a_completion() {
 }
 
 #[test]
+fn a_key_that_the_final_phase_leaves_out_is_unknown() {
+    let text = format!("{ADDED}heal\n0 invoke read t null\n0 ok read t null");
+    expect(convergence::check, Valid::Unknown, &[], &text);
+    expect(replicated_set::check, Valid::Unknown, &[], &text);
+}
+
+#[test]
 fn an_add_that_returned_false_need_not_count() {
     let text = "0 invoke add c 5\n0 ok add c false\nheal\n0 invoke read c null\n0 ok read c 0";
     expect(counter::check, Valid::True, &[], text);
