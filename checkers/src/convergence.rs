@@ -269,14 +269,9 @@ fn undecided(key: Option<&Value>, why: &str) -> String {
 
 /// Normalizes a value for comparison: lists are sorted.
 fn plain(value: &Value) -> Value {
-    match value.as_items() {
-        Some(items) => {
-            let mut items = items.to_vec();
-            items.sort();
-            Value::list(items)
-        }
-        None => value.clone(),
-    }
+    let Some(mut items) = value.as_items().map(<[Value]>::to_vec) else { return value.clone() };
+    items.sort();
+    Value::list(items)
 }
 
 /// Returns the time from the healing to the last result that differs from the agreed value.
@@ -314,14 +309,10 @@ fn shown(value: &Value) -> String {
 /// Describes the elements that only one of two lists contains.
 fn difference(one: &Value, other: &Value) -> String {
     let (Some(a), Some(b)) = (one.as_list(), other.as_list()) else { return String::new() };
-    let only = |here: &[Value], there: &[Value]| {
+    let only = |here: &[Value], there: &[Value], which: &str| {
         let items = here.iter().filter(|item| there.binary_search(item).is_err()).take(5);
-        items.map(Value::to_string).collect::<Vec<String>>().join(", ")
+        let items = items.map(Value::to_string).collect::<Vec<String>>().join(", ");
+        if items.is_empty() { items } else { format!(" Only {which} contains {items}.") }
     };
-    let (first, second) = (only(a, b), only(b, a));
-    let named = |items: String, which: &str| match items.as_str() {
-        "" => String::new(),
-        items => format!(" Only {which} contains {items}."),
-    };
-    named(first, "the first") + &named(second, "the second")
+    only(a, b, "the first") + &only(b, a, "the second")
 }

@@ -72,10 +72,7 @@ pub(super) struct PendingRead<'r> {
 impl PendingRead<'_> {
     /// Returns the writer, if it is known.
     pub(super) fn writer(&self) -> Option<Node> {
-        match self.writers[..] {
-            [only] => Some(only),
-            _ => None,
-        }
+        (self.writers.len() == 1).then(|| self.writers[0])
     }
 }
 
