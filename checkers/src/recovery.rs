@@ -130,9 +130,11 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));
     }
-    // A try that names no node may have gone to any.
-    requests.retain(|(node, key), _| {
-        !answered.get(key).is_some_and(|by| node.is_empty() || by.contains(node) || by.contains(""))
+    // A try that names no node may have gone to any, but a node that was addressed must answer.
+    requests.retain(|(node, key), request| {
+        let Some(by) = answered.get(key) else { return true };
+        let is_addressed = history.event(request.last).node().is_some();
+        !(node.is_empty() || by.contains(node) || !is_addressed && by.contains(""))
     });
     requests.into_values().collect()
 }

@@ -249,6 +249,9 @@ fn recovery_takes_the_node_from_a_completion() {
         let text = format!("heal\n{}{}", read("fail", node).repeat(2), read("ok", by));
         assert_eq!(recovery::check(&history(&text)).valid, valid, "{text}");
     }
+    let addressed = "0 invoke read c null @n2\n0 fail read c null\n".repeat(2);
+    let text = format!("heal\n{}{addressed}", read("ok", ""));
+    assert_eq!(recovery::check(&history(&text)).valid, Valid::False);
 }
 
 #[test]
