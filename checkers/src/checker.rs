@@ -274,7 +274,10 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     };
     let (text, measured) = match (object, case.claims.variant) {
         (ModelKind::Register, Variant::Plain) => {
-            let mut staleness = linearizable::staleness(case.history, &options(case));
+            // A read of an undeclared initial value may be stale, but is not wrong otherwise.
+            let earlier = case.history.with_earlier_writes().filter(|_| !case.history.is_run());
+            let history = earlier.as_ref().map_or(case.history, |(history, _)| history);
+            let mut staleness = linearizable::staleness(history, &options(case));
             if report.valid == Valid::True {
                 staleness.fresh += std::mem::take(&mut staleness.undecided);
             }

@@ -69,6 +69,9 @@ pub fn check(history: &History) -> CheckerReport {
             findings.undecided(|| undecided(group.key, why));
         } else if !reads.is_empty() {
             keys += 1;
+            if let Some(why) = final_phase::unanswered(&group, over, is_final) {
+                findings.undecided(|| why);
+            }
             let (from, last) =
                 (final_phase::begin_of_key(&group, over), reads.last().map(|it| it.op));
             match ending(&group, &reads, from) {
@@ -251,8 +254,9 @@ fn crashed_change(
     };
     let mut change = None;
     for (here, there, changes) in [(new, old, added), (old, new, removed)] {
+        let changes: BTreeMap<_, _> = changes.iter().rev().map(|op| (op.input(), op)).collect();
         for item in here.iter().filter(|item| there.binary_search(item).is_err()) {
-            change = Some(changes.iter().find(|op| op.input() == item)?.invoke.index);
+            change = Some(changes.get(item)?.invoke.index);
         }
     }
     change

@@ -175,7 +175,7 @@ fn within_bounds(
 ) {
     let mut adds = group.ops().filter_map(|op| Some((op.invoke.index, added(&op)?))).peekable();
     let (mut sums, mut begun) = (Sums::of(initial), 0);
-    let ended = reads.iter().filter_map(|(op, count)| Some((op.complete?.index, op, *count)));
+    let ended = reads.iter().filter_map(|(op, count)| Some((op.end()?, op, *count)));
     let mut reads: Vec<(OpIndex, &OpView<'_>, i128)> = ended.collect();
     reads.sort_unstable_by_key(|(end, ..)| *end);
     for (end, op, count) in reads {

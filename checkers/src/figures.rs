@@ -23,6 +23,8 @@ pub struct Figures {
     pub staleness: Option<String>,
     /// The isolation levels that are ruled out, and the strongest that are left.
     pub boundary: Boundary,
+    /// The isolation levels whose violations are not certain, each with the reason.
+    pub doubted: BTreeMap<Model, String>,
     /// How long the elements of sets took to reach every node.
     pub spread: Option<Quantiles>,
     /// How well a system served its clients.

@@ -111,6 +111,24 @@ pub(crate) fn is_left_out(
         && last.is_some_and(|read| from.is_none_or(|from| read.invoke.index < from))
 }
 
+/// Explains that a node answered none of its reads of a key after the event `over`. Without a final
+/// phase, one answer at any node is enough. A run records such silence itself, but other tools do
+/// not.
+pub(crate) fn unanswered(
+    group: &KeyGroup<'_>,
+    over: Option<OpIndex>,
+    has_phase: bool,
+) -> Option<String> {
+    let reads = || group.ops().filter(|op| op.verb() == "read" && Some(op.invoke.index) > over);
+    let answered: BTreeSet<_> =
+        reads().filter(|op| op.output().is_some()).map(|op| node(&op)).collect();
+    let is_silent = |node: &&str| {
+        answered.is_empty() || has_phase && !node.is_empty() && !answered.contains(node)
+    };
+    let node = reads().map(|op| node(&op)).find(is_silent).filter(|_| !group.history().is_run())?;
+    Some(format!("no final read{}{} was answered", of_key(group.key), at(node)))
+}
+
 /// Like [`begin`], but only if the final phase has waited for everything that may lag.
 pub(crate) fn complete(history: &History) -> Option<EventView<'_>> {
     begin(history).filter(|_| unfinished(history).is_none())
@@ -147,7 +165,7 @@ pub(crate) fn late_change(key: Option<&Value>, change: OpIndex) -> String {
 /// two states: the longest chain of successive reads that alternate, without its first read.
 pub(crate) fn alternations<'a>(reads: impl Iterator<Item = (OpView<'a>, bool)>) -> usize {
     let mut reads: Vec<(OpView<'a>, bool)> = reads.collect();
-    reads.sort_by_key(|(op, _)| op.complete.map(|event| event.index));
+    reads.sort_by_key(|(op, _)| op.end());
     let from = |mut wanted: bool| {
         let mut chain: Vec<OpView<'a>> = Vec::new();
         for (op, state) in &reads {
@@ -182,7 +200,7 @@ pub(crate) fn last_reads<'a>(
         let process = as_nodes.get(&op.process()).copied().filter(|_| node(&op).is_empty());
         let last = by_node.entry((node(&op), process)).or_default();
         last.retain(|(end, _)| *end > Some(op.invoke.index));
-        last.push((op.complete.map(|event| event.index), number));
+        last.push((op.end(), number));
     }
     let in_order = |mut reads: Vec<(Option<OpIndex>, usize)>| {
         reads.sort_unstable();

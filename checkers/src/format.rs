@@ -68,27 +68,11 @@ crate::named_enum! {
     }
 }
 
-/// Whether values are the tuples `[key value]` of `jepsen.independent`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Tuples {
-    /// They are tuples if each invocation has a vector of two items, the first item is not a
-    /// collection, the vector is not a `cas` from one value to another, completions repeat the
-    /// first item, and no event has a field `key`.
-    #[default]
-    Detect,
-    /// They are tuples in all events of clients.
-    Always,
-    /// They are not tuples.
-    Never,
-}
-
 /// Options for reading other tools' formats. [`Format::Jsonl`] uses only `allow_torn_tail`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// Whether to ignore a last line that was cut off, as by a run that was killed.
     pub allow_torn_tail: bool,
-    /// Whether values contain the keys.
-    pub tuples: Tuples,
     /// Whether to create an invocation for each completion that has none, for histories that
     /// contain only completions. These invocations have an extra field `synthetic`.
     pub synthesise: bool,

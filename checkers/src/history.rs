@@ -202,6 +202,8 @@ pub struct History {
     pub(crate) assumes_refusals: bool,
     /// Whether the file may have been cut off inside the result of its last event.
     pub(crate) may_be_cut: bool,
+    /// Whether the reader has replaced 0, the initial value of its format, by `null`.
+    pub zero_is_null: bool,
 }
 
 /// An event in a history.

@@ -143,6 +143,12 @@ pub fn check(history: &History) -> CheckerReport {
             let key = final_phase::of_key(set.key);
             findings.undecided(|| format!("no final read{key} shows whether elements were kept"));
         }
+        let over = final_phase::last_change(group.ops()).max(begin.map(|event| event.index));
+        if let Some(why) = final_phase::unanswered(&group, over, begin.is_some())
+            && set.elements.iter().any(Element::may_exist)
+        {
+            findings.undecided(|| why);
+        }
         set.check_elements(&mut tally, &mut findings);
     }
     tally.report(findings)
@@ -334,7 +340,7 @@ impl<'a> Set<'a> {
         let may_become = |there: bool| {
             let (begin, finals) = (last_begin(!there), self.finals..self.reads.len());
             let mut shown = finals.filter(|read| element.is_in(*read) == there);
-            shown.all(|read| self.reads[read].op.complete.map(|end| end.index) > begin)
+            shown.all(|read| self.reads[read].op.end() > begin)
         };
         let known = element.known.filter(|_| !element.is_initial).map(|event| event.index);
         let may_be_absent = element.may_go() || known > last_begin(false);

@@ -180,9 +180,17 @@ impl Value {
         matches!(self, Value::Null)
     }
 
-    /// Returns whether the value contains an `#object[...]`, as Clojure prints a Java object.
+    /// Returns whether the value is a number of any type.
+    pub fn is_number(&self) -> bool {
+        use Value::{BigInt, Decimal, Float, Int, Ratio};
+        matches!(self, Int(_) | BigInt(_) | Float(_) | Decimal(_) | Ratio(_))
+    }
+
+    /// Returns whether the value contains a Java object, as Clojure prints it: `#object[...]`, or
+    /// `#<...>` before version 1.7.
     pub fn has_java_object(&self) -> bool {
         match self {
+            Value::Str(text) => text.starts_with("#<") && text.ends_with('>'),
             Value::Tagged(it) => it.0.as_str() == "object" || it.1.has_java_object(),
             Value::Map(it) => it.iter().any(|(a, b)| a.has_java_object() || b.has_java_object()),
             _ => self.as_items().unwrap_or_default().iter().any(Value::has_java_object),

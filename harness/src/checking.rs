@@ -39,6 +39,7 @@ pub use model_options::{ModelOptions, models};
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::linearizable;
+use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
 
@@ -148,7 +149,12 @@ fn with_likely_initial(
             && verdict.models == certain.models
             && verdict.anomaly_types == certain.anomaly_types
             && verdict.anomalies.len() == certain.anomalies.len();
-        is_same.then_some((assumed, verdict))
+        // An initial version precedes all others, so it shows more cycles than an earlier write.
+        let explains_reads = is_transactional(history)
+            && !is_excerpt
+            && verdict.valid == Valid::False
+            && verdict.anomaly_types.iter().all(|kind| !doubts::UNCAUSED.contains(&kind.as_str()));
+        (is_same || explains_reads).then_some((assumed, verdict))
     })
 }
 
@@ -195,14 +201,13 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
     history.operations().is_empty() && (history.events().is_empty() || !objects)
 }
 
-/// Checks whether nothing succeeded although something may have happened.
-///
-/// Only answers can show a violation, but without questions there is none. If every operation was
-/// refused, nothing happened, and nothing can be wrong.
+/// Checks whether the history asks the database something, but nothing succeeded. Without
+/// reads, failures may be the answers: a `cas` found another value, or a queue was empty.
 fn lacks_answers(history: &History) -> bool {
-    let asks = |op: OpView<'_>| op.input().is_null() || matches!(op.verb(), "txn" | "read");
+    let reads = |op: OpView<'_>| matches!(op.verb(), "txn" | "read");
     let has = |outcome| history.ops().any(|op| op.outcome == outcome);
-    history.ops().any(asks) && !has(EventType::Ok) && has(EventType::Info)
+    let asks = || history.ops().any(|op| op.input().is_null()) && has(EventType::Info);
+    !has(EventType::Ok) && (history.ops().any(reads) || asks())
 }
 
 /// Checkers that apply to runs only: whether the run tested anything, and why it stopped.

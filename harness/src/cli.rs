@@ -6,6 +6,7 @@ pub mod compare;
 pub mod completions;
 pub mod convert;
 pub mod hunt;
+mod input;
 pub mod isolation;
 pub mod learn;
 pub mod list;

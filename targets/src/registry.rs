@@ -283,7 +283,12 @@ const SPANNER: Target =
             ("election-timeout-ms", &["", "", "", "120"]),
             ("unsynced-ms", &["", "", "", "1000"]),
         ],
-        rare_options: &[],
+        rare_options: &[
+            ("accept-quorum", &["1", "2", "3"]),
+            ("heartbeat-ms", &["20", "100"]),
+            ("isolation", &["serializable"]),
+            ("sessions", &["2"]),
+        ],
         workload_defaults: &[],
     });
 
@@ -416,22 +421,30 @@ mod tests {
 
     #[test]
     fn hunts_vary_all_options_within_their_limits() {
-        for target in TARGETS {
+        let spanner = (&SPANNER, Some(("commit", "spanner")));
+        for (target, fixed) in TARGETS.iter().map(|target| (target, None)).chain([spanner]) {
             let TargetInfo { name, workloads, hunt_options, rare_options, .. } = target.info;
-            assert_eq!(find(name).unwrap().info, target.info);
+            let with = |option: Option<(&str, &str)>| -> BTreeMap<_, _> {
+                fixed
+                    .into_iter()
+                    .chain(option)
+                    .map(|(name, value)| (name.into(), value.into()))
+                    .collect()
+            };
+            assert_eq!(find(name).unwrap().variant(&[], &with(None)).info, target.info);
             assert!(!workloads.is_empty(), "{name} supports no workload");
-            target.validate(config(BTreeMap::new())).unwrap();
+            target.validate(config(with(None))).unwrap();
             for (option, values) in hunt_options.iter().chain(rare_options) {
                 for value in values.iter().filter(|value| !value.is_empty()) {
-                    let options = [((*option).to_owned(), (*value).to_owned())].into();
-                    target.validate(config(options)).unwrap();
+                    target.validate(config(with(Some((option, value))))).unwrap();
                 }
             }
-            let nonsense = [("no-such-option".to_owned(), "1".to_owned())].into();
-            let error = target.validate(config(nonsense)).unwrap_err();
+            let error = target.validate(config(with(Some(("no-such-option", "1"))))).unwrap_err();
             let (_, known) = error.split_once("Available: ").unwrap();
             // All other values of `acks` may lose messages.
-            for option in known.split(", ").filter(|option| *option != "acks") {
+            for option in
+                known.split(", ").filter(|it| *it != "acks" && !with(None).contains_key(*it))
+            {
                 let mut drawn = hunt_options.iter().chain(rare_options);
                 assert!(drawn.any(|(drawn, _)| *drawn == option), "{name}: hunts omit {option}");
             }

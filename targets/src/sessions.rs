@@ -77,11 +77,11 @@ impl<R> Sessions<R> {
         }
     }
 
-    /// Records the response to a request, unless the client has since sent a later one. Forgets
-    /// the client with the oldest request if there are more than `limit` clients.
+    /// Records the response to a request, unless the client has since sent a later one, or may have
+    /// and was forgotten. Forgets the client with the oldest request if there are more than `limit`.
     pub(crate) fn record(&mut self, session: Session, response: R, limit: usize) {
         let Session { client, seq } = session;
-        if self.clients.get(&client).is_some_and(|last| last.seq > seq) {
+        if matches!(self.look_up(session), RequestStatus::Superseded | RequestStatus::Expired) {
             return;
         }
         let position = self.order.last_key_value().map_or(0, |(last, _)| last + 1);
@@ -137,6 +137,9 @@ mod tests {
         sessions.record(Session { client: 1, seq: 1 }, "late", 9);
         let later = sessions.look_up(Session { client: 1, seq: 2 });
         assert_eq!(later, RequestStatus::Answered(&"later"));
+        sessions.record(Session { client: 2, seq: 1 }, "evicts the first client", 1);
+        sessions.record(Session { client: 1, seq: 1 }, "late", 1);
+        assert_eq!(sessions.look_up(Session { client: 1, seq: 2 }), RequestStatus::Expired);
     }
 
     proptest! {

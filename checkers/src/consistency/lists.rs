@@ -141,7 +141,7 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
             _ => continue,
         };
         let session = table.session(process);
-        table.begin(session, Outcome::Ok, Some(op.invoke.index), op.complete.map(|end| end.index));
+        table.begin(session, Outcome::Ok, Some(op.invoke.index), op.end());
         let mut seen = BTreeSet::new();
         for element in elements {
             let Some(append) = appends.get(&(op.key(), element)) else {

@@ -50,7 +50,9 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
     }
     let notes =
         vec!["process numbers are unreliable in this format, so clients were renumbered".into()];
-    Ok(ParsedHistory { history: history(&calls)?, notes })
+    let mut history = history(&calls)?;
+    history.zero_is_null = calls.iter().any(|call| call.f == "cas");
+    Ok(ParsedHistory { history, notes })
 }
 
 fn call(at: usize, line: &str, object: &str) -> Result<Call, String> {
@@ -78,6 +80,9 @@ fn call(at: usize, line: &str, object: &str) -> Result<Call, String> {
     let (f, input, output) = meaning(&method.to_lowercase(), &numbers).ok_or_else(|| {
         format!("unknown method `{method}`, or wrong number of values: {}", values.len())
     })?;
+    if object != "set" && input == Value::Int(-1) && output == input {
+        return Err("-1 means that nothing was taken, so it cannot be an item".into());
+    }
     // Only the operations tell the checkers what the object is.
     if OBJECTS.iter().any(|(name, operations)| *name == object && !operations.contains(&f)) {
         return Err(format!("a {object} has no method `{method}` with these values"));

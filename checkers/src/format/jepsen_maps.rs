@@ -170,7 +170,7 @@ pub(super) fn assemble(
 ) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
-    tuples::split(&mut drafts, options.tuples, &mut notes)?;
+    tuples::split(&mut drafts, &mut notes);
     let mut declared = put_in_order(&mut drafts, &mut notes);
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
     if options.synthesise {
@@ -247,9 +247,12 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
     declared
 }
 
-/// Gives all events of the nemesis the type `info`.
+/// Gives all events of the nemesis the type `info`. Only its error then shows that an action failed.
 fn unpair_nemesis(drafts: &mut [Draft], notes: &mut Notes) {
     for draft in drafts.iter_mut().filter(|draft| draft.process == Some(Process::Nemesis)) {
+        if draft.kind == EventType::Fail {
+            draft.error.get_or_insert_with(|| Value::str("failed"));
+        }
         if std::mem::replace(&mut draft.kind, EventType::Info) != EventType::Info {
             notes.count("of the nemesis got the type `info`");
         }

@@ -19,7 +19,7 @@ struct Reading<'a> {
     drafts: Vec<Draft>,
     names: Names,
     notes: Notes,
-    /// Whether the maps are in one list.
+    /// Whether the current map is in a list.
     listed: bool,
     /// The position at which the current map begins.
     begin: usize,
@@ -49,7 +49,7 @@ impl Reading<'_> {
     }
 }
 
-/// Reads maps in EDN, either one after the other or in one vector or list.
+/// Reads maps in EDN, one after the other or in vectors or lists.
 pub(super) fn read_edn(text: &str, options: Options) -> ParseResult<ParsedHistory> {
     let mut reading = Reading { text, ..Reading::default() };
     let result = edn_maps(&mut edn::Scanner::new(text), &mut reading);
@@ -58,33 +58,28 @@ pub(super) fn read_edn(text: &str, options: Options) -> ParseResult<ParsedHistor
 
 fn edn_maps(scanner: &mut edn::Scanner<'_>, reading: &mut Reading<'_>) -> ParseResult<()> {
     let fault = |error: edn::EdnError| (error.at, syntax(error.problem));
-    let close = match scanner.peek().map_err(fault)? {
-        Some(b'[') => Some(b']'),
-        Some(b'(') => Some(b')'),
-        _ => None,
-    };
-    reading.listed = close.is_some();
-    scanner.seek(scanner.at() + usize::from(reading.listed));
+    let mut close = None;
     loop {
         let next = scanner.peek().map_err(fault)?;
-        reading.begin = scanner.at();
-        if next.is_none() && reading.listed {
-            return Err((reading.begin, syntax("the text ends before the list is closed")));
-        } else if next == close {
-            break;
-        }
-        if let Some(value) = scanner.next().map_err(fault)? {
-            reading.add(value)?;
-        }
-    }
-    scanner.seek(reading.begin + usize::from(reading.listed));
-    match scanner.peek().map_err(fault)? {
-        None => Ok(()),
-        Some(_) => Err((scanner.at(), syntax("expected the end of the file after the list"))),
+        (reading.begin, reading.listed) = (scanner.at(), close.is_some());
+        close = match (next, close) {
+            (None, None) => return Ok(()),
+            (None, _) => {
+                return Err((reading.begin, syntax("the text ends before the list is closed")));
+            }
+            (Some(b'['), None) => Some(b']'),
+            (Some(b'('), None) => Some(b')'),
+            _ if next == close => None,
+            _ => {
+                reading.add(scanner.next().map_err(fault)?.unwrap_or_default())?;
+                continue;
+            }
+        };
+        scanner.seek(reading.begin + 1);
     }
 }
 
-/// Reads objects in JSON, either one after the other or in one list.
+/// Reads objects in JSON, one after the other or in lists.
 pub(super) fn read_json(text: &str, options: Options) -> ParseResult<ParsedHistory> {
     let mut reading = Reading { text, ..Reading::default() };
     let result = json_maps(&mut json::Scanner::new(text), &mut reading);
@@ -92,23 +87,20 @@ pub(super) fn read_json(text: &str, options: Options) -> ParseResult<ParsedHisto
 }
 
 fn json_maps(scanner: &mut json::Scanner<'_>, reading: &mut Reading<'_>) -> ParseResult<()> {
-    reading.listed = scanner.eat(b'[');
-    loop {
-        let next = scanner.peek();
-        reading.begin = scanner.at();
-        if next.is_none() && !reading.listed {
-            return Ok(());
+    while scanner.peek().is_some() {
+        reading.listed = scanner.eat(b'[');
+        let mut has_more = !reading.listed || scanner.peek() != Some(b']');
+        while has_more {
+            scanner.peek();
+            reading.begin = scanner.at();
+            reading.add(scanner.value(0).map_err(json_fault)?)?;
+            has_more = reading.listed && scanner.eat(b',');
         }
-        if next == Some(b']') && reading.listed && reading.drafts.is_empty() {
-            break;
-        }
-        let value = scanner.value(0).map_err(json_fault)?;
-        reading.add(value)?;
-        if reading.listed && !scanner.eat(b',') {
-            break;
+        if reading.listed {
+            scanner.need(b']', "`,` or `]`").map_err(json_fault)?;
         }
     }
-    scanner.need(b']', "`,` or `]`").and_then(|()| scanner.end()).map_err(json_fault)
+    Ok(())
 }
 
 fn json_fault(error: json::JsonError) -> (usize, ReadErrorKind) {

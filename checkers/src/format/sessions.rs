@@ -128,7 +128,9 @@ impl Recording {
              sessions is unknown"
                 .into(),
         );
-        Ok(ParsedHistory { history: builder.finish(), notes: self.notes })
+        let mut history = builder.finish();
+        history.zero_is_null = self.zero_is_initial;
+        Ok(ParsedHistory { history, notes: self.notes })
     }
 }
 

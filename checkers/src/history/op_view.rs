@@ -1,6 +1,6 @@
 //! An operation as checkers see it.
 
-use super::{EventType, EventView, Process};
+use super::{EventType, EventView, OpIndex, Process};
 use crate::value::{Name, Value};
 
 /// An operation together with its events.
@@ -40,6 +40,12 @@ impl<'a> OpView<'a> {
     #[inline]
     pub fn key(&self) -> Option<&'a Value> {
         self.invoke.key().filter(|key| !key.is_null())
+    }
+
+    /// Returns the index of the completion, if the history has one.
+    #[inline]
+    pub fn end(&self) -> Option<OpIndex> {
+        self.complete.map(|EventView { index, .. }| index)
     }
 
     /// Returns whether the operation was completed before another one began.
@@ -85,7 +91,9 @@ pub(super) fn verb<'a, 'v>(f: &'a str, input: impl Fn() -> &'v Value) -> &'a str
         "put" | "w" => "write",
         // Keys that do not exist are read as `null`.
         "delete" | "del" if input().is_null() => "write",
-        "init" if matches!(input().kind(), "an integer" | "a number" | "a string") => "write",
+        "init" if input().is_number() || matches!(input(), Value::Str(_)) => "write",
+        "enq" | "offer" => "enqueue",
+        "deq" | "take" => "dequeue",
         "lock" => "acquire",
         "unlock" => "release",
         "inc" | "increment" | "dec" | "decrement" => "add",

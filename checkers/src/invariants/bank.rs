@@ -52,15 +52,10 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             Err(why) => return CheckerReport::unknown(why),
         };
         bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
-        let (mut lowest, mut highest) = (bank.total, bank.total);
         for (op, balances) in results(group.ops(), "read") {
-            if let Some(sum) = check_read(&bank, op, balances, &mut findings) {
-                (reads, lowest, highest) = (reads + 1, lowest.min(sum), highest.max(sum));
-            }
+            reads += usize::from(check_read(&bank, op, balances, &mut findings).is_some());
         }
-        for (name, sum) in [("total", bank.total), ("lowest", lowest), ("highest", highest)] {
-            findings.detail(&format!("{name}{}", of_key(group.key)), &Value::integer(sum));
-        }
+        findings.detail(&format!("total{}", of_key(group.key)), &Value::integer(bank.total));
     }
     findings.report(reads, "no read returned any balances")
 }
@@ -145,7 +140,7 @@ fn usual_total(group: &KeyGroup<'_>) -> (i128, Option<OpIndex>) {
     for (op, balances) in results(group.ops(), "read") {
         if let Some(sum) = sum_of(balances) {
             totals.entry(sum).or_insert((0, Reverse(op.position))).0 += 1;
-            let end = op.complete.map(|event| event.index);
+            let end = op.end();
             opened = opened.min(end).or(end);
         }
     }
@@ -285,8 +280,6 @@ mod tests {
         ] {
             assert_eq!(kinds(&checked(negative, read)), expected, "{read}");
         }
-        let wrong = checked(false, r#"{"0":4,"1":7}"#);
-        assert_eq!((&wrong.details["highest"], &wrong.details["lowest"]), (&11.into(), &10.into()));
     }
 
     #[test]

@@ -96,7 +96,7 @@ impl<'a> Request<'a> {
         findings: &mut Findings,
     ) {
         let acknowledged = self.attempts.iter().filter(|op| op.outcome == EventType::Ok);
-        let Some(last) = acknowledged.max_by_key(|op| op.complete.map(|end| end.index)) else {
+        let Some(last) = acknowledged.max_by_key(|op| op.end()) else {
             return;
         };
         let Some((read, _)) = counts.last().filter(|(read, _)| last.precedes(read)) else {
@@ -109,7 +109,7 @@ impl<'a> Request<'a> {
             return;
         }
         let key = key_text(self.key);
-        let from = final_phase::begin_of_key(group, last.complete.map(|end| end.index));
+        let from = final_phase::begin_of_key(group, last.end());
         if begin.is_some_and(|begin| begin.index < read.invoke.index)
             && !final_phase::is_left_out(begin, from, Some(*read))
         {

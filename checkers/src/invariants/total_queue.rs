@@ -25,7 +25,8 @@
 //! before it began and never delivered, except as many as other clients may have held: a
 //! `dequeue` that crashed without a value may have taken one for good, and one that failed may
 //! have held one until it ended. A `drain` may do the same with any number of messages. Nothing
-//! is lost for certain before the last `redrive` has ended, or if the run was cut short.
+//! is lost for certain before the last `redrive` has ended, or if the run was cut short. An empty
+//! result shows nothing if an older message is delivered after it, as with the short polls of SQS.
 //!
 //! The names and their meaning are those of Jepsen's `total-queue`, which assumes that every
 //! queue was drained. The check takes O(n log n).
@@ -265,6 +266,24 @@ impl<'a> Queue<'a> {
         }
     }
 
+    /// Returns, in ascending order, the events by which delivered messages were in the queue, each
+    /// with the latest beginning of a delivery of such a message or an older one.
+    fn latest_deliveries(&self) -> Vec<(Option<OpIndex>, OpIndex)> {
+        let mut sent = vec![None; self.values.len()];
+        for (number, op) in &self.sent {
+            let by = if op.outcome == EventType::Ok { end(op) } else { NEVER };
+            sent[*number as usize] = sent[*number as usize].max(Some(by));
+        }
+        let late =
+            self.delivered.iter().map(|(number, op)| (sent[*number as usize], op.invoke.index));
+        let mut late: Vec<_> = late.collect();
+        late.sort_unstable();
+        for at in 1..late.len() {
+            late[at].1 = late[at].1.max(late[at - 1].1);
+        }
+        late
+    }
+
     /// Reports the missing messages that are lost for certain.
     fn check_missing(
         &self,
@@ -273,8 +292,12 @@ impl<'a> Queue<'a> {
         missing: &[Missing],
         findings: &mut Findings,
     ) {
+        let late = if missing.is_empty() { Vec::new() } else { self.latest_deliveries() };
         let is_final = |op: &&OpView<'_>| {
-            Some(op.invoke.index) > self.redriven && self.failed_drains.during(op) == 0
+            let older = &late[..late.partition_point(|(sent, _)| *sent < Some(op.invoke.index))];
+            Some(op.invoke.index) > self.redriven
+                && self.failed_drains.during(op) == 0
+                && older.last().is_none_or(|(_, taken)| *taken < end(op))
         };
         // For each operation that found the queue empty: the messages that had to be there, and
         // how many of them other clients cannot have held.

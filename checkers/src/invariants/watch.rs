@@ -5,7 +5,8 @@
 //!   `[revision,[[key,value],...]]`.
 //! - `watch` returns the next messages, as a list of `[revision,[[key,value,revision],...]]`. It
 //!   continues the watch of its process if its argument is `null`, and otherwise starts a new one
-//!   at the revision given (0: with the next change). A `watch` that does not succeed ends it.
+//!   at the revision given (0: at the first that it reports). A `watch` that does not succeed ends
+//!   it.
 //!
 //! A message without changes announces that all changes up to its revision were reported.
 //!
@@ -101,7 +102,7 @@ pub fn check(history: &History) -> CheckerReport {
     let looks = history.ops().filter(|op| op.f().as_str() == "watch");
     let looks: Vec<_> = looks.map(|op| (op, op.output().map(messages))).collect();
     let mut by_end: Vec<_> = looks.iter().collect();
-    by_end.sort_by_key(|(op, _)| op.complete.map(|event| event.index));
+    by_end.sort_by_key(|(op, _)| op.end());
     for (op, messages) in by_end {
         for (change, value) in messages.iter().flatten().flatten().flat_map(|m| &m.changes) {
             store.explain(*op, *change, value, &mut findings);

@@ -18,136 +18,45 @@
 //! gaps. This allows more orders, so a violation is real; otherwise [`rising`] searches. The
 //! ordinary search decides if steps differ in sign, or if crashed steps have deadlines.
 
+mod results;
 mod rising;
 
-use super::by_model::{ModelCalls, malformed_output};
+use super::Outcome;
+use super::by_model::ModelCalls;
 use super::describe::{counted, describe};
-use super::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
-use super::objects::{INTEGER, counter_by_search, counter_calls, hides_number};
+use super::key::{Algorithm, KeyContext, KeyReport, decided};
+use super::objects::{counter_by_search, counter_calls};
 use super::options::Unknown;
-use super::{Call, Outcome};
-use crate::history::{History, OpView};
+use crate::history::OpView;
 use crate::model::{Counter, CounterInput};
-use crate::value::Value;
 use crate::verdict::Anomaly;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::BinaryHeap;
 
 /// Checks one counter.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
-    let calls = counter_calls(context)?;
+    let mut calls = counter_calls(context)?;
     let steps = Steps::of(&calls).filter(|_| context.deadlines.is_none() && !context.must_search);
-    let report = match steps {
+    let shape = steps.as_ref().map(|it| (it.unit.signum(), it.sizes.iter().any(|size| *size > 1)));
+    if let Some(steps) = steps
+        && let unit = steps.unit
+        && let Err(why) = steps.decide()
+    {
+        let note = format!(" Each step adds {unit}, so a larger addition counts as several steps.");
+        let note = if matches!(shape, Some((_, true))) { &note } else { "" };
+        return Ok(decided(Algorithm::Levels, Some(explain(context, &calls, &why, note))));
+    }
+    // Sums show the order of the steps, so the search with them is much shorter than without.
+    let by_results = match results::check(context, &mut calls) {
+        Ok(Some(report)) if !matches!(report.outcome, Outcome::Unknown(_)) => return Ok(report),
+        undecided => undecided,
+    };
+    let report = match shape {
         None => counter_by_search(context, &calls),
-        Some(steps) => by_steps(context, &calls, steps),
+        Some((sign, true)) => rising::check(context, &calls, sign),
+        Some((_, false)) => decided(Algorithm::Levels, None),
     };
-    let is_open = report.outcome == Outcome::Linearizable;
-    if let Some(op) = context.group.ops().find(returns_other_number).filter(|_| is_open) {
-        return Err(malformed_output(&op, INTEGER));
-    }
-    Ok(if is_open { with_sums(context, calls).unwrap_or(report) } else { report })
-}
-
-/// Checks a counter whose steps have the same sign.
-fn by_steps(
-    context: &mut KeyContext<'_, '_>,
-    calls: &ModelCalls<Counter>,
-    steps: Steps,
-) -> KeyReport {
-    let (unit, is_mixed) = (steps.unit, steps.sizes.iter().any(|size| *size > 1));
-    let Err(why) = steps.decide() else {
-        return if is_mixed {
-            rising::check(context, calls, unit.signum())
-        } else {
-            decided(Algorithm::Levels, None)
-        };
-    };
-    let note = format!(" Each step adds {unit}, so a larger addition counts as several steps.");
-    let anomaly = explain(context, calls, &why, if is_mixed { &note } else { "" });
-    decided(Algorithm::Levels, Some(anomaly))
-}
-
-/// Returns whether an operation returned what may be a sum, but not as a plain integer.
-fn returns_other_number(op: &OpView<'_>) -> bool {
-    op.output().is_some_and(|result| match result {
-        Value::Float(_) | Value::BigInt(_) | Value::Decimal(_) | Value::Ratio(_) => true,
-        _ => hides_number(op),
-    })
-}
-
-/// Returns the functions whose results, over all keys, are neither one number nor their arguments.
-fn functions_with_sums(history: &History) -> Vec<String> {
-    let mut seen = BTreeMap::new();
-    for op in history.ops() {
-        let Some(result) = op.output().and_then(Value::as_int) else { continue };
-        let (first, varies, differs) =
-            seen.entry(op.f().as_str()).or_insert((result, false, false));
-        *varies |= result != *first;
-        *differs |= result.unsigned_abs() != op.input().as_int().map_or(1, i64::unsigned_abs);
-    }
-    seen.retain(|_, (_, varies, differs)| *varies && *differs);
-    seen.into_keys().map(str::to_owned).collect()
-}
-
-/// Checks the numbers that steps returned; `None` if they only repeat the arguments. They must be
-/// the sums after each step, as for `INCR`, or those before it, as for fetch-and-add.
-fn with_sums(
-    context: &mut KeyContext<'_, '_>,
-    mut calls: ModelCalls<Counter>,
-) -> Option<KeyReport> {
-    let op = |at: usize| context.op(calls.ops[at] as usize);
-    let result = |at: usize| {
-        let CounterInput::Add(delta) = calls.calls[at].input else { return None };
-        Some((at, delta, op(at).output()?.as_int()?))
-    };
-    let all: Vec<(usize, i64, i64)> = (0..calls.calls.len()).filter_map(result).collect();
-    // One function may return sums while another repeats its argument.
-    let differing = all.iter().filter(|(_, delta, sum)| delta.unsigned_abs() != sum.unsigned_abs());
-    let names: BTreeSet<&str> = differing.map(|(at, ..)| op(*at).f().as_str()).collect();
-    let results: Vec<_> =
-        all.iter().copied().filter(|(at, ..)| names.contains(op(*at).f().as_str())).collect();
-    // A number that never changes is a status, such as the number of changed rows. But without a
-    // read that can have seen two increments, only these numbers show whether one was lost.
-    let is_status = results.windows(2).all(|pair| pair[0].2 == pair[1].2);
-    let second = Some(calls.calls[all.get(1).or(all.first())?.0].invoke);
-    let is_read = calls.calls.iter().any(|c| c.input == CounterInput::Read && c.complete > second);
-    let has_amount = all.iter().any(|(at, ..)| !op(*at).input().is_null());
-    let sums = context.sums.get_or_init(|| functions_with_sums(context.history));
-    let mut known = all.clone();
-    known.retain(|(at, ..)| sums.iter().any(|f| f == op(*at).f().as_str()));
-    let mut checked = if is_status { &all } else { &results };
-    if is_status && (is_read || has_amount || all.len() < 2) && known.len() < all.len() {
-        let size = |call: &Call<CounterInput, _>| match call.input {
-            CounterInput::Add(delta) => u128::from(delta.unsigned_abs()),
-            CounterInput::Read => 0,
-        };
-        let total: u128 = calls.calls.iter().map(size).sum();
-        let repeated = results.get(1).map_or(0, |(.., result)| result.unsigned_abs());
-        let may_be_sum = (2..=total).contains(&u128::from(repeated));
-        let why = "several additions return the same number, which may be a status or a wrong sum";
-        if may_be_sum || known.is_empty() {
-            return may_be_sum.then(|| undecided(Algorithm::Levels, Unknown::Input(why.into())));
-        }
-        checked = &known;
-    }
-    let mut check = |is_before: bool| {
-        for (at, delta, result) in checked {
-            calls.calls[*at].output = Some(result.checked_add(if is_before { *delta } else { 0 }));
-        }
-        counter_by_search(context, &calls)
-    };
-    let (after, before) = (check(false), check(true));
-    // If neither meaning fits, the one that fails later blames the right operation.
-    let end = |report: &KeyReport| report.anomaly.as_ref()?.ops.last().copied();
-    Some(match (&after.outcome, &before.outcome) {
-        (Outcome::Violation, Outcome::Violation) if is_status => {
-            let why = "the results are not the sums, and it is unclear whether they are a status";
-            undecided(Algorithm::Levels, Unknown::Input(why.into()))
-        }
-        (Outcome::Violation, Outcome::Violation) if end(&before) > end(&after) => before,
-        (Outcome::Linearizable, _) | (_, Outcome::Violation) => after,
-        _ => before,
-    })
+    Ok(if report.outcome == Outcome::Violation { report } else { by_results?.unwrap_or(report) })
 }
 
 /// The reason why there is no linearization. Calls are given by index.

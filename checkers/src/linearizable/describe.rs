@@ -78,11 +78,8 @@ pub(crate) fn had_ended(op: &OpView<'_>, verb: &str) -> String {
 
 /// Returns the events of operations, sorted and without duplicates.
 pub(crate) fn events<'a>(ops: impl IntoIterator<Item = OpView<'a>>) -> Vec<OpIndex> {
-    let mut events: Vec<OpIndex> = ops
-        .into_iter()
-        .flat_map(|op| [Some(op.invoke.index), op.complete.map(|event| event.index)])
-        .flatten()
-        .collect();
+    let mut events: Vec<OpIndex> =
+        ops.into_iter().flat_map(|op| [Some(op.invoke.index), op.end()]).flatten().collect();
     events.sort_unstable();
     events.dedup();
     events

@@ -7,6 +7,7 @@
 //! without an owner, or to a semaphore. In such cases there is a verdict only if it is the same
 //! for all of these objects.
 
+use super::describe::success;
 use super::objects::{holder_names, lock_client, lock_input, permits_were_available};
 use super::report::check;
 use super::variant::crash;
@@ -201,7 +202,10 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let may_be_lock = may_name_holders || may_be_held && !counts;
     let is_lock = may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
-    let lock = may_be_lock || history.ops().all(own) && !(tries && empty) || !semaphore;
+    // Only a lock can be free already.
+    let refuses = first("release").any(|op| success(&op) == Some(false));
+    let lock =
+        may_be_lock || history.ops().all(own) && (refuses || !(tries && empty)) || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
         (ModelKind::OwnedLock, lock && !is_released_by_others(history)),

@@ -4,10 +4,13 @@ use super::Outcome;
 use super::describe::{CHECKER, events, on_key};
 use super::meter::Meter;
 use super::options::Unknown;
+use super::returns::Returns;
 use super::variant::Deadlines;
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup, OpView};
+use crate::value::Name;
 use crate::verdict::Anomaly;
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 crate::named_enum! {
@@ -76,8 +79,8 @@ pub(crate) struct KeyContext<'a, 'b> {
     pub(crate) deadlines: Option<&'a Deadlines>,
     /// Whether to skip the special algorithms, because only the search finds the longest prefix.
     pub(crate) must_search: bool,
-    /// The functions of counters that return sums. The first key that needs them finds them.
-    pub(crate) sums: &'a OnceLock<Vec<String>>,
+    /// What the additions of counters return. The first key that needs this finds it out.
+    pub(crate) returns: &'a OnceLock<BTreeMap<Name, Returns>>,
 }
 
 impl<'a> KeyContext<'a, '_> {

@@ -54,10 +54,10 @@ fn searched(
     kind: ModelKind,
     options: &Options<'_>,
 ) -> Option<Evidence> {
-    let (budget, sums) = (SharedBudget::new(options), &OnceLock::new());
+    let (budget, returns) = (SharedBudget::new(options), &OnceLock::new());
     let meter = Meter::new(options, &budget, options.bytes);
     let mut context =
-        KeyContext { history, group, meter, deadlines: None, must_search: true, sums };
+        KeyContext { history, group, meter, deadlines: None, must_search: true, returns };
     let evidence = check_key(&mut context, kind).anomaly?.evidence;
     evidence.longest_prefix.is_some().then_some(evidence)
 }

@@ -76,6 +76,8 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     {
         smaller.kept.clone_from(&named);
     }
+    let is_ambiguous = kind == ModelKind::Register && has_unnamed_causes(&smaller.best);
+    smaller.prefix = is_ambiguous.then(|| smaller.best.clone());
     smaller.keep_evidence(&named);
     smaller.shrink(clusters);
     smaller.shrink(observers);
@@ -160,6 +162,8 @@ struct Minimizer<'a, 'b> {
     needs_deadlines: bool,
     /// The original indices of events whose operations are never removed.
     kept: Vec<i64>,
+    /// The shortest failing prefix, if its writes may explain operations that do not name them.
+    prefix: Option<History>,
 }
 
 /// Types of anomaly that also occur if an operation is missing that another one depends on.
@@ -175,7 +179,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         report: &CheckerReport,
     ) -> Self {
         let anomaly = report.anomalies.first().map(|anomaly| anomaly.kind.clone());
-        let (last, fails_earlier, needs_deadlines, kept) = Default::default();
+        let (last, fails_earlier, needs_deadlines, kept, prefix) = Default::default();
         Minimizer {
             kind,
             options,
@@ -186,6 +190,7 @@ impl<'a, 'b> Minimizer<'a, 'b> {
             fails_earlier,
             needs_deadlines,
             kept,
+            prefix,
         }
     }
 
@@ -203,7 +208,8 @@ impl<'a, 'b> Minimizer<'a, 'b> {
         let report = check(&part, self.kind, self.options);
         let fails = self.is_alike(&report)
             && self.has_same_end(&part)
-            && (!self.needs_deadlines || self.is_linearizable(&part));
+            && (!self.needs_deadlines || self.is_linearizable(&part))
+            && self.fails_with_all_changes(&part);
         if fails {
             self.best = part;
         }
@@ -230,6 +236,15 @@ impl<'a, 'b> Minimizer<'a, 'b> {
             || part.events().last().map(original_index) == self.last
                 && is_needed(self.without_end(part))
                 && !self.is_over()
+    }
+
+    /// Returns false if the changes that were removed from a part explain its operations.
+    fn fails_with_all_changes(&self, part: &History) -> bool {
+        let Some(prefix) = &self.prefix else { return true };
+        let own: BTreeSet<i64> = part.ops().map(|op| original_index(op.invoke)).collect();
+        let is_kept = |op: &OpView<'_>| !observes(op) || own.contains(&original_index(op.invoke));
+        let full = prefix.part(is_kept, |_| false);
+        check(&full, self.kind, &self.options.brief(CORE_STEPS, &full)).valid != Valid::True
     }
 
     /// Returns whether a part is linearizable without deadlines. That search can be far harder than
@@ -342,6 +357,15 @@ fn original_index(event: EventView<'_>) -> i64 {
     event.field(ORIGINAL_INDEX).and_then(Value::as_int).unwrap_or(-1)
 }
 
+/// Returns whether a value of a register is written twice, or a `cas` is refused without one.
+fn has_unnamed_causes(history: &History) -> bool {
+    let mut written = BTreeSet::from([history.initial()]);
+    history.ops().any(|op| match op.outcome {
+        EventType::Fail => op.verb() == "cas",
+        _ => !observes(&op) && !written.insert(op.written()),
+    })
+}
+
 /// Groups operations by value.
 fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     let mut groups = ValueGroups::default();
@@ -365,13 +389,13 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
 }
 
 fn takes(op: &OpView<'_>) -> bool {
-    matches!(op.f().as_str(), "dequeue" | "deq" | "pop" | "poll" | "take")
+    matches!(op.verb(), "dequeue" | "pop" | "poll")
 }
 
 /// Returns whether an operation only observes the object.
 fn observes(op: &OpView<'_>) -> bool {
-    match op.f().as_str() {
-        "read" | "r" | "get" | "contains" | "peek" => true,
+    match op.verb() {
+        "read" | "contains" | "peek" => true,
         _ if takes(op) => op.outcome == EventType::Fail || op.output().is_some_and(Value::is_null),
         _ => op.outcome == EventType::Fail,
     }

@@ -189,13 +189,9 @@ pub(super) fn hides_number(op: &OpView<'_>) -> bool {
         let values = value.as_map().unwrap_or_default().iter().map(|(_, value)| value);
         let mut parts = values.chain(value.as_items().unwrap_or_default());
         value.as_str().is_some_and(|text| text.parse::<f64>().is_ok())
-            || parts.any(|part| is_number(part) || hides(part))
+            || parts.any(|part| part.is_number() || hides(part))
     }
     op.output().is_some_and(|result| result != op.input() && success(op).is_none() && hides(result))
-}
-
-fn is_number(value: &Value) -> bool {
-    matches!(value.kind(), "an integer" | "a number")
 }
 
 /// Returns whether one number seems to mean success, and all others errors: each client that went
@@ -276,7 +272,7 @@ pub(crate) type Fall<'a> = ([OpView<'a>; 2], String);
 /// Returns the fencing token of an acquire: the number that it returned.
 pub(super) fn token<'a>(op: &OpView<'a>) -> Option<&'a Value> {
     let is_acquire = matches!(lock_input(op), Ok(Some(MutexInput::Acquire)));
-    op.output().filter(|result| is_acquire && is_number(result))
+    op.output().filter(|result| is_acquire && result.is_number())
 }
 
 /// Returns the acquires that have a fencing token, in the order of their ends.
@@ -286,7 +282,7 @@ pub(super) fn tokens<'a>(group: &KeyGroup<'a>) -> Vec<(&'a Value, OpView<'a>)> {
     if acquires.iter().all(repeats) || acquires.iter().all(|(token, _)| **token == Value::Int(0)) {
         return Vec::new();
     }
-    acquires.sort_by_key(|(_, op)| op.complete.map(|event| event.index));
+    acquires.sort_by_key(|(_, op)| op.end());
     acquires
 }
 

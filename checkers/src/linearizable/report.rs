@@ -113,7 +113,7 @@ fn check_until(
         return report;
     }
     let partition = history.by_key();
-    let (budget, sums) = (SharedBudget::new(options), &OnceLock::new());
+    let (budget, returns) = (SharedBudget::new(options), &OnceLock::new());
     let groups: Vec<KeyGroup<'_>> = partition.groups().collect();
     let decide = |at: usize, bytes: usize, steps_max: u64| {
         let mut meter = Meter::new(options, &budget, bytes);
@@ -122,7 +122,7 @@ fn check_until(
         let has_one =
             |all: &&Deadlines| group.positions.iter().any(|at| all.get(*at as usize).is_some());
         let deadlines = deadlines.filter(has_one);
-        let mut key = KeyContext { history, group, meter, deadlines, must_search: false, sums };
+        let mut key = KeyContext { history, group, meter, deadlines, must_search: false, returns };
         check_key(&mut key, kind)
     };
     let all = (0..groups.len()).collect();

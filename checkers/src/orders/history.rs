@@ -183,7 +183,7 @@ impl<'h> OrderHistory<'h> {
                 }
                 "drain" if op.output() == Some(&Value::Int(0)) => {
                     drained = Some(op.invoke.index);
-                    facts.idle = facts.idle.max(op.complete.map(|event| event.index));
+                    facts.idle = facts.idle.max(op.end());
                 }
                 "book" if op.outcome == EventType::Ok => {
                     facts.drained = drained;

@@ -1,17 +1,17 @@
 //! The entry points that check the transactions of a history.
 
 use super::graph::Edges;
-use super::kind::AnomalyKind;
+use super::kind::{AnomalyKind, KindSet};
 use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
-use super::report::{Inference, UnknownOrder, conclude};
+use super::report::{Inference, UnknownOrder, add_boundary, conclude};
 use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::{LATE, Stop};
 use super::table::{Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
 use crate::history::{History, OpIndex};
-use crate::models::Model;
-use crate::value::{Number, Value};
+use crate::models::{Family, Model};
+use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
 
@@ -52,7 +52,45 @@ pub fn check_until(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> CheckerReport {
-    try_check(history, options, &Stop::when(stop)).unwrap_or_else(CheckerReport::unknown)
+    let check = |options: &Options| {
+        try_check(history, options, &Stop::when(stop)).unwrap_or_else(CheckerReport::unknown)
+    };
+    let mut report = check(options);
+    if options.everything && options.if_order_unknown == IfOrderUnknown::Search {
+        doubt_models(&mut report, options, check);
+    }
+    report
+}
+
+/// Leaves those models undecided whose violations are not certain. Deletes that found no row may
+/// explain a violation, except of serializability, and so may dirty reads where they are allowed.
+/// Only a `check` of the model itself considers that.
+fn doubt_models(
+    report: &mut CheckerReport,
+    options: &Options,
+    check: impl Fn(&Options) -> CheckerReport,
+) {
+    let rows = Some(&Workload::ClosedPredicate.name().into());
+    let has_deletes = report.details.get("workload") == rows && !options.deletes_always_write;
+    let may_be_doubted = |model: &Model| has_deletes || !model.implies(Model::ReadCommitted);
+    let mut certain = vec![Model::Serializable];
+    for model in Family::Transactions.models().rev().filter(may_be_doubted) {
+        let valid = report.models.get_mut(model.name()).filter(|valid| **valid == Valid::False);
+        if let Some(valid) = valid.filter(|_| !certain.iter().any(|weaker| model.implies(*weaker)))
+        {
+            let (models, anomalies) = (vec![model], KindSet::EMPTY);
+            let alone = check(&Options { models, anomalies, everything: false, ..options.clone() });
+            if alone.valid == Valid::Unknown {
+                *valid = Valid::Unknown;
+                report.figures.doubted.extend(alone.why.map(|why| (model, why)));
+            } else {
+                certain.push(model);
+            }
+        }
+    }
+    if !report.figures.doubted.is_empty() {
+        add_boundary(report, options);
+    }
 }
 
 /// Checks a history, or fails with the reason why it cannot be checked.
@@ -291,8 +329,7 @@ fn no_merge_explains(anomaly: &Anomaly) -> bool {
 
 /// Returns the position of each transaction in an order that the history records in `field`.
 fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Value>>, String> {
-    let is_number = |value: &Value| value.as_int().is_some() || Number::of(value).is_some();
-    let of = |at: OpIndex| history.event(at).field(field).cloned().filter(is_number);
+    let of = |at: OpIndex| history.event(at).field(field).cloned().filter(Value::is_number);
     let ranks: Vec<_> = table.txns().iter().map(|txn| txn.complete.and_then(of)).collect();
     ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
         format!("No transaction has a number in an extra field `{field}` to order them by.")

@@ -74,6 +74,8 @@ struct RowWrite {
 struct Row {
     initial: State,
     written: Vec<RowWrite>,
+    /// The writes that others can see, as states and writers, in ascending order.
+    visible: Vec<(State, u32)>,
 }
 
 /// Everything inferred from the rows of a history.
@@ -179,10 +181,12 @@ impl Universe {
                 row.written.push(RowWrite { txn: id.0, op, state, last: true });
             }
         }
-        for (key, row) in (0..).map(KeyId).zip(&self.rows) {
+        for (key, row) in (0..).map(KeyId).zip(&mut self.rows) {
             let left = row.written.iter().filter(|written| is_visible(table, written));
-            let writers: Vec<u32> = left.map(|written| written.txn).collect();
+            row.visible = left.map(|written| (written.state, written.txn)).collect();
+            let writers: Vec<u32> = row.visible.iter().map(|(_, txn)| *txn).collect();
             self.facts.add_writers(key, &[], &writers);
+            row.visible.sort_unstable();
         }
     }
 

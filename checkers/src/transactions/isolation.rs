@@ -22,10 +22,11 @@ use std::collections::BTreeMap;
 pub use super::registers::CHECKER;
 
 /// The models that these checkers decide, beginning with those whose verdict decides most others.
-pub const MODELS: [Model; 9] = [
+pub const MODELS: [Model; 10] = [
     Model::StrictSerializable,
     Model::StrongSessionSerializable,
     Model::Serializable,
+    Model::StrongSnapshotIsolation,
     Model::StrongSessionSnapshotIsolation,
     Model::SnapshotIsolation,
     Model::SessionCausal,
@@ -45,7 +46,7 @@ pub fn find(name: &str) -> Option<Model> {
 
 /// Returns whether a model depends on the real-time order of transactions.
 pub(super) fn needs_real_time(model: Model) -> bool {
-    model == Model::StrictSerializable
+    goal(model).is_some_and(Goal::real_time)
 }
 
 /// Returns whether these checkers can check a history of lists, which they represent as registers.

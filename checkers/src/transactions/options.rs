@@ -102,7 +102,8 @@ impl fmt::Display for Workload {
 /// The error for a history with both lists and registers or rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "some transactions append to lists and others write registers or rows: no rule covers both"
+    "some transactions append to lists or read lists, and others use registers or rows: no rule \
+     covers both. If the values of registers are lists, record them as maps or texts"
 )]
 pub struct MixedWorkloads;
 

@@ -132,7 +132,7 @@ fn part(
         if let Process::Client(process) = op.process()
             && (initial_rows.is_some() || is_transaction(&op))
         {
-            let (session, complete) = (table.session(process), op.complete.map(|end| end.index));
+            let (session, complete) = (table.session(process), op.end());
             table.begin(session, outcome(&op), Some(op.invoke.index), complete);
             match initial_rows {
                 Some(keys) => add_initial_rows(&mut table, &op, keys)?,

@@ -76,6 +76,22 @@ pub(super) fn conclude(
     Report { table, options, workload, inference, data, found, kinds, stop }.assemble()
 }
 
+/// Adds the weakest models that a report rules out, and the strongest that are left.
+pub(super) fn add_boundary(report: &mut CheckerReport, options: &Options) {
+    let is_violated = |model: Model| report.models.get(model.name()) == Some(&Valid::False);
+    let mut boundary = Boundary::of(Family::Transactions, is_violated);
+    let names = |models: &[Model]| json!(models.iter().map(|m| m.name()).collect::<Vec<_>>());
+    report.details.insert("not".into(), names(&boundary.weakest_violated));
+    report.details.insert("also_not".into(), names(&boundary.other_violated));
+    // If another checker decides the rest, it may rule out more.
+    if options.if_order_unknown == IfOrderUnknown::Leave {
+        boundary.strongest.clear();
+    } else {
+        report.details.insert("strongest".into(), names(&boundary.strongest));
+    }
+    report.figures.boundary = boundary;
+}
+
 fn search(
     table: &Table,
     committed: &Committed,
@@ -165,8 +181,10 @@ impl Report<'_, '_> {
             None if undecided.is_some() => (Valid::Unknown, undecided),
             None => (Valid::True, None),
         };
-        let (details, figures) = self.details(&holds);
-        CheckerReport { valid, why, details, figures, anomalies, models: holds.by_name() }
+        let ((details, figures), models) = (self.details(), holds.by_name());
+        let mut report = CheckerReport { valid, why, details, figures, anomalies, models };
+        add_boundary(&mut report, self.options);
+        report
     }
 
     /// Returns the anomalies that violate the requested models or are of a forbidden kind.
@@ -399,10 +417,7 @@ impl Report<'_, '_> {
         }
     }
 
-    fn details(&self, holds: &ModelVerdicts) -> (Map<String, serde_json::Value>, Figures) {
-        let mut boundary =
-            Boundary::of(Family::Transactions, |model| holds.of(model) == Valid::False);
-        let names = |models: &[Model]| json!(models.iter().map(|m| m.name()).collect::<Vec<_>>());
+    fn details(&self) -> (Map<String, serde_json::Value>, Figures) {
         let findings = self.inference.findings;
         let mut counts: BTreeMap<&str, u64> =
             findings.counts.iter().map(|(kind, count)| (kind.name(), *count)).collect();
@@ -418,18 +433,10 @@ impl Report<'_, '_> {
         details.insert("transactions".into(), json!(self.table.len()));
         details.insert("dependencies".into(), json!(self.data));
         details.insert("found".into(), json!(counts));
-        details.insert("not".into(), names(&boundary.weakest_violated));
-        details.insert("also_not".into(), names(&boundary.other_violated));
-        // If another checker decides the rest, it may rule out more.
-        if self.options.if_order_unknown == IfOrderUnknown::Leave {
-            boundary.strongest.clear();
-        } else {
-            details.insert("strongest".into(), names(&boundary.strongest));
-        }
         if !findings.unchecked.is_empty() {
             details.insert("undecided".into(), json!(findings.unchecked));
         }
-        (details, Figures { found: counts, boundary, ..Figures::default() })
+        (details, Figures { found: counts, ..Figures::default() })
     }
 
     fn anomaly(

@@ -62,6 +62,8 @@ pub enum Goal {
     SnapshotIsolation,
     /// Snapshot isolation, and each session sees its own earlier transactions.
     SessionSnapshotIsolation,
+    /// Snapshot isolation, and each transaction sees those that had ended when it began.
+    StrongSnapshotIsolation,
     /// Transactions appear to run one after another.
     Serializable,
     /// Serializable, and the transactions of each session appear in its order.
@@ -110,9 +112,10 @@ pub struct Effort {
 
 impl Goal {
     /// All goals, from weakest to strongest within each kind.
-    pub const ALL: [Goal; 5] = [
+    pub const ALL: [Goal; 6] = [
         Goal::SnapshotIsolation,
         Goal::SessionSnapshotIsolation,
+        Goal::StrongSnapshotIsolation,
         Goal::Serializable,
         Goal::SessionSerializable,
         Goal::StrictSerializable,
@@ -123,6 +126,7 @@ impl Goal {
         match self {
             Goal::SnapshotIsolation => Model::SnapshotIsolation,
             Goal::SessionSnapshotIsolation => Model::StrongSessionSnapshotIsolation,
+            Goal::StrongSnapshotIsolation => Model::StrongSnapshotIsolation,
             Goal::Serializable => Model::Serializable,
             Goal::SessionSerializable => Model::StrongSessionSerializable,
             Goal::StrictSerializable => Model::StrictSerializable,
@@ -130,15 +134,15 @@ impl Goal {
     }
 
     fn split(self) -> bool {
-        matches!(self, Goal::SnapshotIsolation | Goal::SessionSnapshotIsolation)
+        self <= Goal::StrongSnapshotIsolation
     }
 
     fn sessions(self) -> bool {
         !matches!(self, Goal::SnapshotIsolation | Goal::Serializable)
     }
 
-    fn real_time(self) -> bool {
-        self == Goal::StrictSerializable
+    pub(super) fn real_time(self) -> bool {
+        matches!(self, Goal::StrongSnapshotIsolation | Goal::StrictSerializable)
     }
 
     /// Returns the weakest goal of the same kind that a cycle violates, given the name of the
@@ -153,7 +157,7 @@ impl Goal {
         match self {
             Goal::Serializable | Goal::SnapshotIsolation => "",
             Goal::SessionSerializable | Goal::SessionSnapshotIsolation => "-process",
-            Goal::StrictSerializable => "-realtime",
+            Goal::StrictSerializable | Goal::StrongSnapshotIsolation => "-realtime",
         }
     }
 
@@ -200,7 +204,7 @@ pub fn check_with_effort(
     if !anomalies.is_empty() {
         return (found(anomalies), Effort::default());
     }
-    let mut is_untried = !goal.real_time();
+    let mut is_untried = goal != Goal::StrictSerializable;
     let mut strict = || take(&mut is_untried).then(|| strict_order(registers, goal, options))?;
     if is_ambiguous(registers)
         && let Some(effort) = strict()
@@ -268,8 +272,8 @@ fn is_ambiguous(registers: &ReadsFrom<'_>) -> bool {
 /// effort if there is one. All models here hold in that case. If values repeat, this order is
 /// often found immediately while others take a long search, because real time leaves few choices.
 ///
-/// A stale read prevents such an order, although only strict serializability forbids it. So the
-/// read-only transactions in a conflict may move back in time for the next attempt, and also
+/// A stale read prevents such an order, although only goals with real time forbid it. For others,
+/// the read-only transactions in a conflict may move back in time for the next attempt, and also
 /// within their sessions unless the `goal` includes them.
 pub(super) fn strict_order(
     registers: &ReadsFrom<'_>,
@@ -292,7 +296,7 @@ pub(super) fn strict_order(
         let readers = blamed.into_iter().filter(|node| registers.writes(*node).is_empty());
         let rows = readers.map(|node| registers.row(node));
         let rows: Vec<_> = rows.filter(|row| table.txn(*row).invoke.is_some()).collect();
-        if !(1..=BACKDATED_MAX).contains(&rows.len()) {
+        if goal.real_time() || !(1..=BACKDATED_MAX).contains(&rows.len()) {
             return None;
         }
         drop(backdated);

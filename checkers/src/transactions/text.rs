@@ -94,14 +94,13 @@ impl Table {
 
     /// Formats a micro-operation, such as `r x [1 2]`, `w x 3` or `append x 3`.
     pub(super) fn op_text(&self, key: KeyId, action: Action) -> String {
-        let key = match action {
-            Action::ReadWhere(_) => self.predicate_text(key),
-            _ => self.key_text(key),
-        };
+        let is_predicate =
+            matches!(self.key(key).as_list(), Some([name, _]) if name.as_str() == Some("rp"));
+        let key = if is_predicate { self.predicate_text(key) } else { self.key_text(key) };
         match action {
             Action::Read(seen) => format!("r {key} {}", self.value_text(seen)),
             Action::ReadList(seen) => format!("r {key} {}", self.list_text(seen)),
-            Action::ReadUnknown => format!("r {key} ?"),
+            Action::ReadUnknown => format!("{} {key} ?", if is_predicate { "rp" } else { "r" }),
             Action::Write(written) => format!("w {key} {}", self.value_text(written)),
             Action::Append(added) => format!("append {key} {}", self.value_text(added)),
             Action::Init(there) => format!("init {key} {}", self.value_text(there)),

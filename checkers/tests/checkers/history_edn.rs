@@ -3,7 +3,7 @@
 use crate::history_support::{assert_same, edn_values, histories, json_values, names};
 use clojure_reader::edn::{self, Edn};
 use proptest::prelude::*;
-use quorate_checkers::format::{Format, Options, Tuples, read, write};
+use quorate_checkers::format::{Format, Options, read, write};
 use quorate_checkers::value::Value;
 
 /// Checks whether the other reader supports the value. It supports neither large numbers nor
@@ -45,8 +45,7 @@ proptest! {
         let mut text = Vec::new();
         write(&mut text, Format::Edn, &history).unwrap();
         let text = String::from_utf8(text).unwrap();
-        let options = Options { tuples: Tuples::Never, ..Options::default() };
-        let ours = read(text.as_bytes(), "test", Format::Edn, options).unwrap().history;
+        let ours = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap().history;
         for (line, event) in text.lines().zip(ours.events()) {
             let extra = event.extra().iter().map(|(_, value)| value);
             let all = extra.chain(event.key()).chain(event.error()).chain([event.value()]);
@@ -73,8 +72,7 @@ proptest! {
         let again = |format| {
             let mut text = Vec::new();
             write(&mut text, format, &history).unwrap();
-            let options = Options { tuples: Tuples::Never, ..Options::default() };
-            read(&text[..], "test", format, options).unwrap().history
+            read(&text[..], "test", format, Options::default()).unwrap().history
         };
         assert_same(&again(Format::Edn), &again(Format::ElleJson));
     }

@@ -4,7 +4,7 @@
 use crate::history_support::{assert_same, edn_values, histories, json_values, names};
 use proptest::collection::vec;
 use proptest::prelude::*;
-use quorate_checkers::format::{Format, Options, Tuples, read, write};
+use quorate_checkers::format::{Format, Options, read, write};
 use quorate_checkers::history::{Builder, Event, EventType, History, Nanos, OpIndex, Process};
 use quorate_checkers::value::{Name, Value};
 
@@ -103,16 +103,13 @@ fn damaged() -> impl Strategy<Value = (Format, Vec<u8>)> {
 
 fn read_in_every_way(bytes: &[u8], formats: &[Format]) {
     for &format in formats {
-        for tuples in [Tuples::Detect, Tuples::Always, Tuples::Never] {
-            for flag in [false, true] {
-                let options =
-                    Options { allow_torn_tail: flag, tuples, synthesise: flag, has_gaps: flag };
-                if let Ok(loaded) = read(bytes, "test", format, options) {
-                    // The history must be well-formed and writable.
-                    let history = loaded.history;
-                    History::from_events(history.events().to_vec()).unwrap();
-                    write(Vec::new(), Format::Jsonl, &history).unwrap();
-                }
+        for flag in [false, true] {
+            let options = Options { allow_torn_tail: flag, synthesise: flag, has_gaps: flag };
+            if let Ok(loaded) = read(bytes, "test", format, options) {
+                // The history must be well-formed and writable.
+                let history = loaded.history;
+                History::from_events(history.events().to_vec()).unwrap();
+                write(Vec::new(), Format::Jsonl, &history).unwrap();
             }
         }
     }

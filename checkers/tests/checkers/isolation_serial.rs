@@ -16,9 +16,14 @@ use rand_chacha::ChaCha8Rng;
 /// Compares the results for small histories with a search through all orders. Returns for each
 /// goal how many histories had an order and how many had none. The checker also gets the
 /// `padding`, which cannot change a verdict.
-fn compare(seed: u64, rounds: u64, values: Option<i64>, padding: &[Tx]) -> [[u32; 2]; 5] {
+fn compare(
+    seed: u64,
+    rounds: u64,
+    values: Option<i64>,
+    padding: &[Tx],
+) -> [[u32; 2]; Goal::ALL.len()] {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut seen = [[0_u32; 2]; 5];
+    let mut seen = [[0_u32; 2]; Goal::ALL.len()];
     for round in 0..rounds {
         let shape = Shape {
             txns: 5,
@@ -40,6 +45,9 @@ fn compare(seed: u64, rounds: u64, values: Option<i64>, padding: &[Tx]) -> [[u32
                 }
                 Goal::SessionSnapshotIsolation => {
                     oracle::snapshot_isolated(&txns, PreservedOrder::Sessions)
+                }
+                Goal::StrongSnapshotIsolation => {
+                    oracle::snapshot_isolated(&txns, PreservedOrder::RealTime)
                 }
                 Goal::Serializable => oracle::serializable(&txns, PreservedOrder::Nothing),
                 Goal::SessionSerializable => oracle::serializable(&txns, PreservedOrder::Sessions),

@@ -31,6 +31,9 @@ impl Request {
         workload: Option<&str>,
         requested: &ModelOptions,
     ) -> Result<Request> {
+        if let Some(unknown) = requested.models.iter().find(|name| !is_model(name)) {
+            return Err(unknown_model(unknown));
+        }
         // The name of the run's own workload adds nothing to its plan.
         let own = plan.map(|plan| plan.workload.as_str()).filter(|_| !requested.names_anything());
         let workload = workload.filter(|name| Some(*name) != own);
@@ -38,7 +41,7 @@ impl Request {
             (Some(name), _) => for_workload(history, plan, name, requested)?.into(),
             (None, _) if requested.names_anything() => for_models(history, plan, requested)?,
             (None, Some(plan)) => Request::of_plan(plan)?,
-            (None, None) if history.operations().is_empty() => for_empty_history(requested)?.into(),
+            (None, None) if history.operations().is_empty() => for_empty_history(requested).into(),
             (None, None) => guess(history, requested)?,
         };
         // The user's rules for versions add to those that the promise of a run implies.
@@ -72,20 +75,23 @@ fn for_workload(
     name: &str,
     requested: &ModelOptions,
 ) -> Result<Claims> {
-    let (entry, is_empty) = (registry::find(name), history.operations().is_empty());
-    if requested.names_anything()
-        && !is_empty
-        && !entry.as_deref().is_ok_and(|entry| takes(entry, requested))
-    {
-        return Err(usage_error(format!(
+    let is_empty = history.operations().is_empty();
+    let expect_free = |takes_models: bool| {
+        let why = format!(
             "--workload {name} has a fixed check; remove --model and --anomaly, or choose a \
              workload with transactions"
-        )));
-    }
-    let entry = match (entry, name.parse::<ModelKind>()) {
-        (Err(_), Ok(object)) => return Ok(for_objects(vec![object])),
+        );
+        if requested.names_anything() && !is_empty && !takes_models {
+            Err(usage_error(why))
+        } else {
+            Ok(())
+        }
+    };
+    let entry = match (registry::find(name), name.parse::<ModelKind>()) {
+        (Err(_), Ok(object)) => return expect_free(false).map(|()| for_objects(vec![object])),
         (entry, _) => entry.map_err(usage_error_from)?,
     };
+    expect_free(takes(entry, requested))?;
     let has_transactions = transactions_of(entry).is_some() && !is_empty;
     if has_transactions {
         expect_transactions(history)?;
@@ -116,7 +122,7 @@ fn takes(entry: &Entry, requested: &ModelOptions) -> bool {
 /// Chooses the checks by the models and anomalies that the user named.
 fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) -> Result<Request> {
     if history.operations().is_empty() {
-        return for_empty_history(requested).map(Request::from);
+        return Ok(for_empty_history(requested).into());
     }
     let entry = plan.and_then(|plan| registry::find(&plan.workload).ok());
     let entry = entry.filter(|entry| takes(entry, requested));
@@ -174,18 +180,15 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     }
 }
 
-/// Returns the claims for a history without operations. Unknown names are errors here too.
-fn for_empty_history(requested: &ModelOptions) -> Result<Claims> {
-    if let Some(unknown) = requested.models.iter().find(|name| !is_model(name)) {
-        return Err(unknown_model(unknown));
-    }
+/// Returns the claims for a history without operations.
+fn for_empty_history(requested: &ModelOptions) -> Claims {
     let object = |name: &String| name.parse::<ModelKind>().ok();
     let is_object = |name: &String| is_linearizable(name) || object(name).is_some();
     if !requested.models.iter().all(is_object) || !requested.anomalies.is_empty() {
-        return Ok(Claims::default());
+        return Claims::default();
     }
     let named = requested.models.iter().find_map(object);
-    Ok(for_objects(vec![named.unwrap_or(ModelKind::Register)]))
+    for_objects(vec![named.unwrap_or(ModelKind::Register)])
 }
 
 /// Returns the checks for models of registers, if the history consists of registers and all the
@@ -215,10 +218,9 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
     };
     let methods: BTreeSet<&str> = isolation.iter().map(method).collect();
     let methods: Vec<&str> = methods.into_iter().collect();
-    let source = format!(
-        "checked as registers whose version order is unknown, based on {}",
-        methods.join(" and ")
-    );
+    let is_lists = isolation::is_lists(history, &isolation);
+    let objects = if is_lists { "lists" } else { "registers whose version order is unknown" };
+    let source = format!("checked as {objects}, based on {}", methods.join(" and "));
     let claims = Claims { isolation, ..Claims::default() };
     Some(Request { source: Some(source), ..claims.into() })
 }
@@ -243,9 +245,6 @@ fn named_object(history: &History, names: &[String]) -> Result<Option<ModelKind>
 
 /// Returns the error for a model that is not a type of object and does not fit the history.
 fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Error {
-    if !is_model(name) {
-        return unknown_model(name);
-    }
     let is_of_registers = Family::Registers.find(name).is_some();
     let of = if is_of_registers { "single operations on registers" } else { "transactions" };
     if let Some(other) = names.iter().find(|other| other.parse::<ModelKind>().is_ok()) {

@@ -5,6 +5,7 @@
 
 use crate::text;
 use quorate_checkers::evidence::Cycle;
+use quorate_checkers::meaning;
 use quorate_checkers::verdict::Anomaly;
 use serde_json::Value as Json;
 
@@ -27,7 +28,10 @@ const TRANSACTIONS: &[(&str, &str)] = &[
 /// Returns the finding as a whole sentence.
 pub(super) fn finding(anomaly: &Anomaly) -> String {
     let of_cycle = anomaly.evidence.cycle.as_ref().map(of_cycle);
-    let phrase = of_cycle.or_else(|| of_transaction(anomaly));
+    // The explanations of the weaker models begin with a legend.
+    let meaning =
+        meaning(&anomaly.checker, &anomaly.kind).filter(|_| anomaly.explanation.starts_with("A: "));
+    let phrase = of_cycle.or_else(|| of_transaction(anomaly)).or(meaning.map(str::to_owned));
     let phrase = phrase.unwrap_or_else(|| match &anomaly.evidence.proof {
         Some(proof) => with_noun(first_sentence(proof)),
         None => first_sentence(&anomaly.explanation),

@@ -27,10 +27,13 @@ const SIBLINGS: &str = "Reads return lists of written values, and values vanish 
 /// for Quorate's own runs.
 pub(super) fn guess(history: &History, requested: &ModelOptions) -> Result<Request> {
     if let Some(checker) = own_checker(history) {
-        return Ok(guessed(
-            Claims { guarantees: vec![checker], ..Claims::default() },
-            checker.name,
-        ));
+        let limit = if *checker == SET { ", which allows stale reads" } else { "" };
+        let source = format!(
+            "checked as {}{limit} (guessed from the operations; choose with --workload)",
+            checker.name
+        );
+        let claims = Claims { guarantees: vec![checker], ..Claims::default() };
+        return Ok(Request { source: Some(source), ..claims.into() });
     }
     let is_transaction = history.ops().next().is_some_and(|op| op.f().as_str() == "txn");
     if !is_transaction || !isolation::is_registers(history) || requested.transaction_order.is_some()
@@ -86,12 +89,9 @@ pub(super) fn guess_objects(history: &History) -> Result<Request> {
             operation_names(history)
         )));
     }
-    Ok(guessed(for_objects(objects), &names.join(" and as ")))
-}
-
-fn guessed(claims: Claims, names: &str) -> Request {
+    let names = names.join(" and as ");
     let source = format!("checked as {names} (guessed from the operations; choose with --model)");
-    Request { source: Some(source), ..claims.into() }
+    Ok(Request { source: Some(source), ..for_objects(objects).into() })
 }
 
 /// Operations that no consistency model covers: one that shows what the history is about, all that

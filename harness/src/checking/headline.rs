@@ -40,6 +40,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("lost-update", "lost updates"),
     ("metastable", "a metastable failure"),
     ("nonlinearizable", "answers that no order explains"),
+    ("not-causal", "reads of overwritten values"),
     ("stale-read", "stale reads"),
     ("unavailable-after-heal", "nodes that did not recover"),
 ];
@@ -230,8 +231,17 @@ pub fn describe_anomalies(verdict: &Verdict) -> String {
         }
     }
     let words: BTreeMap<&str, &str> = ANOMALY_NAMES.iter().copied().collect();
-    let name =
-        |kind: &str| words.get(kind).map_or_else(|| text::label(kind), |words| (*words).to_owned());
+    let has_one_key = |anomaly: &Anomaly| {
+        let steps = anomaly.evidence.cycle.as_ref().map(|cycle| &cycle.steps[..]);
+        matches!(steps, Some([one, other]) if one.key == other.key)
+    };
+    // Write skew needs two keys.
+    let is_lost_update =
+        verdict.anomalies.iter().filter(|it| it.kind == "G2-item").all(has_one_key);
+    let name = |kind: &str| {
+        let kind = if kind == "G2-item" && is_lost_update { "lost-update" } else { kind };
+        words.get(kind).map_or_else(|| text::label(kind), |words| (*words).to_owned())
+    };
     // Two checkers may report the same anomaly under different names.
     let mut named = BTreeSet::new();
     kinds.retain(|(kind, _)| named.insert(name(kind)));

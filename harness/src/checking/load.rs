@@ -505,7 +505,9 @@ fn leniently(
     let field = error.kind.field().unwrap_or_default();
     let lacks_invocations =
         matches!(error.kind, ReadErrorKind::History(HistoryError::NotInvoked { .. }));
-    if !lacks_invocations && (format != Format::Jsonl || !matches!(field, "index" | "time")) {
+    let is_loose = matches!(field, "index" | "time")
+        || matches!(error.kind, ReadErrorKind::History(HistoryError::NemesisType { .. }));
+    if !lacks_invocations && (format != Format::Jsonl || !is_loose) {
         return Err(error);
     }
     let format = if format == Format::Jsonl { Format::ElleJson } else { format };

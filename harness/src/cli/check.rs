@@ -1,5 +1,6 @@
 //! `quorate check`: checks a recorded history.
 
+use super::input::Input;
 use super::run::pairs;
 use super::{Format, exit_code, usage_error};
 use crate::checking::load::{self, LoadedHistory};
@@ -55,12 +56,8 @@ pub struct Args {
     /// history to be linearizable
     #[arg(long)]
     staleness: bool,
-    /// The value that every object had at first, as JSON: `0`, `"text"` [default: null]
-    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
-    initial: Option<String>,
-    /// The format of a history file [default: by its extension and its first bytes]
-    #[arg(long, value_name = "FORMAT", value_parser = super::convert::format_named)]
-    from: Option<format::Format>,
+    #[command(flatten)]
+    input: Input,
     /// Stop after this time and report "unknown"; includes reading a file, `--minimal`, `--html`
     /// and `--dot`
     #[arg(long, value_name = "T", value_parser = duration::parse, default_value = "10m")]
@@ -118,7 +115,7 @@ enum VariantName {
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     args.validate()?;
-    let read = load::to_check(Path::new("results"), &args.history, args.from, args.timeout)?;
+    let read = load::to_check(Path::new("results"), &args.history, args.input.from, args.timeout)?;
     let Some((mut loaded, deadline)) = read else {
         let verdict = checking::undecided(format!("{LATE} before the history was read."));
         for path in args.outputs() {
@@ -130,9 +127,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
         return Ok(exit_code(verdict.valid));
     };
-    if let Some(initial) = &args.initial {
-        loaded.history.set_initial(initial_value(initial)?);
-    }
+    args.input.apply(&mut loaded.history)?;
     let loaded = leak(loaded);
     let mut request = request(args, loaded)?;
     if !args.quiet {
@@ -198,20 +193,6 @@ fn write_text(path: &Path, text: Option<String>) -> Result<()> {
         None => errln!("{} was not written in time; raise --timeout", path.display()),
     }
     Ok(())
-}
-
-/// Parses `--initial`. Plain words are strings, because shells remove the quotes around them.
-fn initial_value(text: &str) -> Result<Value> {
-    match Value::from_json(text) {
-        Some(value) => Ok(value),
-        None if text.parse::<f64>().is_ok() && text.contains(char::is_numeric) => {
-            Err(usage_error(format!("--initial {text} is not a JSON number, or is too large")))
-        }
-        None if text == "nil" || text.contains(['[', '{']) => Err(usage_error(format!(
-            "--initial {text} is not JSON; write it like null or '[\"a\",\"b\"]', with the quotes"
-        ))),
-        None => Ok(Value::str(text)),
-    }
 }
 
 /// Returns what to check, and within which limits.

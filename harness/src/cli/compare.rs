@@ -3,6 +3,7 @@
 //! The histories are recorded ones, or those of targets that run the same operations under the
 //! same faults.
 
+use super::input::Input;
 use super::run::{self as plans, Output, RunOptions};
 use super::{Format, usage_error};
 use crate::checking::compare::column::Column;
@@ -49,6 +50,8 @@ pub struct Args {
     /// Time limit for each history; models that are still undecided are reported as unknown
     #[arg(long, value_name = "T", value_parser = duration::parse, default_value = "2m")]
     timeout: Duration,
+    #[command(flatten)]
+    input: Input,
     #[command(flatten)]
     options: RunOptions,
 }
@@ -105,8 +108,9 @@ fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<Exi
 fn recorded(args: &Args, path: &Path) -> Result<Column> {
     args.html.iter().try_for_each(|page| load::protect(path, page))?;
     let late = || usage_error(format!("{} was not read in time; raise --timeout", path.display()));
-    let read = load::to_check(&args.options.output.results, path, None, args.timeout)?;
-    let (loaded, deadline) = read.ok_or_else(late)?;
+    let read = load::to_check(&args.options.output.results, path, args.input.from, args.timeout)?;
+    let (mut loaded, deadline) = read.ok_or_else(late)?;
+    args.input.apply(&mut loaded.history)?;
     if let Some(why) = loaded.unclear() {
         return Err(usage_error(format!("{}: {why}", path.display())));
     }

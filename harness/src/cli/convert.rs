@@ -1,5 +1,6 @@
 //! `quorate convert`: converts a history to another format.
 
+use super::input::format_named;
 use super::{usage_error, usage_error_from};
 use crate::checking::load;
 use crate::errln;
@@ -11,7 +12,6 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_checkers::format::{self, Format, WriteError};
 use quorate_checkers::history::History;
-use quorate_targets::names::UnknownName;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -34,12 +34,6 @@ pub struct Args {
     /// The format of OUT [default: by its extension]
     #[arg(long, value_name = "FORMAT", value_parser = format_named)]
     to: Option<Format>,
-}
-
-/// Returns the format with this name.
-pub(super) fn format_named(name: &str) -> Result<Format, UnknownName> {
-    Format::from_name(name)
-        .ok_or_else(|| UnknownName::new("format", name, Format::ALL.into_iter().map(Format::name)))
 }
 
 /// Runs the command.

@@ -1,5 +1,6 @@
 //! `quorate show`: shows the verdict, the anomalies and the operations of a run.
 
+use super::input::Input;
 use super::{Format, usage_error};
 use crate::checking;
 use crate::checking::load;
@@ -40,6 +41,8 @@ pub struct Args {
     /// Only the events around this index, with a picture of their operations
     #[arg(long, value_name = "INDEX")]
     around: Option<u32>,
+    #[command(flatten)]
+    input: Input,
     /// Output format; with json, events are lines of the history
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
@@ -56,7 +59,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             "--process {process:?} is neither a number nor `nemesis`"
         )));
     }
-    let mut loaded = load::load(&args.results, args.run.as_deref(), None)?;
+    let mut loaded = load::load(&args.results, args.run.as_deref(), args.input.from)?;
     loaded.print_notes();
     let filters = [&args.key, &args.process, &args.f, &args.kind];
     if args.around.is_some() || filters.into_iter().any(Option::is_some) {
@@ -64,6 +67,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         print_events(args, &loaded.history, &events)?;
     } else {
         loaded.history.apply_setup();
+        args.input.apply(&mut loaded.history)?;
         print_verdict(args, &loaded)?;
     }
     Ok(ExitCode::SUCCESS)

@@ -131,11 +131,13 @@ pub fn random_plan(fixed: &FixedParameters, seed: Seed) -> Result<Plan> {
         .find(accepts)
         .unwrap_or_else(|| fixed.target_options.clone());
     // Rare options are added unless the target refuses them together with the others, or the user
-    // has enabled a bug or set an option.
+    // has enabled a bug or set an option. One that only selects a variant does not count.
+    let is_variant = target.info != registry::find(fixed.target)?.info;
+    let is_default = fixed.bugs.is_empty() && fixed.target_options.len() <= usize::from(is_variant);
     for (name, values) in target.info.rare_options {
         let (is_drawn, mut more) = (rng.random_ratio(1, 4), target_options.clone());
         more.insert((*name).to_owned(), pick(rng, values).to_owned());
-        if is_drawn && fixed.bugs.is_empty() && fixed.target_options.is_empty() && accepts(&more) {
+        if is_drawn && is_default && accepts(&more) {
             target_options = more;
         }
     }

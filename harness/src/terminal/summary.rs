@@ -259,7 +259,10 @@ fn print_anomalies(verdict: &Verdict, history: &History, plan: Option<&Plan>, st
     let shown = first.len() + usize::from(death.is_some());
     if let Some(others) = headline::count_more(verdict, shown, "other violation") {
         outln!();
-        outln!("  and {others}; see `quorate show`");
+        outln!(
+            "  and {others}; see `{}`",
+            if plan.is_some() { "quorate show" } else { "--format json" }
+        );
     }
 }
 

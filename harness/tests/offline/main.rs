@@ -30,4 +30,5 @@ mod sim_storms;
 mod sim_transactions;
 mod sim_true_time;
 mod tidy;
+mod verdicts;
 mod why;

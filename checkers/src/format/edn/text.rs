@@ -26,6 +26,28 @@ pub(super) fn string(scanner: &mut Scanner<'_>) -> Result<SmolStr, EdnError> {
     }
 }
 
+/// Parses a regular expression whose opening quote is at the current position. Its escapes stay.
+pub(super) fn pattern<'a>(scanner: &mut Scanner<'a>) -> Result<&'a str, EdnError> {
+    let (rest, mut is_escaped) = (&scanner.text[scanner.at + 1..], false);
+    let ends = |c: char| {
+        let ends = c == '"' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+        ends
+    };
+    let length = rest.find(ends);
+    scanner.at += length.map_or(rest.len() + 1, |length| length + 2);
+    length.map_or_else(|| scanner.error("the text ends inside a string"), |end| Ok(&rest[..end]))
+}
+
+/// Returns a time in UTC as Clojure prints a `Date`, with more decimals only if they are not 0.
+/// A database may return a `Timestamp`, which has nine.
+pub(super) fn instant(text: &str) -> Option<String> {
+    let time = ["-00:00", "+00:00", "Z"].iter().find_map(|zone| text.strip_suffix(zone))?;
+    let (whole, decimals) = time.split_once('.').unwrap_or((time, ""));
+    let has_seconds = whole.len() == "2026-12-29T00:00:00".len();
+    has_seconds.then(|| format!("{whole}.{:0<3}-00:00", decimals.trim_end_matches('0')))
+}
+
 /// Returns the character and the length of the escape that begins `text`: one of JSON, or octal.
 fn escape(text: &str) -> Result<(char, usize), &'static str> {
     let octal = text.bytes().skip(1).take(3).take_while(|byte| matches!(byte, b'0'..=b'7')).count();

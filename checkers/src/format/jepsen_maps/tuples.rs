@@ -2,13 +2,14 @@
 //! the value.
 //!
 //! In Jepsen's memory, such a tuple is a `MapEntry`. In its files it looks like any vector of two
-//! items: `[3 4]` may have the key 3, or be a compare-and-set from 3 to 4. If the caller does not
-//! decide, all events of the file are examined. The file has tuples if
+//! items: `[3 4]` may have the key 3, or be a compare-and-set from 3 to 4. So all
+//! events of the file are examined. The file has tuples if
 //!
 //! * no event has a field `key`,
 //! * the value of each client's invocation is a vector of two items, and the first one is not a
 //!   collection (a single `:read nil` or transaction therefore excludes tuples),
 //! * the second item of each `cas` is itself a vector of two items, like the argument of a `cas`,
+//!   and that of each `acquire` is `nil`,
 //! * and each completion with a value repeats the key; one that is not `ok` may also have a value
 //!   that is not a vector of two items.
 //!
@@ -16,46 +17,27 @@
 //! our own files, the field [`TUPLES`] of the first event declares that these are not tuples. In
 //! files of other tools, they are taken as tuples.
 
-use super::{Draft, Notes, ReadErrorKind};
-use crate::format::Tuples;
-use crate::history::fields;
+use super::{Draft, Notes};
 use crate::history::{EventType, History, Process};
 use crate::value::{Name, Value};
 use std::collections::BTreeMap;
 
 /// Splits tuples into key and value, if there are any.
-pub(super) fn split(
-    drafts: &mut [Draft],
-    tuples: Tuples,
-    notes: &mut Notes,
-) -> Result<(), (usize, ReadErrorKind)> {
+pub(super) fn split(drafts: &mut [Draft], notes: &mut Notes) {
     let is_mark = |(name, _): &(Name, Value)| name.as_str() == TUPLES;
     let marked = drafts.first_mut().and_then(|draft| {
         let at = draft.extra.iter().position(is_mark)?;
         Some(draft.extra.remove(at).1)
     });
-    let split = match tuples {
-        Tuples::Detect if marked == Some(Value::Bool(false)) => false,
-        Tuples::Never => false,
-        Tuples::Always => true,
-        Tuples::Detect => detected(drafts),
-    };
-    let clients = drafts.iter_mut().filter(|draft| draft.process != Some(Process::Nemesis));
-    for draft in clients.filter(|draft| split && draft.key.is_none()) {
-        match std::mem::take(&mut draft.value) {
-            Value::List(items) if items.len() == 2 => {
-                let mut items = items.iter().cloned();
-                draft.key = items.next();
-                draft.value = items.next().unwrap_or_default();
-                notes.count("had a value that was read as a tuple `[key value]`");
-            }
-            value if draft.kind == EventType::Invoke => {
-                return Err((draft.at, fields::wrong("value", "a tuple `[key value]`", &value)));
-            }
-            value => draft.value = value,
+    if marked == Some(Value::Bool(false)) || !detected(drafts) {
+        return;
+    }
+    for draft in drafts.iter_mut().filter(|draft| draft.process != Some(Process::Nemesis)) {
+        if let Some([key, value]) = draft.value.as_list() {
+            (draft.key, draft.value) = (Some(key.clone()), value.clone());
+            notes.count("had a value that was read as a tuple `[key value]`");
         }
     }
-    Ok(())
 }
 
 fn detected(drafts: &[Draft]) -> bool {
@@ -64,7 +46,7 @@ fn detected(drafts: &[Draft]) -> bool {
         let invoked = open.remove(&draft.process);
         match (draft.kind, pair(&draft.value)) {
             _ if draft.key.is_some() => return false,
-            (EventType::Invoke, Some((key, value))) if &*draft.f != "cas" || is_pair(value) => {
+            (EventType::Invoke, Some((key, value))) if is_argument(&draft.f, value) => {
                 open.insert(draft.process, key);
             }
             (EventType::Invoke, _) => return false,
@@ -86,8 +68,13 @@ fn pair(value: &Value) -> Option<(&Value, &Value)> {
     }
 }
 
-fn is_pair(value: &Value) -> bool {
-    value.as_list().is_some_and(|items| items.len() == 2)
+/// Returns whether this can be the second item of a tuple. Other pairs of a lock name its holder.
+fn is_argument(f: &str, value: &Value) -> bool {
+    match f {
+        "cas" => value.as_list().is_some_and(|items| items.len() == 2),
+        "acquire" | "lock" => value.is_null(),
+        _ => true,
+    }
 }
 
 /// The extra field by which our files declare whether their values are tuples.
@@ -102,13 +89,12 @@ pub(in crate::format) fn seems_to_have_tuples(history: &History) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::format::{Format, Options, Tuples, read};
+    use crate::format::{Format, Options, read};
 
     /// Checks the keys of the operations, as JSON; a dash means none.
     #[track_caller]
-    fn check(text: &str, tuples: Tuples, expected: &str) {
-        let options = Options { tuples, ..Options::default() };
-        let loaded = read(text.as_bytes(), "test", Format::Edn, options).unwrap();
+    fn check(text: &str, expected: &str) {
+        let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default()).unwrap();
         let keys = loaded.history.ops().map(|op| op.key().map_or("-".into(), ToString::to_string));
         assert_eq!(keys.collect::<Vec<_>>().join(" "), expected, "{text}");
         assert_eq!(!loaded.notes.is_empty(), expected.contains(|c| c != '-' && c != ' '));
@@ -132,42 +118,29 @@ mod tests {
             (0, "invoke", "read", "[:x nil]"),
             (0, "ok", "read", "[:x 1]"),
         ]);
-        check(&independent, Tuples::Detect, "3 4 \"x\"");
-        check(&independent, Tuples::Never, "- - -");
+        check(&independent, "3 4 \"x\"");
         // The same file without any read.
-        check(&events(&[(0, "invoke", "write", "[3 1]")]), Tuples::Detect, "3");
+        check(&events(&[(0, "invoke", "write", "[3 1]")]), "3");
         let contains = [(0, "invoke", "contains", "[3 1]"), (0, "ok", "contains", "[3 [1 true]]")];
-        check(&events(&contains), Tuples::Detect, "3");
+        check(&events(&contains), "3");
         let txn = [(0, "invoke", "txn", "[:a [[:w 1 2] [:r 1 nil]]]"), (0, "fail", "txn", "7")];
-        check(&events(&txn), Tuples::Detect, "\"a\"");
+        check(&events(&txn), "\"a\"");
         // The elements of this set are pairs, and so are the arguments of `cas`.
         let contains = [(0, "invoke", "contains", "[3 1]"), (0, "ok", "contains", "[[3 1] true]")];
-        check(&events(&contains), Tuples::Detect, "-");
+        check(&events(&contains), "-");
         let cas = events(&[(0, "invoke", "cas", "[1 2]"), (0, "ok", "cas", "[1 2]")]);
-        check(&cas, Tuples::Detect, "-");
-        check(&cas, Tuples::Always, "1");
+        check(&cas, "-");
         // A register without keys.
         let register = events(&[(0, "invoke", "cas", "[1 2]"), (1, "invoke", "read", "nil")]);
-        check(&register, Tuples::Detect, "- -");
+        check(&register, "- -");
         // Transactions of two micro-operations.
         let txn = events(&[
             (0, "invoke", "txn", "[[:r 1 nil] [:w 2 3]]"),
             (1, "invoke", "txn", "[[:r 1 nil] nil]"),
         ]);
-        check(&txn, Tuples::Detect, "- -");
+        check(&txn, "- -");
         // The completion has a different key.
         let other = events(&[(0, "invoke", "read", "[1 nil]"), (0, "ok", "read", "[2 3]")]);
-        check(&other, Tuples::Detect, "-");
-    }
-
-    #[test]
-    fn requested_tuples_must_exist() {
-        let options = Options { tuples: Tuples::Always, ..Options::default() };
-        let text = events(&[(0, "invoke", "write", "[1 2]"), (1, "invoke", "write", "7")]);
-        let error = read(text.as_bytes(), "h", Format::Edn, options).unwrap_err();
-        assert_eq!(
-            error.to_string(),
-            "h:2: field `value`: expected a tuple `[key value]`, found 7"
-        );
+        check(&other, "-");
     }
 }

@@ -3,9 +3,9 @@
 use super::Object;
 use crate::counter::is_subset_sum;
 use crate::final_phase::{key_text, node};
-use crate::history::{Event, EventType, EventView, History, KeyGroup, Nanos, OpIndex, OpView};
+use crate::history::{Event, EventType, EventView, History, Nanos, OpIndex, OpView};
 use crate::invariants::feed::feeds;
-use crate::linearizable::{ModelKind, guess, success};
+use crate::linearizable::{ModelKind, Returns, guess, returns, success};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,11 +19,12 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
     if !history.ops().all(fits) || history.ops().any(is_set) {
         return None;
     }
-    let counters = history.by_key();
+    let (counters, returns) = (history.by_key(), returns(history));
+    let is_read =
+        |op: &OpView<'_>| op.verb() == "read" || returns.get(op.f()) == Some(&Returns::Sums);
     let old = counters.groups().filter_map(|group| {
-        let sums = return_sums(&group);
-        let reads = group.ops().filter(|op| op.verb() == "read" || sums.contains(op.f().as_str()));
-        let (end, read) = reads.filter_map(|op| Some((op.complete?.index, op.output()?))).min()?;
+        let reads = group.ops().filter(is_read);
+        let (end, read) = reads.filter_map(|op| Some((op.end()?, op.output()?))).min()?;
         let adds = group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end);
         let amounts = adds.map(|add| {
             let sign = if add.f().starts_with("dec") { -1 } else { 1 };
@@ -56,22 +57,6 @@ pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
     Some((history.part(|op| !old.contains_key(&op.key()), |_| true), position))
 }
 
-/// Returns the names of the adds that also read: they return neither their argument nor a status.
-fn return_sums<'a>(group: &KeyGroup<'a>) -> BTreeSet<&'a str> {
-    let (mut names, mut results) = (BTreeSet::new(), BTreeSet::new());
-    for add in group.ops().filter(|op| op.verb() == "add") {
-        let Some(result) = add.output().and_then(Value::as_int) else { continue };
-        results.insert(result);
-        let amount = add.input().as_int().unwrap_or(1);
-        // A set says with 0 or 1 whether the element is new.
-        let is_status = matches!((add.f().as_str(), amount, result), ("add", 0.., 0 | 1));
-        if !is_status && result.unsigned_abs() != amount.unsigned_abs() {
-            names.insert(add.f().as_str());
-        }
-    }
-    if results.len() > 1 { names } else { BTreeSet::new() }
-}
-
 /// Returns what a first read of each text shows before the pieces, if nobody had written it yet.
 pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
     if !history.ops().all(|op| matches!(op.verb(), "append" | "read" | "write")) {
@@ -80,7 +65,7 @@ pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
     let texts = history.by_key();
     let old = texts.groups().filter_map(|group| {
         let reads = group.ops().filter(|op| op.verb() == "read" && op.outcome == EventType::Ok);
-        let first = reads.clone().min_by_key(|op| op.complete.map(|event| event.index))?;
+        let first = reads.clone().min_by_key(|op| op.end())?;
         let text = reads.take_while(|read| !first.precedes(read)).find_map(|read| {
             let mut rest = read.output()?.as_str()?;
             let mut begun = group.ops().take_while(|op| !read.precedes(op));
@@ -153,7 +138,7 @@ struct Collection<'a> {
 type Collections<'a> = BTreeMap<(Option<&'a Value>, Option<String>), Collection<'a>>;
 
 /// The operations that add one item.
-const ADDS: [&str; 8] = ["add", "broadcast", "append", "enqueue", "enq", "offer", "push", "insert"];
+const ADDS: [&str; 6] = ["add", "broadcast", "append", "enqueue", "push", "insert"];
 
 impl<'a> Collection<'a> {
     fn of<'c>(all: &'c mut Collections<'a>, object: Object<'a>) -> &'c mut Collection<'a> {
@@ -167,7 +152,7 @@ impl<'a> Collection<'a> {
     fn old_items(&mut self, has_removes: bool, is_list: bool) -> Vec<&'a Value> {
         for (op, items) in self.reads.iter().filter(|(op, _)| has_removes || op.verb() == "add") {
             for item in items {
-                if self.added.get(*item).copied() > op.complete.map(|end| end.index) {
+                if self.added.get(*item).copied() > op.end() {
                     self.added.remove(*item);
                 }
             }
@@ -251,7 +236,7 @@ fn collect<'a>(op: OpView<'a>, is_list: bool, all: &mut Collections<'a>) -> Opti
         "contains" | "remove" if answered(true) => vec![op.input()],
         "contains" | "remove" | "redrive" => return Some(()),
         "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),
-        "dequeue" | "deq" | "take" | "pop" | "poll" | "peek" => {
+        "dequeue" | "pop" | "poll" | "peek" => {
             Vec::from_iter((!result.is_null()).then_some(result))
         }
         "write" if is_list => {

@@ -37,7 +37,7 @@ impl<'a> Deadlines<'a> {
 }
 
 fn end(op: &OpView<'_>) -> Option<OpIndex> {
-    op.complete.map(|event| event.index)
+    op.end()
 }
 
 fn error<'a>(op: &OpView<'a>) -> Option<&'a str> {

@@ -28,7 +28,7 @@ pub(super) fn check(
     let ends: Vec<_> = ends.collect();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
     for Append { op, event, last_poll, .. } in feed.appends.iter().filter(is_due) {
-        let acknowledged = op.complete.map(|event| event.index);
+        let acknowledged = op.end();
         match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
         {
             None if last_poll.is_some() => {}

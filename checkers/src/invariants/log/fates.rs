@@ -27,7 +27,8 @@ struct Log {
 
 /// Checks every message.
 pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findings) {
-    let mut logs = logs(steps, readings);
+    let has_waited = final_phase::complete(steps.history).is_some();
+    let mut logs = logs(steps, readings, has_waited);
     let mut in_reading = vec![false; steps.messages.len()];
     for (step, reading) in steps.polled.iter().zip(&readings.of_step) {
         let message = &steps.messages[step.message as usize];
@@ -41,7 +42,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             });
         }
     }
-    if final_phase::complete(steps.history).is_none() {
+    if !has_waited {
         mark_slow(steps, readings, &in_reading, &mut logs);
     }
     let (mut unread, mut copies) = (0, copies(steps, readings, &logs));
@@ -89,7 +90,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     }
 }
 
-fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
+fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
     let mut logs = vec![Log::default(); steps.keys.len()];
     for (number, reading) in readings.all.iter().enumerate() {
         let log = &mut logs[reading.key as usize];
@@ -104,8 +105,11 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         let log = &mut logs[message.key as usize];
         let new = message.only_sender().and(message.offset);
         log.first_new = log.first_new.into_iter().chain(new).min();
-        let end = steps.op(step.txn).complete.map_or(OpIndex(u32::MAX), |event| event.index);
-        log.sent_until = log.sent_until.max(Some(end));
+        // A crashed transaction stays open until the database aborts it. A final phase waits.
+        let op = steps.op(step.txn);
+        let is_open = !has_waited && op.outcome == EventType::Info && op.f().as_str() == "txn";
+        let end = op.complete.filter(|_| !is_open || steps.is_committed(step.txn));
+        log.sent_until = log.sent_until.max(Some(end.map_or(OpIndex(u32::MAX), |end| end.index)));
     }
     logs
 }
@@ -171,7 +175,7 @@ impl Copies {
     /// Reports a further copy that appeared before enough sends had begun.
     fn check_times(&mut self, steps: &Steps<'_>, initial: usize, findings: &mut Findings) {
         let mut offsets = BTreeSet::new();
-        self.shown.sort_by_key(|step| steps.op(step.txn).complete.map(|end| end.index));
+        self.shown.sort_by_key(|step| steps.op(step.txn).end());
         self.shown.retain(|step| step.offset.is_some_and(|at| offsets.insert(at)));
         for ((at, step), sender) in self.shown.iter().enumerate().skip(initial).zip(&self.senders) {
             let ops = [self.shown[0].txn, step.txn, *sender].map(|txn| steps.op(txn));
@@ -225,7 +229,7 @@ fn check_reader(steps: &Steps<'_>, number: u32, findings: &mut Findings) {
 /// was in progress. The poll may have continued where that client was.
 fn is_moved_past(steps: &Steps<'_>, number: u32, position: u32) -> bool {
     let (history, message) = (steps.history, &steps.messages[number as usize]);
-    let end = history.op(position as usize).complete.map(|event| event.index);
+    let end = history.op(position as usize).end();
     let later = (position as usize + 1..history.operations().len()).map(|at| history.op(at));
     let during = later.take_while(|op| Some(op.invoke.index) < end);
     let assigns = during.filter(|op| op.f().as_str() == "assign" && op.outcome != EventType::Fail);

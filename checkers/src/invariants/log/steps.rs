@@ -259,7 +259,7 @@ impl<'a> Steps<'a> {
 
     fn poll(&mut self, op: &OpView<'a>, key: &Value, messages: &'a [Value]) -> Option<()> {
         let (txn, key) = (self.txns.len() as u32, self.key(key));
-        let end = op.complete.map(|event| event.index);
+        let end = op.end();
         for message in messages {
             let [offset, value] = message.as_list()? else { return None };
             let offset = if offset.is_null() { None } else { Some(offset.as_int()?) };

@@ -32,11 +32,13 @@ use std::collections::BTreeMap;
 /// Checks a register that zones could not decide as a whole.
 pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'_>) -> KeyReport {
     let register = &without_easy_refusals(register);
-    if context.deadlines.is_some() {
-        return whole(context, register);
-    }
-    if let Some(found) = near_linear(context, register) {
+    // A violation without deadlines is also one with them.
+    let has_deadlines = context.deadlines.is_some();
+    if let Some(found) = near_linear(context, register).filter(|it| it.is_err() || !has_deadlines) {
         return decided(Algorithm::Renaming, found.err().map(|anomaly| *anomaly));
+    }
+    if has_deadlines {
+        return whole(context, register);
     }
     let segments = cut(register);
     let cut = segments.len() > 1;
@@ -277,7 +279,8 @@ fn mark(
             " This counts only the operations since the value was {value}, as {words} shows: all \
              other writes had ended before it began."
         );
-        anomaly.explanation.push_str(&text);
+        anomaly.explanation =
+            anomaly.explanation.replace("the initial value", "an earlier value") + &text;
     }
     let segment = json!({
         "first": span.first,

@@ -1,6 +1,6 @@
 //! Lists each transaction's observations of rows that others wrote.
 
-use super::{OBSERVATIONS_MAX, State, Universe, is_visible, written};
+use super::{OBSERVATIONS_MAX, State, Universe, written};
 use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
@@ -93,11 +93,17 @@ impl Universe {
     pub(super) fn sources(&self, table: &Table, txn: u32, observation: &Observation) -> Vec<u32> {
         let row = self.row(observation.key);
         let initial = self.fits(table, observation.expected, row.initial).then_some(NO_WRITER);
-        let others = row.written.iter().filter(|written| written.txn != txn);
-        let left = others.filter(|written| {
-            is_visible(table, written) && self.fits(table, observation.expected, written.state)
-        });
-        initial.into_iter().chain(left.map(|written| written.txn)).collect()
+        let candidates = match observation.expected {
+            Expected::State(state) => {
+                let from = &row.visible[row.visible.partition_point(|it| it.0 < state)..];
+                &from[..from.partition_point(|it| it.0 == state)]
+            }
+            Expected::Not(_) => &row.visible,
+        };
+        let fits = |(state, by): &&(State, u32)| {
+            *by != txn && self.fits(table, observation.expected, *state)
+        };
+        initial.into_iter().chain(candidates.iter().filter(fits).map(|(_, by)| *by)).collect()
     }
 
     /// Records the observations of all committed transactions, and reports those that nothing

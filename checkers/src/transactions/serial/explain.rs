@@ -48,6 +48,9 @@ pub(super) fn impossible(
         Goal::SessionSnapshotIsolation => {
             "No order of snapshots and commits that keeps the order of each session"
         }
+        Goal::StrongSnapshotIsolation => {
+            "No order of snapshots and commits that respects real time"
+        }
         Goal::Serializable => "No serial order",
         Goal::SessionSerializable => "No serial order that keeps the order of each session",
         Goal::StrictSerializable => "No serial order that respects real time",

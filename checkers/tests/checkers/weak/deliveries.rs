@@ -83,7 +83,15 @@ impl Queue<'_> {
             let holders =
                 |f: &str| self.ops.iter().filter(|op| op.f().as_str() == f).filter(holds).count();
             let there = missing.iter().filter(|end| **end < empty.invoke.index.0).count();
-            redriven || holders("drain") > 0 || there <= holders("dequeue")
+            let is_older = |value: &Value| {
+                let sends = self.ops.iter().filter(|op| op.f().as_str() == "enqueue");
+                sends
+                    .filter(|op| op.input() == value)
+                    .all(|op| op.output().is_some() && op.precedes(empty))
+            };
+            let mut later = self.ops.iter().filter(|op| empty.precedes(op));
+            let is_refuted = later.any(|op| delivered(op).iter().any(is_older));
+            redriven || is_refuted || holders("drain") > 0 || there <= holders("dequeue")
         })
     }
 }

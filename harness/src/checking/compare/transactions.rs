@@ -9,30 +9,12 @@ use quorate_checkers::history::History;
 use quorate_checkers::models::{Boundary, Family, Model, deduce};
 use quorate_checkers::transactions::{self, AnomalyKind, IfOrderUnknown, Options, Workload};
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
-use std::collections::BTreeMap;
 
 /// Returns the cells for a history of transactions.
 pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Results {
     let options = Options { if_order_unknown: IfOrderUnknown::Search, ..Options::default() };
-    let mut report = transactions::check_until(history, &options, stop);
-    // Deletes that found no row may explain a violation, except of serializability, and so may
-    // dirty reads. Only a check of the model itself considers that. Weaker models come first.
+    let report = transactions::check_until(history, &options, stop);
     let has_rows = Workload::guess(history) == Ok(Workload::ClosedPredicate);
-    let (mut certain, mut doubted) = (vec![Model::Serializable], BTreeMap::new());
-    let may_be_doubted = |model: &Model| has_rows || !model.implies(Model::ReadCommitted);
-    for model in Family::Transactions.models().rev().filter(may_be_doubted) {
-        let is_violated = report.models.get(model.name()) == Some(&Valid::False);
-        if is_violated && !certain.iter().any(|weaker| model.implies(*weaker)) {
-            let options = Options { models: vec![model], ..options.clone() };
-            let alone = transactions::check_until(history, &options, stop);
-            if alone.valid == Valid::Unknown {
-                report.models.remove(model.name());
-                doubted.insert(model, Cell::new(Valid::Unknown, alone.why));
-            } else {
-                certain.push(model);
-            }
-        }
-    }
     let valid = |model: Model| report.models.get(model.name()).copied().unwrap_or(Valid::Unknown);
     // The results at the boundary explain all others: those of the weakest violated models and of
     // the strongest satisfied ones.
@@ -45,7 +27,7 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
     let cells = Family::Transactions.models().map(|model| {
         let by = deduce(model, decided.iter().copied(), implies);
         let by = by.map(|(_, by)| by).filter(|by| *by != model);
-        (model, doubted.remove(&model).unwrap_or_else(|| cell(&report, model, valid(model), by)))
+        (model, cell(&report, model, valid(model), by))
     });
     let evidence = |model: &Model| Some((*model, smallest(&report, *model)?));
     (cells.collect(), boundary.weakest_violated.iter().filter_map(evidence).collect())
@@ -66,6 +48,9 @@ fn cell(report: &CheckerReport, model: Model, valid: Valid, by: Option<Model>) -
     let (kinds, counts): (Vec<&str>, Vec<u64>) = found.map(|(kind, n)| (*kind, *n)).unzip();
     let why = match valid {
         Valid::True => None,
+        Valid::Unknown if report.figures.doubted.contains_key(&model) => {
+            return Cell::new(valid, report.figures.doubted.get(&model).cloned());
+        }
         // The reason of an invalid report is the violation of another model.
         Valid::Unknown => match &report.why {
             Some(why) if report.valid != Valid::False => Some(why.clone()),

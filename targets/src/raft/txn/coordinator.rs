@@ -116,7 +116,7 @@ impl RaftKv {
 
     fn on_begin(&mut self, id: RequestId, cx: &mut Context<'_, RaftKv>) {
         if self.txns.open.len() >= OPEN_MAX {
-            let reason = "too many transactions are open".to_owned();
+            let reason = "too many transactions are open or have just ended".to_owned();
             return respond(id, Response::Refused { reason }, cx);
         }
         let stale = [Bug::StaleSnapshot, Bug::LongFork].iter().any(|bug| self.config.has(*bug));

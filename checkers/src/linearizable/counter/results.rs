@@ -1,0 +1,93 @@
+//! Checks the sums that the additions of a counter return.
+
+use crate::history::OpView;
+use crate::linearizable::Outcome;
+use crate::linearizable::by_model::{ModelCalls, malformed_output};
+use crate::linearizable::key::{KeyContext, KeyReport};
+use crate::linearizable::objects::{INTEGER, counter_by_search, hides_number};
+use crate::linearizable::options::Unknown;
+use crate::linearizable::returns::{Returns, returns};
+use crate::model::{Counter, CounterInput};
+use crate::value::Value;
+
+/// Checks the calls with the results of their additions. Returns `None` if no result may be a sum,
+/// and fails if the verdict depends on whether one is.
+pub(super) fn check(
+    context: &mut KeyContext<'_, '_>,
+    calls: &mut ModelCalls<Counter>,
+) -> Result<Option<KeyReport>, Unknown> {
+    if let Some(op) = context.group.ops().find(returns_other_number) {
+        return Err(malformed_output(&op, INTEGER));
+    }
+    let op = |at: usize| context.op(calls.ops[at] as usize);
+    let (mut adds, mut total) = (Vec::new(), 0);
+    for (at, call) in calls.calls.iter().enumerate() {
+        let CounterInput::Add(delta) = call.input else { continue };
+        total += u128::from(delta.unsigned_abs());
+        let Some(result) = op(at).output().and_then(Value::as_int) else { continue };
+        let meanings = context.returns.get_or_init(|| returns(context.history));
+        adds.extend(meanings.get(op(at).f()).map(|meaning| (at, delta, result, *meaning)));
+    }
+    let sums: Vec<_> = adds.iter().copied().filter(|add| add.3 == Returns::Sums).collect();
+    // Without a read that can have seen two increments, only their results show a lost one.
+    let second = adds.get(1).map(|add| calls.calls[add.0].invoke);
+    let is_observed = second.is_none()
+        || calls.calls.iter().any(|it| it.input == CounterInput::Read && it.complete > second)
+        || adds.iter().any(|add| add.3 == Returns::Sums || !op(add.0).input().is_null());
+    adds.retain(|(_, _, result, meaning)| match meaning {
+        Returns::Amounts => !is_observed,
+        Returns::Constant => !is_observed || (2..=total).contains(&result.unsigned_abs().into()),
+        Returns::Bits | Returns::Sums => true,
+    });
+    if adds.is_empty() {
+        return Ok(None);
+    }
+    let report = with_sums(context, calls, &adds);
+    if report.outcome != Outcome::Violation || sums.len() == adds.len() {
+        return Ok(Some(report));
+    }
+    let certain = (!sums.is_empty()).then(|| with_sums(context, calls, &sums));
+    let why = "the results of the additions are not the sums, but they may be a status; record a \
+               status as true or false";
+    let violation = certain.filter(|report| report.outcome == Outcome::Violation);
+    violation.map(Some).ok_or_else(|| Unknown::Input(why.into()))
+}
+
+/// Returns whether an operation returned what may be a sum, but not as a plain integer.
+fn returns_other_number(op: &OpView<'_>) -> bool {
+    op.output().is_some_and(|result| match result {
+        Value::Float(_) | Value::BigInt(_) | Value::Decimal(_) | Value::Ratio(_) => true,
+        _ => hides_number(op),
+    })
+}
+
+/// Checks that the results of these additions, each with its position and amount, are either all
+/// the sums after them or all the sums before them.
+fn with_sums(
+    context: &mut KeyContext<'_, '_>,
+    calls: &mut ModelCalls<Counter>,
+    adds: &[(usize, i64, i64, Returns)],
+) -> KeyReport {
+    let mut check = |is_before: bool| {
+        for (at, delta, result, _) in adds {
+            calls.calls[*at].output = Some(result.checked_add(if is_before { *delta } else { 0 }));
+        }
+        let report = counter_by_search(context, calls);
+        for (at, ..) in adds {
+            calls.calls[*at].output = Some(None);
+        }
+        report
+    };
+    let after = check(false);
+    if after.outcome == Outcome::Linearizable {
+        return after;
+    }
+    let before = check(true);
+    // If neither meaning fits, the one that fails later blames the right operation.
+    let end = |report: &KeyReport| report.anomaly.as_ref()?.ops.last().copied();
+    match (&after.outcome, &before.outcome) {
+        (Outcome::Violation, Outcome::Violation) if end(&before) > end(&after) => before,
+        (_, Outcome::Violation) => after,
+        _ => before,
+    }
+}

@@ -1,0 +1,50 @@
+//! The options that say what a history file leaves unsaid.
+
+use crate::usage::usage_error;
+use anyhow::Result;
+use quorate_checkers::format::Format;
+use quorate_checkers::history::History;
+use quorate_checkers::value::Value;
+use quorate_targets::names::UnknownName;
+
+// The options of all commands that check a file. A doc comment would replace their descriptions.
+#[derive(clap::Args, Debug)]
+pub(super) struct Input {
+    /// The value that every object had at first, as JSON: `0`, `"text"` [default: null]
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    initial: Option<String>,
+    /// The format of a history file [default: by its extension and its first bytes]
+    #[arg(long, value_name = "FORMAT", value_parser = format_named)]
+    pub(super) from: Option<Format>,
+}
+
+impl Input {
+    /// Declares the initial value of a history, if the user has named one.
+    pub(super) fn apply(&self, history: &mut History) -> Result<()> {
+        let value = self.initial.as_deref().map(initial_value).transpose()?;
+        if let Some(value) = value.filter(|it| !(history.zero_is_null && *it == Value::Int(0))) {
+            history.set_initial(value);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the format with this name.
+pub(super) fn format_named(name: &str) -> Result<Format, UnknownName> {
+    Format::from_name(name)
+        .ok_or_else(|| UnknownName::new("format", name, Format::ALL.into_iter().map(Format::name)))
+}
+
+/// Parses `--initial`. Plain words are strings, because shells remove the quotes around them.
+fn initial_value(text: &str) -> Result<Value> {
+    match Value::from_json(text) {
+        Some(value) => Ok(value),
+        None if text.parse::<f64>().is_ok() && text.contains(char::is_numeric) => {
+            Err(usage_error(format!("--initial {text} is not a JSON number, or is too large")))
+        }
+        None if text == "nil" || text.contains(['[', '{']) => Err(usage_error(format!(
+            "--initial {text} is not JSON; write it like null or '[\"a\",\"b\"]', with the quotes"
+        ))),
+        None => Ok(Value::str(text)),
+    }
+}

@@ -1,0 +1,53 @@
+//! Checks the small histories in `verdicts.txt` through the command line.
+//!
+//! Each paragraph begins with `VERDICT [ARGUMENTS]: TITLE`. The output must contain the text of
+//! each line that begins with `+`, and none of those with `-`. The other lines are the file. A line
+//! `PROCESS F KEY ARGUMENT OUTCOME RESULT [FIELDS]` stands for the two JSON lines of an operation.
+
+use crate::binary::quorate;
+use std::fs;
+
+/// Returns a line of the file, or the events of the operation that it stands for.
+fn expand((at, line): (usize, &str)) -> String {
+    let words: Vec<&str> = line.split(' ').collect();
+    let [process, f, key, input, outcome @ ("ok" | "fail" | "info"), output, ..] = words[..] else {
+        return format!("{line}\n");
+    };
+    let key = if key == "-" { "null" } else { key };
+    let fields = words.get(6).map_or("}".into(), |fields| fields.replacen('{', ",", 1));
+    let event = |time, kind, value, end: &str| {
+        let op = format!(r#""process":{process},"f":"{f}","key":{key}"#);
+        format!("{{\"time\":{time},\"type\":\"{kind}\",{op},\"value\":{value}{end}\n")
+    };
+    event(2 * at, "invoke", input, "}") + &event(2 * at + 1, outcome, output, &fields)
+}
+
+/// Returns the output of a case if it is wrong.
+fn wrong(case: &str) -> Option<String> {
+    let (head, rest) = case.split_once('\n').unwrap();
+    let (texts, lines): (Vec<_>, Vec<_>) = rest.lines().partition(|it| it.starts_with(['+', '-']));
+    let folder = tempfile::tempdir().unwrap();
+    let file: String = lines.into_iter().enumerate().map(expand).collect();
+    fs::write(folder.path().join("history"), file).unwrap();
+    let mut words = head.split_once(": ").unwrap().0.split(' ');
+    let expected = words.next();
+    let args: Vec<&str> = ["check", "history"].into_iter().chain(words).collect();
+    let output = quorate(folder.path(), &args);
+    let verdict = match output.status.code() {
+        Some(0) => "valid",
+        Some(1) => "invalid",
+        Some(2) => "unknown",
+        Some(254) => "refused",
+        _ => "crashed",
+    };
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let flat = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    let fits = |text: &&str| flat.contains(&text[2..]) == text.starts_with('+');
+    (Some(verdict) != expected || !texts.iter().all(fits)).then(|| format!("{case}\n\n{said}"))
+}
+
+#[test]
+fn small_histories_get_the_right_verdict() {
+    let wrong: Vec<_> = include_str!("verdicts.txt").split("\n\n").filter_map(wrong).collect();
+    assert!(wrong.is_empty(), "{} wrong:\n{}", wrong.len(), wrong.join("\n"));
+}
