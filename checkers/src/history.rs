@@ -33,6 +33,7 @@ mod op_view;
 mod pairing;
 mod partition;
 mod read_error;
+mod refusals;
 mod tables;
 
 pub(crate) use declarations::{

@@ -26,7 +26,7 @@
 //! `dequeue` that crashed without a value may have taken one for good, and one that failed may
 //! have held one until it ended. A `drain` may do the same with any number of messages. Nothing
 //! is lost for certain before the last `redrive` has ended, or if the run was cut short. An empty
-//! result shows nothing if an older message is delivered after it, as with the short polls of SQS.
+//! result shows nothing if an older message is first delivered after it, as with SQS's short polls.
 //!
 //! The names and their meaning are those of Jepsen's `total-queue`, which assumes that every
 //! queue was drained. The check takes O(n log n).
@@ -267,16 +267,18 @@ impl<'a> Queue<'a> {
     }
 
     /// Returns, in ascending order, the events by which delivered messages were in the queue, each
-    /// with the latest beginning of a delivery of such a message or an older one.
+    /// with the latest beginning of a first delivery of such a message or an older one.
     fn latest_deliveries(&self) -> Vec<(Option<OpIndex>, OpIndex)> {
         let mut sent = vec![None; self.values.len()];
         for (number, op) in &self.sent {
             let by = if op.outcome == EventType::Ok { end(op) } else { NEVER };
             sent[*number as usize] = sent[*number as usize].max(Some(by));
         }
-        let late =
-            self.delivered.iter().map(|(number, op)| (sent[*number as usize], op.invoke.index));
-        let mut late: Vec<_> = late.collect();
+        let mut taken = vec![NEVER; self.values.len()];
+        for (number, op) in &self.delivered {
+            taken[*number as usize] = taken[*number as usize].min(op.invoke.index);
+        }
+        let mut late: Vec<_> = sent.into_iter().zip(taken).filter(|it| it.1 != NEVER).collect();
         late.sort_unstable();
         for at in 1..late.len() {
             late[at].1 = late[at].1.max(late[at - 1].1);

@@ -137,7 +137,16 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         let (mut findings, effort) = if needs_real_time(*model) && !history.has_real_time() {
             let why = "the history has no real-time order: the order of its events is meaningless \
                        for transactions of different sessions";
-            (Conclusion::unknown(why), None)
+            // Real time implies the order of each session.
+            let sessions = Goal::ALL.into_iter().map(Goal::model).filter(|it| it != model);
+            let weaker = sessions.rev().find(|weaker| model.implies(*weaker));
+            let found = weaker.map(|weaker| one(&registers, weaker, options).0);
+            (
+                found
+                    .filter(|it| it.valid() == Valid::False)
+                    .unwrap_or_else(|| Conclusion::unknown(why)),
+                None,
+            )
         } else {
             one(&registers, *model, options)
         };

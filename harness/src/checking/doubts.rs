@@ -37,8 +37,8 @@ const TUPLES: &str = "The values look like pairs [key,value], but were checked a
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
                     those of one register. Record each key in the field `key`";
-const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` does not show which \
-                       are equal. Record their contents as plain values";
+const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` or `#<...>` does not \
+                       show which are equal. Record their contents as plain values";
 const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
                        instead of amounts. Check the whole history";
 const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
@@ -442,7 +442,9 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
-    all.extend(and_earlier(history.with_unclear_adds_as_attempts(), UNCLEAR));
+    all.extend(
+        history.with_refused_adds().into_iter().flat_map(|it| and_earlier(Some(it), UNCLEAR)),
+    );
     // Without arguments or keys, nothing is known to have happened.
     all.extend(unclear.map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both));

@@ -233,7 +233,7 @@ pub fn describe_anomalies(verdict: &Verdict) -> String {
     let words: BTreeMap<&str, &str> = ANOMALY_NAMES.iter().copied().collect();
     let has_one_key = |anomaly: &Anomaly| {
         let steps = anomaly.evidence.cycle.as_ref().map(|cycle| &cycle.steps[..]);
-        matches!(steps, Some([one, other]) if one.key == other.key)
+        matches!(steps, Some([one, other]) if one.key.is_some() && one.key == other.key)
     };
     // Write skew needs two keys.
     let is_lost_update =

@@ -9,7 +9,8 @@
 //! * the value of each client's invocation is a vector of two items, and the first one is not a
 //!   collection (a single `:read nil` or transaction therefore excludes tuples),
 //! * the second item of each `cas` is itself a vector of two items, like the argument of a `cas`,
-//!   and that of each `acquire` is `nil`,
+//! * the pairs of `acquire` cannot be names: one has `nil` as its second item, a client has several,
+//!   or all have the same first item,
 //! * and each completion with a value repeats the key; one that is not `ok` may also have a value
 //!   that is not a vector of two items.
 //!
@@ -20,7 +21,7 @@
 use super::{Draft, Notes};
 use crate::history::{EventType, History, Process};
 use crate::value::{Name, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Splits tuples into key and value, if there are any.
 pub(super) fn split(drafts: &mut [Draft], notes: &mut Notes) {
@@ -29,7 +30,7 @@ pub(super) fn split(drafts: &mut [Draft], notes: &mut Notes) {
         let at = draft.extra.iter().position(is_mark)?;
         Some(draft.extra.remove(at).1)
     });
-    if marked == Some(Value::Bool(false)) || !detected(drafts) {
+    if marked == Some(Value::Bool(false)) || !detected(drafts) || names_holders(drafts) {
         return;
     }
     for draft in drafts.iter_mut().filter(|draft| draft.process != Some(Process::Nemesis)) {
@@ -46,7 +47,7 @@ fn detected(drafts: &[Draft]) -> bool {
         let invoked = open.remove(&draft.process);
         match (draft.kind, pair(&draft.value)) {
             _ if draft.key.is_some() => return false,
-            (EventType::Invoke, Some((key, value))) if is_argument(&draft.f, value) => {
+            (EventType::Invoke, Some((key, value))) if &*draft.f != "cas" || is_pair(value) => {
                 open.insert(draft.process, key);
             }
             (EventType::Invoke, _) => return false,
@@ -68,13 +69,20 @@ fn pair(value: &Value) -> Option<(&Value, &Value)> {
     }
 }
 
-/// Returns whether this can be the second item of a tuple. Other pairs of a lock name its holder.
-fn is_argument(f: &str, value: &Value) -> bool {
-    match f {
-        "cas" => value.as_list().is_some_and(|items| items.len() == 2),
-        "acquire" | "lock" => value.is_null(),
-        _ => true,
-    }
+fn is_pair(value: &Value) -> bool {
+    value.as_list().is_some_and(|items| items.len() == 2)
+}
+
+/// Returns whether the pairs may name the holders of one lock, such as a node and a thread.
+fn names_holders(drafts: &[Draft]) -> bool {
+    let acquires = drafts
+        .iter()
+        .filter(|it| it.kind == EventType::Invoke && matches!(&*it.f, "acquire" | "lock"));
+    let pairs: BTreeSet<_> =
+        acquires.filter_map(|it| Some((it.process, pair(&it.value)?))).collect();
+    pairs.iter().is_sorted_by(|a, b| a.0 < b.0)
+        && pairs.iter().all(|(_, (_, second))| !second.is_null())
+        && pairs.iter().any(|(_, (first, _))| pairs.first().is_some_and(|it| it.1.0 != *first))
 }
 
 /// The extra field by which our files declare whether their values are tuples.

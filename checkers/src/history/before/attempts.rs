@@ -1,12 +1,11 @@
-//! What operations before an excerpt, or with unclear results, may have done to locks, counters,
-//! sets, queues and logs.
+//! What operations before an excerpt may have done to locks, sets, queues and logs.
 //!
 //! Such an operation becomes one that never completes, so it may take effect at any time or never.
 
 use super::Object;
 use crate::final_phase::has_flag;
 use crate::history::{Event, EventType, History, OpIndex, OpView, Process};
-use crate::linearizable::{Returns, returns, success};
+use crate::linearizable::success;
 use crate::value::Value;
 use std::collections::BTreeMap;
 
@@ -31,46 +30,12 @@ impl History {
             (GIVES.contains(&op.verb()) || is_log) && has_flag(op.invoke, "synthetic")
         };
         let mut unused = self.unused_processes();
-        let events = attempts(self.ops().filter(|op| !is_cut(op)), &mut unused);
+        let mut events = attempts(self.ops().filter(|op| !is_cut(op)), &mut unused);
         if events.is_empty() && !self.ops().any(|op| is_cut(&op)) {
             return None;
         }
-        self.with_attempts(events, is_cut, unused)
-    }
-
-    /// Returns this history with attempts in place of the adds whose results may be refusals, or
-    /// `None` if there are none. These are 0 and 1 for a counter, and words such as `"full"` if the
-    /// results differ. A text with a digit is an identifier, unless it repeats.
-    pub fn with_unclear_adds_as_attempts(&self) -> Option<History> {
-        let adds = || self.ops().filter(|op| GIVES.contains(&op.verb()) && op.verb() != "release");
-        let mut results: BTreeMap<_, BTreeMap<Option<&str>, usize>> = BTreeMap::new();
-        for op in adds().filter(|op| op.output().is_some()) {
-            *results.entry(op.f()).or_default().entry(status(&op)).or_default() += 1;
-        }
-        let reads_sum =
-            |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_int).is_some();
-        let numbers = if self.ops().any(reads_sum) { returns(self) } else { BTreeMap::new() };
-        let is_unclear = |op: &OpView<'_>| {
-            let Some(all) = results.get(op.f()).filter(|_| op.output().is_some()) else {
-                return false;
-            };
-            let is_word = |text: &str| !text.contains(char::is_numeric) || all[&Some(text)] > 1;
-            all.len() > 1 && status(op).is_some_and(is_word)
-                || numbers.get(op.f()) == Some(&Returns::Bits)
-        };
-        adds().find(is_unclear)?;
-        self.with_attempts(Vec::new(), is_unclear, self.unused_processes())
-    }
-
-    /// Returns this history after `events`, without the completions of the `open` operations.
-    fn with_attempts(
-        &self,
-        mut events: Vec<Event>,
-        is_open: impl Fn(&OpView<'_>) -> bool,
-        mut unused: impl Iterator<Item = Process>,
-    ) -> Option<History> {
         for event in self.events() {
-            match self.op_at(event.index).filter(&is_open) {
+            match self.op_at(event.index).filter(is_cut) {
                 None => events.push(event.to_event()),
                 Some(op) if event.kind() == EventType::Invoke && op.outcome != EventType::Fail => {
                     events.push(Event { process: unused.next()?, ..event.to_event() });
@@ -80,12 +45,6 @@ impl History {
         }
         Some(self.with_events(events.into_iter()))
     }
-}
-
-/// Returns the text that an operation returned, unless it is its argument or `ok`.
-fn status<'a>(op: &OpView<'a>) -> Option<&'a str> {
-    let text = op.output().filter(|result| *result != op.input())?.as_str();
-    text.filter(|text| !text.eq_ignore_ascii_case("ok"))
 }
 
 /// Returns an acquire for each lock that was released before any acquire had ended, and an add for

@@ -20,9 +20,14 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
         return None;
     }
     let (counters, returns) = (history.by_key(), returns(history));
-    let is_read =
-        |op: &OpView<'_>| op.verb() == "read" || returns.get(op.f()) == Some(&Returns::Sums);
     let old = counters.groups().filter_map(|group| {
+        // In a short history, the increments and the decrements may each return only one sum.
+        let results = group.ops().filter(|op| op.verb() == "add").filter_map(|op| op.output());
+        let vary = results.filter_map(Value::as_int).collect::<BTreeSet<_>>().len() > 1;
+        let is_read = |op: &OpView<'_>| match returns.get(op.f()) {
+            Some(Returns::Constant) => vary,
+            meaning => meaning == Some(&Returns::Sums) || op.verb() == "read",
+        };
         let reads = group.ops().filter(is_read);
         let (end, read) = reads.filter_map(|op| Some((op.end()?, op.output()?))).min()?;
         let adds = group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end);

@@ -34,9 +34,13 @@ pub(super) fn check(
     let is_observed = second.is_none()
         || calls.calls.iter().any(|it| it.input == CounterInput::Read && it.complete > second)
         || adds.iter().any(|add| add.3 == Returns::Sums || !op(add.0).input().is_null());
+    // Beside sums, even a result that is always 0 or 1 may be one.
+    let least = if sums.is_empty() { 2 } else { 0 };
     adds.retain(|(_, _, result, meaning)| match meaning {
         Returns::Amounts => !is_observed,
-        Returns::Constant => !is_observed || (2..=total).contains(&result.unsigned_abs().into()),
+        Returns::Constant => {
+            !is_observed || (least..=total).contains(&result.unsigned_abs().into())
+        }
         Returns::Bits | Returns::Sums => true,
     });
     if adds.is_empty() {

@@ -89,8 +89,11 @@ impl Queue<'_> {
                     .filter(|op| op.input() == value)
                     .all(|op| op.output().is_some() && op.precedes(empty))
             };
-            let mut later = self.ops.iter().filter(|op| empty.precedes(op));
-            let is_refuted = later.any(|op| delivered(op).iter().any(is_older));
+            let is_late = |value: &Value| {
+                self.ops.iter().all(|op| empty.precedes(op) || !delivered(op).contains(value))
+            };
+            let is_refuted =
+                self.ops.iter().flat_map(delivered).any(|it| is_older(&it) && is_late(&it));
             redriven || is_refuted || holders("drain") > 0 || there <= holders("dequeue")
         })
     }
