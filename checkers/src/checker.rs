@@ -173,7 +173,7 @@ table! {
         |case| {
             let Claims { isolation, transactions, .. } = case.claims;
             let mut models = isolation.iter().chain(transactions.iter().flat_map(|it| &it.models));
-            let sessions = models.any(|model| *model == Model::StrongSessionSnapshotIsolation);
+            let sessions = models.any(|model| SNAPSHOTS[1..].contains(model));
             timestamps::check(case.history, sessions)
         },
         if |checker, case| (is_claimed(checker, case)
@@ -246,7 +246,11 @@ table! {
 }
 
 /// The models whose definition refers to snapshots, so that timestamps can violate them.
-pub const SNAPSHOTS: [Model; 2] = [Model::SnapshotIsolation, Model::StrongSessionSnapshotIsolation];
+pub const SNAPSHOTS: [Model; 3] = [
+    Model::SnapshotIsolation,
+    Model::StrongSessionSnapshotIsolation,
+    Model::StrongSnapshotIsolation,
+];
 
 fn is_claimed(checker: &Checker, case: &Case<'_>) -> bool {
     case.claims.guarantees.contains(&checker)

@@ -122,10 +122,19 @@ pub(crate) fn unanswered(
     let reads = || group.ops().filter(|op| op.verb() == "read" && Some(op.invoke.index) > over);
     let answered: BTreeSet<_> =
         reads().filter(|op| op.output().is_some()).map(|op| node(&op)).collect();
-    let is_silent = |node: &&str| {
-        answered.is_empty() || has_phase && !node.is_empty() && !answered.contains(node)
+    // Maelstrom's final reads name no node, but each process has its own. After `info`, it is new.
+    let is_retried = |op: &OpView<'_>| {
+        let follows = |it: &OpView<'_>| {
+            it.process() == op.process() || op.outcome == EventType::Info && op.precedes(it)
+        };
+        reads().any(|it| it.output().is_some() && follows(&it))
     };
-    let node = reads().map(|op| node(&op)).find(is_silent).filter(|_| !group.history().is_run())?;
+    let is_silent = |op: &OpView<'_>| match node(op) {
+        _ if answered.is_empty() => true,
+        "" => op.output().is_none() && is_final(op) && !is_retried(op),
+        node => has_phase && !answered.contains(node),
+    };
+    let node = node(&reads().find(is_silent).filter(|_| !group.history().is_run())?);
     Some(format!("no final read{}{} was answered", of_key(group.key), at(node)))
 }
 

@@ -156,6 +156,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let (mut active, mut begin, mut end) = (BTreeSet::new(), None, 0);
     let (mut first_events, mut just_ended) = (BTreeMap::new(), None);
     let mut named = BTreeSet::new();
+    let are_pairs = events.chunks_exact(2).all(|pair| pair[0].f() == pair[1].f());
     let hosts = events.iter().filter_map(|event| event.node());
     let hosts: BTreeSet<_> = hosts.map(|node| Some(node.to_owned())).collect();
     for (at, event) in events.iter().enumerate() {
@@ -185,12 +186,13 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
             return Err(format!("it is unclear whether {f:?} affects its `node` or its `nodes`"));
         }
         // Jepsen records each action twice, and it is done at the second event.
-        let is_repeated = just_ended.take() == Some(f) && outcome.is_none();
+        let is_repeated = just_ended.take() == Some(f) && outcome.is_none() && are_pairs;
         let action = events[..at].last().filter(|before| is_result_of(*event, **before));
         let targets = nodes(*action.unwrap_or(event));
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
-            named.extend(faults.iter().filter(|(_, node)| node.is_some()).cloned());
+            let is_node = |node: &Option<String>| node.as_deref().is_some_and(|name| name != "all");
+            named.extend(faults.iter().filter(|(_, node)| is_node(node)).cloned());
             active.extend(faults);
             begin.get_or_insert(event.time().0);
         } else if !begins {

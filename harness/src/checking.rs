@@ -118,6 +118,9 @@ fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + 
             return verdict;
         }
     }
+    if verdict.valid == Valid::True && history.ops().all(|op| op.outcome != EventType::Ok) {
+        verdict.notes.push("no operation succeeded, so the verdict says little".to_owned());
+    }
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
         // This evidence is optional, so it leaves most of the time to `--minimal`.
         let is_late = stop_after(request.timeout / 4);
@@ -149,13 +152,18 @@ fn with_likely_initial(
             && verdict.models == certain.models
             && verdict.anomaly_types == certain.anomaly_types
             && verdict.anomalies.len() == certain.anomalies.len();
-        // An initial version precedes all others, so it shows more cycles than an earlier write.
-        let explains_reads = is_transactional(history)
-            && !is_excerpt
-            && verdict.valid == Valid::False
-            && verdict.anomaly_types.iter().all(|kind| !doubts::UNCAUSED.contains(&kind.as_str()));
-        (is_same || explains_reads).then_some((assumed, verdict))
+        let explains =
+            verdict.valid == Valid::False && explains_reads(history, &verdict.anomaly_types);
+        (is_same || explains).then_some((assumed, verdict))
     })
+}
+
+/// Checks whether an initial value leaves only `kinds` of anomaly among transactions that do not
+/// blame the first reads. It precedes all versions, so it shows other cycles than an earlier write.
+fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a String>) -> bool {
+    is_transactional(history)
+        && !doubts::is_excerpt(history)
+        && kinds.into_iter().all(|kind| !doubts::UNCAUSED.contains(&kind.as_str()))
 }
 
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
@@ -201,13 +209,14 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
     history.operations().is_empty() && (history.events().is_empty() || !objects)
 }
 
-/// Checks whether the history asks the database something, but nothing succeeded. Without
-/// reads, failures may be the answers: a `cas` found another value, or a queue was empty.
+/// Checks whether nothing succeeded although the history asks something.
+///
+/// If all single operations were refused, nothing happened, which is linearizable, as in Knossos.
 fn lacks_answers(history: &History) -> bool {
-    let reads = |op: OpView<'_>| matches!(op.verb(), "txn" | "read");
+    let asks = |op: OpView<'_>| op.input().is_null() || op.verb() == "read";
     let has = |outcome| history.ops().any(|op| op.outcome == outcome);
-    let asks = || history.ops().any(|op| op.input().is_null()) && has(EventType::Info);
-    !has(EventType::Ok) && (history.ops().any(reads) || asks())
+    !has(EventType::Ok)
+        && (history.names().contains("txn") || history.ops().any(asks) && has(EventType::Info))
 }
 
 /// Checkers that apply to runs only: whether the run tested anything, and why it stopped.

@@ -78,7 +78,7 @@ impl<R> Sessions<R> {
     }
 
     /// Records the response to a request, unless the client has since sent a later one, or may have
-    /// and was forgotten. Forgets the client with the oldest request if there are more than `limit`.
+    /// and was forgotten. Beyond `limit` clients, forgets the one with the oldest request.
     pub(crate) fn record(&mut self, session: Session, response: R, limit: usize) {
         let Session { client, seq } = session;
         if matches!(self.look_up(session), RequestStatus::Superseded | RequestStatus::Expired) {

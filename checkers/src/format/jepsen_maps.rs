@@ -189,6 +189,7 @@ pub(super) fn assemble(
         let index = builder.next_index();
         keep_index(&mut draft, index.0, &mut notes);
         match draft.time {
+            None if draft.extra.iter().any(|(name, _)| &**name == "synthetic") => {}
             None => notes.count("had no time and got that of the previous event"),
             Some(time) if time < last => {
                 notes.count("had an earlier time than the previous event and got its time");
@@ -247,7 +248,7 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
     declared
 }
 
-/// Gives all events of the nemesis the type `info`. Only its error then shows that an action failed.
+/// Gives all events of the nemesis the type `info`. Only an error then shows a failure.
 fn unpair_nemesis(drafts: &mut [Draft], notes: &mut Notes) {
     for draft in drafts.iter_mut().filter(|draft| draft.process == Some(Process::Nemesis)) {
         if draft.kind == EventType::Fail {
@@ -418,6 +419,12 @@ fn detach_unfinished(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
 fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> Result<(), (usize, ReadErrorKind)> {
     let mut fresh = unused_processes(drafts);
     let mut open: Vec<(u64, Name, Value)> = Vec::new();
+    // Go's `omitempty` drops the number 0. New processes would hide the order of that client.
+    let has = |number| drafts.iter().any(|draft| draft.process == Some(Process::Client(number)));
+    if let Some(draft) = drafts.iter().find(|it| it.process.is_none()).filter(|_| has(1) && !has(0))
+    {
+        return Err((draft.at, ReadErrorKind::Missing { field: "process", expected: PROCESS }));
+    }
     for draft in drafts.iter_mut().filter(|draft| draft.process.is_none()) {
         notes.count("had no process and got one");
         let fits =

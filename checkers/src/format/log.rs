@@ -56,6 +56,12 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
             is_other |= is_log;
             match drafts.last().and_then(|draft| draft.error.as_ref()) {
                 _ if line.is_empty() => {}
+                _ if !drafts.is_empty()
+                    && line.contains("jepsen.core")
+                    && line.contains("Running test") =>
+                {
+                    return Err((at, super::syntax("a second test begins here; split the log")));
+                }
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
                 _ if is_other => {}
                 // An error printed as plain text can have several lines.
@@ -156,7 +162,14 @@ fn line_draft(
     let process = fields::process(&form("process")?).map_err(fault)?;
     let kind = fields::kind(&form("type")?).map_err(fault)?;
     let f = jepsen_maps::operation_name(&form("f")?, Some(process), names).map_err(fault)?;
-    let value = form("value")?;
+    let value = match form("value") {
+        // An exception in the result of a fault is printed on several lines.
+        Err(_) if process == Process::Nemesis && line.ends_with("#error {") => {
+            let error = Some(Value::str(&line[skip..]));
+            return Ok(Draft { process: Some(process), error, ..Draft::new(at, kind, f) });
+        }
+        value => value?,
+    };
     let rest = line[scanner.at()..].trim();
     let mut error = Scanner::new(rest);
     let error = match (error.next(), error.peek()) {

@@ -143,11 +143,7 @@ fn errors_name_the_line_and_the_problem() {
         &format!("[{good}"),
         "h:2: column 1: the text ends before the list is closed",
     );
-    refuse(
-        Format::Edn,
-        &format!("[{good}] 1"),
-        "h:2: column 3: expected the end of the file after the list",
-    );
+    refuse(Format::Edn, &format!("[{good}] 1"), "h:2: column 3: expected a map, found an integer");
     refuse(Format::ElleJson, "[{\"a\":1,\"a\":2}]", "h:1: duplicate field `a`");
     refuse(Format::ElleJson, "[1", "h:1: column 2: expected a map, found an integer");
     refuse(Format::ElleJson, "[", "h:1: column 2: the text ends too early");

@@ -1,7 +1,7 @@
 //! Results of adds that may mean that the add was refused, although it was recorded as `ok`.
 
 use super::{EventType, History, OpView};
-use crate::linearizable::{Returns, returns};
+use crate::linearizable::{Returns, returns, success};
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,6 +62,11 @@ impl History {
             is_word && *count < totals[f] && !text.eq_ignore_ascii_case("ok")
         });
         for (op, result) in found().filter(|_| !is_counter && !by_item.is_empty()) {
+            let result = match op.verb() {
+                "contains" | "remove" | "delete" if success(&op) == Some(true) => op.input(),
+                "contains" | "remove" | "delete" => continue,
+                _ => result,
+            };
             for item in result.as_items().unwrap_or_default().iter().chain([result]) {
                 if let Some(Some(add)) = by_item.get(&(op.key(), item))
                     && let Some(result) = add.output()

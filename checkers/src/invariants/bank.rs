@@ -6,7 +6,8 @@
 //! initial one is, and the total is the one that the caller knows, that of the initial balances, or
 //! the one that most reads show. Until the accounts certainly exist, because they have initial
 //! balances, or an `open` or a read with balances has ended, a read may show no balance at all.
-//! If reads may be stale, it always may. A list contains the balances of accounts 0, 1, ... Sums
+//! If reads may be stale, it always may, unless sessions are promised and its client has seen
+//! balances. A list contains the balances of accounts 0, 1, ... Sums
 //! are exact. A read with a balance that is not an integer is not checked, and the verdict is then
 //! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
 //! all this.
@@ -28,6 +29,8 @@ pub struct Rules {
     pub total: Option<i64>,
     /// Whether balances may be negative.
     pub negative: Option<bool>,
+    /// Whether a client's reads never go back in time, even if they may be stale.
+    pub has_sessions: bool,
 }
 
 /// The properties that reads are checked against.
@@ -52,8 +55,14 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
             Err(why) => return CheckerReport::unknown(why),
         };
         bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
+        let mut saw_accounts = BTreeSet::new();
         for (op, balances) in results(group.ops(), "read") {
-            reads += usize::from(check_read(&bank, op, balances, &mut findings).is_some());
+            let may_be_empty = bank.opened.is_none_or(|opened| op.invoke.index < opened)
+                && !(rules.has_sessions && saw_accounts.contains(&op.process()));
+            if check_read(&bank, op, balances, may_be_empty, &mut findings).is_some() {
+                reads += 1;
+                saw_accounts.insert(op.process());
+            }
         }
         findings.detail(&format!("total{}", of_key(group.key)), &Value::integer(bank.total));
     }
@@ -169,6 +178,7 @@ fn check_read(
     bank: &Bank,
     op: OpView<'_>,
     balances: &Value,
+    may_be_empty: bool,
     findings: &mut Findings,
 ) -> Option<i128> {
     let (read, end) = (|| describe(&op), op.complete.unwrap_or(op.invoke).index);
@@ -176,8 +186,7 @@ fn check_read(
         findings.undecided(|| format!("event {end} returned {balances}, which is not a map"));
         return None;
     };
-    let early = bank.opened.is_none_or(|opened| op.invoke.index < opened);
-    if early && balances.iter().all(|(_, balance)| *balance == Value::Null) {
+    if may_be_empty && balances.iter().all(|(_, balance)| *balance == Value::Null) {
         return None;
     }
     let missing = bank.missing(&balances).map(Value::Int);

@@ -275,7 +275,9 @@ impl<'a> Queue<'a> {
             sent[*number as usize] = sent[*number as usize].max(Some(by));
         }
         let mut taken = vec![NEVER; self.values.len()];
-        for (number, op) in &self.delivered {
+        // The result `null` may also mean that there was no message.
+        for (number, op) in self.delivered.iter().filter(|it| !self.values[it.0 as usize].is_null())
+        {
             taken[*number as usize] = taken[*number as usize].min(op.invoke.index);
         }
         let mut late: Vec<_> = sent.into_iter().zip(taken).filter(|it| it.1 != NEVER).collect();

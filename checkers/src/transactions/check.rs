@@ -80,11 +80,11 @@ fn doubt_models(
         {
             let (models, anomalies) = (vec![model], KindSet::EMPTY);
             let alone = check(&Options { models, anomalies, everything: false, ..options.clone() });
-            if alone.valid == Valid::Unknown {
-                *valid = Valid::Unknown;
-                report.figures.doubted.extend(alone.why.map(|why| (model, why)));
-            } else {
+            if alone.valid == Valid::False {
                 certain.push(model);
+            } else {
+                *valid = alone.valid;
+                report.figures.doubted.insert(model, alone.why.unwrap_or_default());
             }
         }
     }

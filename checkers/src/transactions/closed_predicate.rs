@@ -22,8 +22,8 @@
 //! seen.
 //!
 //! An insertion that creates a row observes that the row was absent. A transaction of unknown
-//! outcome observes nothing, but may have left versions; it counts as committed as soon as some
-//! read can be explained by no other version.
+//! outcome may have left versions; it counts as committed as soon as some read can be explained by
+//! no other version. Only then do its reads count, and its insertions observe nothing.
 
 mod check;
 mod deletes;

@@ -138,8 +138,7 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
             let why = "the history has no real-time order: the order of its events is meaningless \
                        for transactions of different sessions";
             // Real time implies the order of each session.
-            let sessions = Goal::ALL.into_iter().map(Goal::model).filter(|it| it != model);
-            let weaker = sessions.rev().find(|weaker| model.implies(*weaker));
+            let weaker = goal(*model).and_then(|goal| goal.weaker().nth(1)).map(Goal::model);
             let found = weaker.map(|weaker| one(&registers, weaker, options).0);
             (
                 found

@@ -8,7 +8,8 @@
 //!
 //! The writes of a transaction of unknown outcome count if some read can have seen one of them.
 //! Otherwise they are ignored, because nothing else in the history depends on them, and the
-//! transaction could always come last. Its own reads are unknown and ignored.
+//! transaction could always come last. Its own reads count only if they have results, and
+//! it certainly committed.
 //!
 //! Building this structure also finds everything that is wrong in any order of transactions:
 //! reads of values that nobody wrote, that only an aborted transaction wrote, or that their own

@@ -376,7 +376,10 @@ impl Report<'_, '_> {
             (Workload::Append, _) => misses,
             _ => misses.or(AnomalyKind::G0.implies()),
         };
+        let has_no_rule =
+            self.workload == Workload::Register && !self.options.keys.reads_before_writes;
         let (kind, why) = match possible.and(cycles).iter().next() {
+            Some(kind) if has_no_rule => (kind, "the order of versions is open without --wfr-keys"),
             Some(kind) => (kind, "the reads leave the order of versions open"),
             None => (
                 possible.iter().find(|kind| self.may_miss(*kind))?,

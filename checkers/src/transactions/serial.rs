@@ -162,7 +162,7 @@ impl Goal {
     }
 
     /// Returns this goal and the weaker ones of its kind, weakest first.
-    fn weaker(self) -> impl Iterator<Item = Goal> {
+    pub(super) fn weaker(self) -> impl Iterator<Item = Goal> {
         Goal::ALL.into_iter().filter(move |goal| goal.split() == self.split() && *goal <= self)
     }
 

@@ -86,6 +86,8 @@ fn jepsens_tuples_become_keys_for_all_operations() {
         let is_plain = |key: &Value| key.as_list().is_none();
         if history.operations().is_empty()
             || !history.ops().all(|op| op.key().is_some_and(is_plain))
+            // These pairs may name the holders of one lock.
+            || history.ops().any(|op| op.verb() == "acquire" && !op.input().is_null())
         {
             continue;
         }

@@ -581,12 +581,12 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     - null True 0 inc null 1; 0 add 5 5; 0 inc null 7
     - null Unknown 0 inc null 1; 1 inc null 1
     - null Unknown 0 read null 0; 0 inc null 1; 1 inc null 1
-    counter null Unknown 0 add 1 1; 0 add 1 2; 0 add b/1 b/1; 0 add b/1 b/1
+    counter null nonlinearizable 0 add 1 1; 0 add 1 2; 0 add b/1 b/1; 0 add b/1 b/1
     counter null True 0 add 1 1; 0 add 1 2; 0 add b/1 b/1; 0 add b/1 b/2
     counter null True 0 add 2 1; 0 add 3 1; 0 add b/1 b/1; 0 add b/1 b/1
-    counter null Unknown 0 add 1 1; 0 add 1 2; 0 add b/1 b/2
+    counter null nonlinearizable 0 add 1 1; 0 add 1 2; 0 add b/1 b/2
     counter null True 0 add 1 1; 0 add 1 2; 0 add b/1 b/1
-    counter null Unknown 0 inc 1 1; 0 inc 1 2; 0 inc b/1 b/1; 0 inc b/1 b/1; 0 dec b/1 b/0
+    counter null nonlinearizable 0 inc 1 1; 0 inc 1 2; 0 inc b/1 b/1; 0 inc b/1 b/1; 0 dec b/1 b/0
     counter null True 0 inc 1 1; 0 inc 1 2; 0 inc b/1 b/1; 0 add b/5 b/5
     - null Unknown 0 inc null 1; 1 inc null 1; 0 dec null 0
     - null True 0 inc null 1; 0 dec null 0; 1 inc null 1; 1 dec null 0
@@ -834,5 +834,5 @@ fn a_successful_cas_is_never_called_refused() {
     let text = "0 write 1 1; 0 write 1 1; 0 write 2 2; 0 cas [1,3] null";
     let strict = Options { variant: Variant::Strict, ..Options::default() };
     let report = check(&successive(&format!("1 write 2 ?; {text}")), ModelKind::Register, &strict);
-    assert_eq!(outcome(&report), "nonlinearizable");
+    assert_eq!(outcome(&report), "stale-read");
 }

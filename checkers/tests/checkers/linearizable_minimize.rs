@@ -116,7 +116,7 @@ fn the_right_operation_is_blamed() {
     for (kind, ops, words) in [
         (ModelKind::Stack, "push 1 true; push 2 true; pop null 2; pop null", "at first 1"),
         (ModelKind::Stack, "push 1; push 2; push 3; take null; pop null 2; pop null", "whichever"),
-        (ModelKind::Counter, "inc null 0; inc null 1; inc null 1", "explains inc 1"),
+        (ModelKind::Counter, "inc null 0; inc null 1; inc null 2; inc null 2", "explains inc 2"),
         (ModelKind::Set, "add 1 true; contains 1 false", "explains contains 1 → false"),
         (ModelKind::GrowOnlySet, "add 5 0; add 6 1; add 7 1; read null [6]", "add 7"),
         (ModelKind::GrowOnlySet, "add 5 1; add 6 0; add 7 0; read null [6]", "add 7"),

@@ -316,7 +316,9 @@ impl Oracle<'_> {
 
     /// Returns whether nothing was sent to a log from this operation on.
     fn is_quiet(&self, begin: usize, log: u8) -> bool {
-        (begin..self.ops.len()).flat_map(|op| self.sent(op)).all(|message| message.0 != log)
+        let is_open = |op: usize| self.ops[op].outcome == "info" && !self.is_committed(op);
+        let senders = self.all().filter(|op| *op >= begin || is_open(*op));
+        senders.flat_map(|op| self.sent(op)).all(|message| message.0 != log)
     }
 
     /// Returns whether a reading missed an older message which a later poll returned.

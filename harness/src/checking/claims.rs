@@ -125,6 +125,7 @@ pub(super) fn claims_at(entry: &Entry, options: &Options) -> Claims {
         |least: &Model| is_strict || options.models.iter().any(|model| model.implies(*least));
     let has_stale_reads = !is_promised(&Model::StrongSnapshotIsolation);
     let mut claims = Claims { has_stale_reads, ..Claims::default() };
+    claims.bank.has_sessions = is_promised(&Model::StrongSessionSnapshotIsolation);
     for check in entry.checks {
         match check {
             Check::Linearizable(object) => claims.objects.push(*object),

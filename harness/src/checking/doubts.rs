@@ -4,6 +4,8 @@
 //! events with equal times. A violation counts only if it remains in every reading. In an excerpt,
 //! a value may also come from an operation that began before it and took effect at any later time.
 
+mod shapes;
+
 use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
 use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{EventType, History, OpView};
@@ -33,12 +35,6 @@ const UNCLEAR: &str = "Some adds have results that may mean that they were refus
                        may be right if they were. Record a refusal as `fail`, or with the result false";
 const CUT: &str = "The last line may be cut off, and the history may be right without it. If the \
                    line is complete, end it with a line break";
-const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
-                      object. Record each key in the field `key`";
-const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
-                    those of one register. Record each key in the field `key`";
-const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` or `#<...>` does not \
-                       show which are equal. Record their contents as plain values";
 const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
                        instead of amounts. Check the whole history";
 const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
@@ -64,7 +60,7 @@ const TAKES: [&str; 6] = ["delete", "dequeue", "drain", "poll", "pop", "remove"]
 
 /// The types of anomaly that mean an effect without a cause. The refusal of a `cas` is one, too: it
 /// found another value. So is the value of a failed write, which others may have written as well.
-pub(super) const UNCAUSED: [&str; 16] = [
+pub(super) const UNCAUSED: [&str; 17] = [
     "aborted-read",
     "contradictory-cas",
     "counter-out-of-bounds",
@@ -79,6 +75,7 @@ pub(super) const UNCAUSED: [&str; 16] = [
     "unexpected-change",
     "unexpected-effect",
     "unexpected-element",
+    "unexpected-row",
     "version-gap",
     "wrong-fold",
 ];
@@ -216,7 +213,8 @@ fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let finding = super::finding::finding(first);
     let names_event = is_transactional(reading) && first.kind != "garbage-read"
         || ["index ", "event "].iter().any(|it| finding.contains(it));
-    let what = if names_event { format!("{}.", first.kind) } else { finding };
+    let what =
+        if names_event { format!("{}. See it with `--minimal -`.", first.kind) } else { finding };
     let mut ends = reading.ops().filter_map(|op| op.complete);
     let has_assumed = !names_event && ends.any(|end| end.field("synthetic").is_some());
     Some(format!("The violation that remains{}: {what}", if has_assumed { ASSUMED } else { "" }))
@@ -415,11 +413,6 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     // These checkers allow any initial value anyway.
     let needs_beginning = ![&MONOTONIC, &BANK, &G2].iter().any(|it| claims.guarantees.contains(it));
     let earlier = |history: &History| needs_beginning.then(|| earlier_writes(history)).flatten();
-    let unclear = missing_argument(history).filter(|_| !is_monotonic);
-    let unclear = unclear.or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()));
-    let unclear = unclear.or_else(|| may_name_keys(history).then(|| KEYS.to_owned()));
-    let has_objects = history.ops().filter_map(|op| op.output()).any(Value::has_java_object);
-    let unclear = unclear.or_else(|| has_objects.then(|| OBJECTS.to_owned()));
     let reordered = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
     let reordered = reordered.or_else(|| Some((history.in_order_of_times()?, TIMES.to_owned())));
     let after_writes = earlier(history);
@@ -446,7 +439,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         history.with_refused_adds().into_iter().flat_map(|it| and_earlier(Some(it), UNCLEAR)),
     );
     // Without arguments or keys, nothing is known to have happened.
-    all.extend(unclear.map(|why| (History::default(), why)));
+    all.extend(shapes::unclear(history, is_monotonic).map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
     all.extend(initial_item(history, &claims.objects));
@@ -536,71 +529,16 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
         Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
             "Then list all of them in --initial, or check the whole history".to_owned()
         }
-        _ => format!("Then say what it held, as in --initial {value}, or check the whole history"),
+        _ => format!(
+            "Then say what it held, as in --initial {value} if all keys had the same, begin with \
+             a write to each key, or check the whole history"
+        ),
     };
     let why = format!(
         "The first reads return values that nobody had written, such as {value}. If the database \
          had them before, the history may be right. {remedy}"
     );
     Some((assumed, why))
-}
-
-/// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.
-/// Readers split such tuples only in Jepsen's formats, and only if the file has invocations.
-fn may_have_tuples(history: &History) -> bool {
-    let has_transactions = is_transactional(history);
-    let is_key = |key: &Value| key.as_items().is_none() || !has_transactions;
-    let is_pair = |value: &Value| matches!(value.as_list(), Some([key, _]) if is_key(key));
-    let is_read = |op: OpView<'_>| matches!(op.verb(), "read" | "dequeue" | "pop" | "peek");
-    let has_tuple = |op: OpView<'_>| {
-        let lacks_input = is_read(op) && is_cut(&op);
-        let fits = if lacks_input { op.output().is_none_or(is_pair) } else { is_pair(op.input()) };
-        fits && op.key().is_none()
-    };
-    // Other reads may ask for all keys at once.
-    let names_key = |op: OpView<'_>| is_read(op) && !is_cut(&op) && has_tuple(op);
-    let fits = history.ops().all(has_tuple)
-        || history.ops().any(names_key) && history.ops().all(|op| is_read(op) || has_tuple(op));
-    let has_swap = |op: OpView<'_>| {
-        let is_nested = |key: &Value, both| !key.is_null() && !is_pair(key) && is_pair(both);
-        op.verb() == "cas"
-            && matches!(op.input().as_list(), Some([key, both]) if is_nested(key, both))
-    };
-    let needs_key = |op: OpView<'_>| is_read(op) || has_swap(op) || op.verb() == "acquire";
-    fits && history.ops().any(needs_key) && !history.ops().all(is_read)
-}
-
-/// Checks whether the keys of registers may be in the arguments in another form: each write has a
-/// list or a map, and each read has an argument that is not always its result.
-fn may_name_keys(history: &History) -> bool {
-    let has_room = |op: OpView<'_>| match op.verb() {
-        "read" => !op.input().is_null(),
-        "write" | "cas" => matches!(op.input(), Value::List(_) | Value::Map(_)),
-        _ => false,
-    };
-    let asks = |op: OpView<'_>| {
-        op.verb() == "read" && op.output().is_some_and(|result| result != op.input())
-    };
-    history.ops().all(|op| op.key().is_none() && has_room(op))
-        && history.ops().any(asks)
-        && history.ops().any(|op| op.verb() == "write")
-        && !is_transactional(history)
-}
-
-/// Names an operation that adds something without saying what.
-fn missing_argument(history: &History) -> Option<String> {
-    let lacks_argument = |op: &OpView<'_>| {
-        GIVES.contains(&op.f().as_str())
-            && op.input().is_null()
-            && op.output().is_some_and(|value| !matches!(value, Value::Null | Value::Bool(_)))
-    };
-    let op = history.ops().find(lacks_argument)?;
-    Some(format!(
-        "The {} at index {} has a value only in its completion, so it is unclear what it added. \
-         Record the argument in the invocation",
-        op.f(),
-        op.invoke.index
-    ))
 }
 
 #[cfg(test)]
@@ -708,18 +646,6 @@ mod tests {
             let kinds = ["lost-element".to_owned()];
             let why = of_excerpt(&read.history, &[], &kinds, &kinds);
             assert_eq!(why.is_some(), is_doubted, "{text}");
-        }
-    }
-
-    #[test]
-    fn a_read_without_a_key_does_not_rule_out_tuples() {
-        for (asked, is_doubted) in [("[1 nil]", true), ("nil", false)] {
-            let text = format!(
-                "0 :invoke :write [1 5]\n0 :ok :write [1 5]\n1 :invoke :read nil\n\
-                 0 :invoke :read {asked}\n0 :ok :read [1 5]\n"
-            );
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
-            assert_eq!(may_have_tuples(&read.unwrap().history), is_doubted, "{text}");
         }
     }
 

@@ -2,12 +2,12 @@
 //!
 //! Each paragraph begins with `VERDICT [ARGUMENTS]: TITLE`. The output must contain the text of
 //! each line that begins with `+`, and none of those with `-`. The other lines are the file. A line
-//! `PROCESS F KEY ARGUMENT OUTCOME RESULT [FIELDS]` stands for the two JSON lines of an operation.
+//! `PROCESS F KEY ARGUMENT OUTCOME RESULT [FIELDS]` means the two JSON lines of an operation.
 
 use crate::binary::quorate;
 use std::fs;
 
-/// Returns a line of the file, or the events of the operation that it stands for.
+/// Returns a line of the file, or the events of the operation that it means.
 fn expand((at, line): (usize, &str)) -> String {
     let words: Vec<&str> = line.split(' ').collect();
     let [process, f, key, input, outcome @ ("ok" | "fail" | "info"), output, ..] = words[..] else {

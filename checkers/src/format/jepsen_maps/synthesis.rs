@@ -104,6 +104,7 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
             item.clone()
         }
         // A status does not show which element was removed. That matters unless none was.
+        ("contains", _) if matches!(value, Value::Bool(_)) => Value::Null,
         ("remove" | "delete", _) if *value == Value::Bool(true) => Value::Null,
         ("remove" | "delete", _) if has_statuses && *value != Value::Bool(false) => Value::Null,
         _ => value.clone(),

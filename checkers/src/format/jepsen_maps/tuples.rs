@@ -9,7 +9,7 @@
 //! * the value of each client's invocation is a vector of two items, and the first one is not a
 //!   collection (a single `:read nil` or transaction therefore excludes tuples),
 //! * the second item of each `cas` is itself a vector of two items, like the argument of a `cas`,
-//! * the pairs of `acquire` cannot be names: one has `nil` as its second item, a client has several,
+//! * the pairs of `acquire` cannot be names: one ends in `nil`, a client has several,
 //!   or all have the same first item,
 //! * and each completion with a value repeats the key; one that is not `ok` may also have a value
 //!   that is not a vector of two items.

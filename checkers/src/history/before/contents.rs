@@ -21,22 +21,23 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
     }
     let (counters, returns) = (history.by_key(), returns(history));
     let old = counters.groups().filter_map(|group| {
+        let unexplained = |meaning: Returns| {
+            let is_read =
+                |op: &OpView<'_>| op.verb() == "read" || returns.get(op.f()) == Some(&meaning);
+            let reads = group.ops().filter(is_read);
+            let (end, read) = reads.filter_map(|op| Some((op.end()?, op.output()?))).min()?;
+            let adds = group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end);
+            let amounts = adds.map(|add| {
+                let sign = if add.f().starts_with("dec") { -1 } else { 1 };
+                add.input().as_int().unwrap_or(1).saturating_mul(sign)
+            });
+            let amounts: Vec<i64> = amounts.collect();
+            (!is_subset_sum(read.as_int()?.into(), &amounts)).then_some((group.key, read))
+        };
         // In a short history, the increments and the decrements may each return only one sum.
         let results = group.ops().filter(|op| op.verb() == "add").filter_map(|op| op.output());
         let vary = results.filter_map(Value::as_int).collect::<BTreeSet<_>>().len() > 1;
-        let is_read = |op: &OpView<'_>| match returns.get(op.f()) {
-            Some(Returns::Constant) => vary,
-            meaning => meaning == Some(&Returns::Sums) || op.verb() == "read",
-        };
-        let reads = group.ops().filter(is_read);
-        let (end, read) = reads.filter_map(|op| Some((op.end()?, op.output()?))).min()?;
-        let adds = group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end);
-        let amounts = adds.map(|add| {
-            let sign = if add.f().starts_with("dec") { -1 } else { 1 };
-            add.input().as_int().unwrap_or(1).saturating_mul(sign)
-        });
-        let amounts: Vec<i64> = amounts.collect();
-        (!is_subset_sum(read.as_int()?.into(), &amounts)).then_some((group.key, read))
+        unexplained(Returns::Sums).or_else(|| unexplained(Returns::Constant).filter(|_| vary))
     });
     let old: BTreeMap<_, _> = old.collect();
     let value = (*old.values().next()?).clone();

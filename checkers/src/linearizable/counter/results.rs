@@ -1,12 +1,12 @@
 //! Checks the sums that the additions of a counter return.
 
 use crate::history::OpView;
-use crate::linearizable::Outcome;
 use crate::linearizable::by_model::{ModelCalls, malformed_output};
 use crate::linearizable::key::{KeyContext, KeyReport};
 use crate::linearizable::objects::{INTEGER, counter_by_search, hides_number};
 use crate::linearizable::options::Unknown;
 use crate::linearizable::returns::{Returns, returns};
+use crate::linearizable::{Call, Outcome};
 use crate::model::{Counter, CounterInput};
 use crate::value::Value;
 
@@ -20,10 +20,9 @@ pub(super) fn check(
         return Err(malformed_output(&op, INTEGER));
     }
     let op = |at: usize| context.op(calls.ops[at] as usize);
-    let (mut adds, mut total) = (Vec::new(), 0);
+    let mut adds = Vec::new();
     for (at, call) in calls.calls.iter().enumerate() {
         let CounterInput::Add(delta) = call.input else { continue };
-        total += u128::from(delta.unsigned_abs());
         let Some(result) = op(at).output().and_then(Value::as_int) else { continue };
         let meanings = context.returns.get_or_init(|| returns(context.history));
         adds.extend(meanings.get(op(at).f()).map(|meaning| (at, delta, result, *meaning)));
@@ -34,6 +33,18 @@ pub(super) fn check(
     let is_observed = second.is_none()
         || calls.calls.iter().any(|it| it.input == CounterInput::Read && it.complete > second)
         || adds.iter().any(|add| add.3 == Returns::Sums || !op(add.0).input().is_null());
+    // A constant can be a sum only if the additions that began before its first end reach it.
+    let first_end = adds
+        .iter()
+        .filter(|add| add.3 == Returns::Constant)
+        .map(|add| calls.calls[add.0].complete)
+        .min()
+        .flatten();
+    let size = |call: &Call<CounterInput, _>| match call.input {
+        CounterInput::Add(delta) if Some(call.invoke) < first_end => delta.unsigned_abs().into(),
+        _ => 0_u128,
+    };
+    let total = calls.calls.iter().map(size).sum();
     // Beside sums, even a result that is always 0 or 1 may be one.
     let least = if sums.is_empty() { 2 } else { 0 };
     adds.retain(|(_, _, result, meaning)| match meaning {

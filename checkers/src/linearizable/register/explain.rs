@@ -46,8 +46,8 @@ impl<'a> Explainer<'a, '_, '_> {
             }
             Conflict::Refusal(call, before, after) => self.refusal(call, before, after),
             Conflict::Inside { before, after } => self.inside(before, after),
-            Conflict::Overwritten { observer, installer, between } => {
-                self.overwritten(observer, installer, between)
+            Conflict::Overwritten { observer, installer, seen, between } => {
+                self.overwritten(observer, installer, seen, between)
             }
             Conflict::Between { first, second } => self.between(&first, &second),
         };
@@ -128,7 +128,7 @@ impl<'a> Explainer<'a, '_, '_> {
             Action::Read(_) if self.op(call).outcome == EventType::Ok => {
                 format!("{} returned {value}", self.a_read())
             }
-            _ => format!("{} found {value}", self.words(call)),
+            _ => format!("{} found {value}", describe(&self.op(call))),
         };
         let failed = self.context.group.ops().find(|op| {
             let new = op.input().as_list().and_then(|pair| pair.get(1));
@@ -166,25 +166,32 @@ impl<'a> Explainer<'a, '_, '_> {
         ("contradictory-cas", vec![before, call, after], text)
     }
 
-    /// `observer` saw a value although `between` shows that it had been replaced.
+    /// `observer` saw a value although `between` shows that it had been replaced. The write of
+    /// that value had taken effect when `seen` ended.
     fn overwritten(
         &self,
         observer: u32,
         installer: u32,
+        seen: u32,
         between: u32,
     ) -> (&'static str, Vec<u32>, String) {
         let value = self.observed(observer);
         let last = if installer == NONE {
             format!("{value} was only the initial value")
-        } else {
+        } else if seen == installer {
             format!("it was last written by {}", self.words(installer))
+        } else {
+            let (write, read) = (self.words(installer), self.words(seen));
+            format!("it was last written by {write}, before {read} ended")
         };
         let text = format!(
             "{} began after {value} had been replaced: {last}, and {} happened in between.",
             self.words(observer),
             self.words(between),
         );
-        ("stale-read", vec![installer, between, observer], text)
+        let mut calls = vec![installer, seen, between, observer];
+        calls.dedup();
+        ("stale-read", calls, text)
     }
 
     /// By its value, `before` must come before `after`, but it began after `after` had ended.
@@ -199,7 +206,7 @@ impl<'a> Explainer<'a, '_, '_> {
         } else {
             let text = format!(
                 "{early} had completed before {late} began, but it depends on the value {value}, \
-                 which the latter was the first to write."
+                 which no write that may have succeeded had written before the latter."
             );
             ("future-read", text)
         };
@@ -262,7 +269,10 @@ impl<'a> Explainer<'a, '_, '_> {
     }
 
     fn words(&self, call: u32) -> String {
-        describe(&self.op(call))
+        let op = self.op(call);
+        let found = matches!((op.outcome, self.action(call)), (EventType::Fail, Action::Read(_)));
+        let read = found.then(|| format!("the read of {} by the failed ", self.observed(call)));
+        read.unwrap_or_default() + &describe(&op)
     }
 
     /// Returns the value that a call found, or the value that a write wrote.

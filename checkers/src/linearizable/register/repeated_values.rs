@@ -277,7 +277,7 @@ fn mark(
         let words = describe(pivot);
         let text = format!(
             " This counts only the operations since the value was {value}, as {words} shows: all \
-             other writes had ended before it began."
+             earlier writes with a known outcome had ended before it began."
         );
         anomaly.explanation =
             anomaly.explanation.replace("the initial value", "an earlier value") + &text;

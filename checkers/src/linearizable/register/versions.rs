@@ -180,7 +180,9 @@ impl<'a, 'b> Renaming<'a, 'b> {
         let version = &mut list[known.place as usize];
         if known.end < observer.ended.begin {
             let (installer, between) = (version.call, observer.ended.call);
-            return Err(Conflict::Overwritten { observer: observer.call, installer, between });
+            let seen = self.register.calls.iter().position(|call| call.complete == known.end);
+            let (observer, seen) = (observer.call, seen.map_or(installer, |at| at as u32));
+            return Err(Conflict::Overwritten { observer, installer, seen, between });
         }
         if begun > 1 && known.other_end >= observer.ended.begin {
             return Ok(None);

@@ -56,7 +56,7 @@ pub(super) enum Conflict {
     /// The observer began after every version of its value had been overwritten. `installer`
     /// ([`NONE`] for the initial value) wrote the last version, and `between` shows another
     /// value.
-    Overwritten { observer: u32, installer: u32, between: u32 },
+    Overwritten { observer: u32, installer: u32, seen: u32, between: u32 },
     /// Each of the two chains has a call that ended before a call of the other began.
     Between { first: Zone, second: Zone },
 }

@@ -113,12 +113,12 @@ impl Universe {
         // expects the same state of a row and did not write the row.
         let mut known = HashMap::<(KeyId, Expected), u32, FxBuildHasher>::default();
         let mut count = 0;
-        for txn in (0..table.len() as u32).filter(|_| !stop.now()) {
-            if table.txn(TxnId(txn)).outcome != Outcome::Ok {
-                continue;
-            }
+        let is_ok = |txn: u32| table.txn(TxnId(txn)).outcome == Outcome::Ok;
+        let mut readers: Vec<u32> = (0..table.len() as u32).rev().filter(|it| is_ok(*it)).collect();
+        while let Some(txn) = readers.pop().filter(|_| !stop.now()) {
             self.check_inside(table, txn);
-            let observations = self.observations(table, txn);
+            let mut observations = self.observations(table, txn);
+            observations.retain(|it| is_ok(txn) || it.kind != ObservationKind::Insert);
             count += observations.len();
             if count > OBSERVATIONS_MAX {
                 self.findings.record_unchecked(|| {
@@ -149,6 +149,7 @@ impl Universe {
                         [only]
                             if only != NO_WRITER && observation.kind != ObservationKind::Insert =>
                         {
+                            readers.extend((!self.committed.contains(only)).then_some(only));
                             self.committed.add(only);
                         }
                         _ => {}

@@ -8,6 +8,7 @@
 
 use super::{AMBIGUOUS, INITIAL, Node, Read, ReadsFrom, Write};
 use crate::grouped::Grouped;
+use crate::transactions::committed::Committed;
 use crate::transactions::{Action, KeyId, MicroOp, Outcome, Table, TxnId, ValueId};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -77,9 +78,10 @@ impl<'t> ReadsFrom<'t> {
     fn walk(&mut self) -> (ByRow<Read>, ByRow<Write>) {
         let (mut reads, mut writes, mut own) = (Vec::new(), Vec::new(), Vec::new());
         let mut seen = vec![(INITIAL, ValueId::NIL, false); self.keys()];
+        let readers = Committed::with_results(self.table);
         for node in self.by_row.clone() {
             let id = self.row(node);
-            if self.table.txn(id).outcome == Outcome::Ok {
+            if readers.contains(id.0) {
                 self.walk_reads(node, &mut seen, &mut reads);
             }
             own.extend(self.table.ops(id).iter().rev().filter_map(as_write));

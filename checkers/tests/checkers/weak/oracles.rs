@@ -2,7 +2,9 @@
 //! order of the operations on an element, every sum of a subset of the adds, and every choice of
 //! overlapping last reads.
 
-use super::overlap::{Operation, agreed, final_reads, history, interval, last_answers, rng, shape};
+use super::overlap::{
+    Operation, agreed, final_reads, history, interval, last_answers, rng, shape, unless_silent,
+};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{CheckerReport, Valid};
@@ -283,7 +285,13 @@ fn sets_agree_with_all_orders_in_real_time() {
             .iter()
             .map(|last| all.iter().all(|element| is_excused(&history, element, last)))
             .collect();
-        tally.compare_late(seed, set(&history, &all), &excused, &report, &history);
+        tally.compare_late(
+            seed,
+            unless_silent(&history, set(&history, &all)),
+            &excused,
+            &report,
+            &history,
+        );
     }
     tally.check(3_000);
 }
@@ -401,7 +409,13 @@ fn convergence_agrees_with_all_last_reads() {
                 _ => false,
             })
             .collect();
-        tally.compare_late(seed, converged(&history), &excused, &report, &history);
+        tally.compare_late(
+            seed,
+            unless_silent(&history, converged(&history)),
+            &excused,
+            &report,
+            &history,
+        );
     }
     tally.check(500);
 }

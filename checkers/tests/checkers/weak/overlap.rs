@@ -105,12 +105,23 @@ pub(crate) fn interval(op: &OpView<'_>) -> (u32, u32) {
 /// Returns the reads that show the final state. They began after the last change had ended and,
 /// if there were faults, after these were healed.
 pub(crate) fn final_reads(history: &History) -> Vec<OpView<'_>> {
+    final_attempts(history).filter(|op| op.output().is_some()).collect()
+}
+
+fn final_attempts(history: &History) -> impl Iterator<Item = OpView<'_>> {
     let changes = history.ops().filter(|op| op.f().as_str() != "read");
     let changes = changes.filter(|op| op.outcome != EventType::Fail);
     let over = changes.map(|op| op.complete.unwrap_or(op.invoke).index);
     let last = over.chain(history.nemesis().map(|event| event.index)).max();
-    let reads = history.ops().filter(|op| op.f().as_str() == "read" && op.output().is_some());
-    reads.filter(|op| last.is_none_or(|last| op.invoke.index > last)).collect()
+    history.ops().filter(move |op| op.f().as_str() == "read" && Some(op.invoke.index) > last)
+}
+
+/// Returns `None` instead of "valid" if a node answered none of its final reads.
+pub(crate) fn unless_silent(history: &History, valid: Option<bool>) -> Option<bool> {
+    let finals = final_reads(history);
+    let has_answered =
+        |op: OpView<'_>| finals.iter().any(|it| it.invoke.node() == op.invoke.node());
+    valid.filter(|valid| !valid || final_attempts(history).all(has_answered))
 }
 
 /// Returns for each node the results that may be its last ones: no read at this node began after

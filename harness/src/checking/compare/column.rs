@@ -261,7 +261,14 @@ fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -
         cells.map(|(model, cell)| (cell.valid, cell.violations, kind(model))).collect()
     };
     let certain = outline(&certain);
-    likely.iter().map(|(assumed, _)| check(assumed)).find(|it| outline(it) == certain)
+    let explains = |(cells, found): &Results| {
+        violated.iter().all(|model| cells.get(model).is_some_and(|it| it.valid == Valid::False))
+            && checking::explains_reads(history, found.values().map(|it| &it.kind))
+    };
+    likely
+        .iter()
+        .map(|(assumed, _)| check(assumed))
+        .find(|it| outline(it) == certain || explains(it))
 }
 
 /// Checks whether the history is a run with all of its events, in the order of their recording.

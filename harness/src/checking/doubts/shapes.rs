@@ -1,0 +1,81 @@
+//! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
+
+use super::{GIVES, is_cut};
+use quorate_checkers::history::{History, OpView};
+use quorate_checkers::transactions::is_transactional;
+use quorate_checkers::value::Value;
+
+const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
+                      object. Record each key in the field `key`";
+const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
+                    those of one register. Record each key in the field `key`";
+const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` or `#<...>` does not \
+                       show which are equal. Record their contents as plain values";
+
+/// Returns why the operations may mean something else. Some checks `need_no_arguments`.
+pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
+    let has_objects = || history.ops().filter_map(|op| op.output()).any(Value::has_java_object);
+    missing_argument(history)
+        .filter(|_| !need_no_arguments)
+        .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
+        .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
+        .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
+}
+
+/// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.
+/// Readers split such tuples only in Jepsen's formats, and only if the file has invocations.
+fn may_have_tuples(history: &History) -> bool {
+    let has_transactions = is_transactional(history);
+    let is_key = |key: &Value| key.as_items().is_none() || !has_transactions;
+    let is_pair = |value: &Value| matches!(value.as_list(), Some([key, _]) if is_key(key));
+    let is_read = |op: OpView<'_>| matches!(op.verb(), "read" | "dequeue" | "pop" | "peek");
+    let has_tuple = |op: OpView<'_>| {
+        let lacks_input = is_read(op) && is_cut(&op);
+        let fits = if lacks_input { op.output().is_none_or(is_pair) } else { is_pair(op.input()) };
+        fits && op.key().is_none()
+    };
+    // Other reads may ask for all keys at once.
+    let names_key = |op: OpView<'_>| is_read(op) && !is_cut(&op) && has_tuple(op);
+    let fits = history.ops().all(has_tuple)
+        || history.ops().any(names_key) && history.ops().all(|op| is_read(op) || has_tuple(op));
+    let has_swap = |op: OpView<'_>| {
+        let is_nested = |key: &Value, both| !key.is_null() && !is_pair(key) && is_pair(both);
+        op.verb() == "cas"
+            && matches!(op.input().as_list(), Some([key, both]) if is_nested(key, both))
+    };
+    let needs_key = |op: OpView<'_>| is_read(op) || has_swap(op) || op.verb() == "acquire";
+    fits && history.ops().any(needs_key) && !history.ops().all(is_read)
+}
+
+/// Checks whether the keys of registers may be in the arguments in another form: each write has a
+/// list or a map, and each read has an argument that is not always its result.
+fn may_name_keys(history: &History) -> bool {
+    let has_room = |op: OpView<'_>| match op.verb() {
+        "read" => !op.input().is_null(),
+        "write" | "cas" => matches!(op.input(), Value::List(_) | Value::Map(_)),
+        _ => false,
+    };
+    let asks = |op: OpView<'_>| {
+        op.verb() == "read" && op.output().is_some_and(|result| result != op.input())
+    };
+    history.ops().all(|op| op.key().is_none() && has_room(op))
+        && history.ops().any(asks)
+        && history.ops().any(|op| op.verb() == "write")
+        && !is_transactional(history)
+}
+
+/// Names an operation that adds something without saying what.
+fn missing_argument(history: &History) -> Option<String> {
+    let lacks_argument = |op: &OpView<'_>| {
+        GIVES.contains(&op.f().as_str())
+            && op.input().is_null()
+            && op.output().is_some_and(|value| !matches!(value, Value::Null | Value::Bool(_)))
+    };
+    let op = history.ops().find(lacks_argument)?;
+    Some(format!(
+        "The {} at index {} has a value only in its completion, so it is unclear what it added. \
+         Record the argument in the invocation",
+        op.f(),
+        op.invoke.index
+    ))
+}
