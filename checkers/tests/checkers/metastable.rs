@@ -118,6 +118,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=all 4:kill==n1,n2 5:start=all 5:start==n1,n2", "fell"),
         ("4:start 4:start 5:stop 5:stop!crashed", "\"start\" never ended"),
         ("4:start 4:start 5:stop 6:stop", "not 14.0 s"),
+        ("4:start 5:stop 19:stop", "fell"),
+        ("4:kill=all 4:start=all 4:kill=n1 5:start=all", "fell"),
         ("4:kill 5:start 8:pause 9:resume", "not 11.0 s"),
         ("4:kill 4:pause 5:start", "\"pause\" never ended"),
         ("4:kill:installed 5:start:indeterminate", "\"kill\" never ended"),

@@ -49,6 +49,26 @@ fn effect_without_cause(path: &Path) {
 }
 
 #[test]
+fn compare_and_show_take_an_initial_value_and_a_format() {
+    let bench = tempfile::tempdir().unwrap();
+    write(&bench.path().join("h.csv"), &[(0, "read", "x", json!(7)), (0, "write", "x", json!(1))]);
+    let run = |args: &[&str]| expect(&quorate(bench.path(), args), 0);
+    for (command, valid) in [("compare", "yes"), ("show", "\nVALID")] {
+        assert!(!run(&[command, "h.csv"]).contains(valid));
+        assert!(run(&[command, "h.csv", "--initial", "7", "--from", "jsonl"]).contains(valid));
+    }
+}
+
+#[test]
+fn compare_explains_write_skew_if_the_registers_began_at_0() {
+    let bench = tempfile::tempdir().unwrap();
+    let txn = |key| json!([["r", 1, 0], ["r", 2, 0], ["w", key, 1]]);
+    write(&bench.path().join("h.jsonl"), &[(0, "txn", "x", txn(1)), (1, "txn", "x", txn(2))]);
+    let text = expect(&quorate(bench.path(), &["compare", "h.jsonl", "--format", "json"]), 0);
+    assert!(text.contains("G2-item") && !text.contains("garbage-read"), "{text}");
+}
+
+#[test]
 fn histories_are_compared_side_by_side() {
     let bench = tempfile::tempdir().unwrap();
     torn(&bench.path().join("torn.jsonl"));
