@@ -7,10 +7,11 @@
 //! To add a checker, write its module and add a row here. Each row becomes a `static`, by which
 //! workloads refer to their checkers, so a misspelt name does not compile.
 
-use crate::history::History;
+use crate::history::{History, OpView};
 use crate::linearizable::{ModelKind, Variant};
 use crate::models::{DecidedBy, Model};
 use crate::transactions::{isolation, serial, timestamps};
+use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
 use crate::{
     availability, consistency, convergence, counter, in_doubt_locks, invariants, linearizable,
@@ -278,8 +279,14 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     };
     let (text, measured) = match (object, case.claims.variant) {
         (ModelKind::Register, Variant::Plain) => {
-            // A read of an undeclared initial value may be stale, but is not wrong otherwise.
-            let earlier = case.history.with_earlier_writes().filter(|_| !case.history.is_run());
+            // A read of an undeclared initial value may be stale, but is not wrong otherwise. Beside
+            // reads of `null`, it is unknown when that value was written.
+            let reads_null =
+                |op: OpView<'_>| op.verb() == "read" && op.output() == Some(&Value::Null);
+            let earlier = case
+                .history
+                .with_earlier_writes()
+                .filter(|_| !case.history.ops().any(reads_null) && !case.history.is_run());
             let history = earlier.as_ref().map_or(case.history, |(history, _)| history);
             let mut staleness = linearizable::staleness(history, &options(case));
             if report.valid == Valid::True {

@@ -124,18 +124,22 @@ pub(crate) fn unanswered(
         reads().filter(|op| op.output().is_some()).map(|op| node(&op)).collect();
     // Maelstrom's final reads name no node, but each process has its own. After `info`, it is new.
     let is_retried = |op: &OpView<'_>| {
-        let follows = |it: &OpView<'_>| {
-            it.process() == op.process() || op.outcome == EventType::Info && op.precedes(it)
-        };
-        reads().any(|it| it.output().is_some() && follows(&it))
+        reads().any(|it| {
+            let is_own = it.process() == op.process();
+            let follows = op.precedes(&it);
+            is_own && follows && is_final(&it)
+                || it.output().is_some() && (is_own || follows && op.outcome == EventType::Info)
+        })
     };
     let is_silent = |op: &OpView<'_>| match node(op) {
         _ if answered.is_empty() => true,
         "" => op.output().is_none() && is_final(op) && !is_retried(op),
         node => has_phase && !answered.contains(node),
     };
-    let node = node(&reads().find(is_silent).filter(|_| !group.history().is_run())?);
-    Some(format!("no final read{}{} was answered", of_key(group.key), at(node)))
+    let op = reads().find(is_silent).filter(|_| !group.history().is_run())?;
+    let is_of_client = node(&op).is_empty() && !answered.is_empty();
+    let place = if is_of_client { format!(" by client {}", op.process()) } else { at(node(&op)) };
+    Some(format!("no final read{}{place} was answered", of_key(group.key)))
 }
 
 /// Like [`begin`], but only if the final phase has waited for everything that may lag.

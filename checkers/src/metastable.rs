@@ -156,7 +156,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let (mut active, mut begin, mut end) = (BTreeSet::new(), None, 0);
     let (mut first_events, mut just_ended) = (BTreeMap::new(), None);
     let mut named = BTreeSet::new();
-    let are_pairs = events.chunks_exact(2).all(|pair| pair[0].f() == pair[1].f());
+    let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts = events.iter().filter_map(|event| event.node());
     let hosts: BTreeSet<_> = hosts.map(|node| Some(node.to_owned())).collect();
     for (at, event) in events.iter().enumerate() {
@@ -185,8 +185,11 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         if !one.is_empty() && !many.is_empty() && one != many {
             return Err(format!("it is unclear whether {f:?} affects its `node` or its `nodes`"));
         }
-        // Jepsen records each action twice, and it is done at the second event.
-        let is_repeated = just_ended.take() == Some(f) && outcome.is_none() && are_pairs;
+        // Jepsen records each action twice, and it is done at the second event. Others repeat only
+        // the last one.
+        let is_repeated = just_ended.take() == Some(f)
+            && outcome.is_none()
+            && first_pair.is_some_and(|first| first + 1 < at);
         let action = events[..at].last().filter(|before| is_result_of(*event, **before));
         let targets = nodes(*action.unwrap_or(event));
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();

@@ -163,6 +163,7 @@ fn with_likely_initial(
 fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a String>) -> bool {
     is_transactional(history)
         && !doubts::is_excerpt(history)
+        && history.has_one_earlier_value()
         && kinds.into_iter().all(|kind| !doubts::UNCAUSED.contains(&kind.as_str()))
 }
 

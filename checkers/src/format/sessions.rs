@@ -41,7 +41,7 @@ type ParseResult<T> = Result<T, (u64, ReadErrorKind)>;
 struct MicroOp {
     write: bool,
     key: i128,
-    /// The value; `None` for a read of the initial value.
+    /// The value; `None` for a delete, or a read of the initial value.
     value: Option<i128>,
 }
 
@@ -129,7 +129,7 @@ impl Recording {
                 .into(),
         );
         let mut history = builder.finish();
-        history.zero_is_null = self.zero_is_initial;
+        history.zero_is_null = self.zero_is_initial && self.zeros.is_empty();
         Ok(ParsedHistory { history, notes: self.notes })
     }
 }

@@ -63,6 +63,11 @@ impl History {
         self.after(&earlier)
     }
 
+    /// Returns whether the first reads of all registers found the same value that nobody wrote.
+    pub fn has_one_earlier_value(&self) -> bool {
+        self.earlier_values().is_some_and(|all| all.windows(2).all(|it| it[0].1 == it[1].1))
+    }
+
     /// Returns this history as if the reads had failed that found what a register may have had at
     /// first, or `None` if there are none. All events keep their indices.
     pub fn without_first_reads(&self) -> Option<History> {

@@ -7,7 +7,7 @@
 //! the one that most reads show. Until the accounts certainly exist, because they have initial
 //! balances, or an `open` or a read with balances has ended, a read may show no balance at all.
 //! If reads may be stale, it always may, unless sessions are promised and its client has seen
-//! balances. A list contains the balances of accounts 0, 1, ... Sums
+//! balances or opened the bank. A list contains the balances of accounts 0, 1, ... Sums
 //! are exact. A read with a balance that is not an integer is not checked, and the verdict is then
 //! at best "unknown". Each key is a bank of its own. The caller's [`Rules`] take precedence over
 //! all this.
@@ -56,7 +56,13 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
         };
         bank.opened.take_if(|_| has_stale_reads || !history.has_real_time());
         let mut saw_accounts = BTreeSet::new();
-        for (op, balances) in results(group.ops(), "read") {
+        for op in group.ops() {
+            if op.f().as_str() == "open" && is_granted(&op) {
+                saw_accounts.insert(op.process());
+            }
+            let Some(balances) = op.output().filter(|_| op.f().as_str() == "read") else {
+                continue;
+            };
             let may_be_empty = bank.opened.is_none_or(|opened| op.invoke.index < opened)
                 && !(rules.has_sessions && saw_accounts.contains(&op.process()));
             if check_read(&bank, op, balances, may_be_empty, &mut findings).is_some() {

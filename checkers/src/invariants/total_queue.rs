@@ -269,10 +269,10 @@ impl<'a> Queue<'a> {
     /// Returns, in ascending order, the events by which delivered messages were in the queue, each
     /// with the latest beginning of a first delivery of such a message or an older one.
     fn latest_deliveries(&self) -> Vec<(Option<OpIndex>, OpIndex)> {
-        let mut sent = vec![None; self.values.len()];
-        for (number, op) in &self.sent {
-            let by = if op.outcome == EventType::Ok { end(op) } else { NEVER };
-            sent[*number as usize] = sent[*number as usize].max(Some(by));
+        let mut sent = vec![Some(NEVER); self.values.len()];
+        sent[..self.initial.len()].fill(None);
+        for (number, op) in self.sent.iter().filter(|(_, op)| op.outcome == EventType::Ok) {
+            sent[*number as usize] = sent[*number as usize].min(op.end());
         }
         let mut taken = vec![NEVER; self.values.len()];
         // The result `null` may also mean that there was no message.

@@ -202,8 +202,10 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let may_be_lock = may_name_holders || may_be_held && !counts;
     let is_lock = may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
-    // Only a lock can be free already.
-    let refuses = first("release").any(|op| success(&op) == Some(false));
+    // A lock can be free already, but only a semaphore is filled before its first acquire.
+    let is_first = |release: OpView<'_>| first("acquire").all(|op| release.precedes(&op));
+    let is_filled = release.filter(|op| op.outcome == EventType::Ok).is_some_and(is_first);
+    let refuses = !is_filled && first("release").any(|op| success(&op) == Some(false));
     let lock =
         may_be_lock || history.ops().all(own) && (refuses || !(tries && empty)) || !semaphore;
     let kinds = [

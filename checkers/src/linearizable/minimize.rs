@@ -72,7 +72,10 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     let needed = named.last().filter(|_| is_unwritten && kind == ModelKind::Register);
     smaller.shortest_prefix(needed.copied());
     // If shorter prefixes were undecided, the part could fail for a reason that only follows.
-    if smaller.anomaly.as_deref() == Some("nonlinearizable") && smaller.last > named.last().copied()
+    // Without a crashed `cas` whose expected value nobody wrote, nobody wrote its new one either.
+    if needed.is_some()
+        || smaller.anomaly.as_deref() == Some("nonlinearizable")
+            && smaller.last > named.last().copied()
     {
         smaller.kept.clone_from(&named);
     }

@@ -85,11 +85,15 @@ fn unsure_writes(
     let having = |outcome: Outcome| {
         accesses.iter().filter(move |access| table.txn(TxnId(access.txn)).outcome == outcome)
     };
-    // A value that was written twice does not show which of its writers committed.
-    if having(Outcome::Info).next().is_none()
-        || Accesses::find_writers(table, accesses, scratch).is_err()
-    {
+    if having(Outcome::Info).next().is_none() {
         return Vec::new();
+    }
+    // A value that several transactions wrote does not show which of them committed.
+    for access in having(Outcome::Ok).chain(having(Outcome::Info)) {
+        if let Action::Write(value) | Action::Append(value) = access.action {
+            let writer = &mut scratch.entry(value).writer;
+            *writer = if [NONE, access.txn].contains(writer) { access.txn } else { NONE - 1 };
+        }
     }
     let mut longest: &[ValueId] = &[];
     for access in having(Outcome::Ok) {
@@ -104,7 +108,8 @@ fn unsure_writes(
     }
     let write = |access: &Access| {
         let (Action::Write(value) | Action::Append(value)) = access.action else { return None };
-        Some((value, access.txn, scratch.entry(value).place != NONE))
+        let entry = scratch.entry(value);
+        (entry.writer == access.txn).then_some((value, access.txn, entry.place != NONE))
     };
     having(Outcome::Info).filter_map(write).collect()
 }

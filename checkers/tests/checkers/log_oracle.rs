@@ -316,9 +316,16 @@ impl Oracle<'_> {
 
     /// Returns whether nothing was sent to a log from this operation on.
     fn is_quiet(&self, begin: usize, log: u8) -> bool {
-        let is_open = |op: usize| self.ops[op].outcome == "info" && !self.is_committed(op);
-        let senders = self.all().filter(|op| *op >= begin || is_open(*op));
-        senders.flat_map(|op| self.sent(op)).all(|message| message.0 != log)
+        (begin..self.ops.len()).flat_map(|op| self.sent(op)).all(|message| message.0 != log)
+    }
+
+    /// Returns whether a crashed transaction on a log may still be open when a reading ends.
+    fn is_blocked(&self, begin: usize, log: u8) -> bool {
+        let end = self.reading(begin).into_iter().rfind(|op| self.sent(*op).is_empty());
+        let is_seen = |message: &Observed| self.reader(message.1).is_some_and(|op| Some(op) < end);
+        let crashed =
+            self.all().filter(|op| self.ops[*op].outcome == "info").map(|op| self.sent(op));
+        crashed.filter(|sent| !sent.iter().any(is_seen)).flatten().any(|message| message.0 == log)
     }
 
     /// Returns whether a reading missed an older message which a later poll returned.
@@ -344,7 +351,11 @@ impl Oracle<'_> {
             if offset.is_some() && offset < reached {
                 return Some("lost-write");
             }
-            if ended && self.is_quiet(begin, log) && !self.is_slow(begin) {
+            if ended
+                && self.is_quiet(begin, log)
+                && !self.is_slow(begin)
+                && !self.is_blocked(begin, log)
+            {
                 return Some("unseen");
             }
         }

@@ -28,10 +28,7 @@ const SIBLINGS: &str = "Reads return lists of written values, and values vanish 
 pub(super) fn guess(history: &History, requested: &ModelOptions) -> Result<Request> {
     if let Some(checker) = own_checker(history) {
         let limit = if *checker == SET { ", which allows stale reads" } else { "" };
-        let source = format!(
-            "checked as {}{limit} (guessed from the operations; choose with --workload)",
-            checker.name
-        );
+        let source = format!("checked as {}{limit} (guessed from the operations)", checker.name);
         let claims = Claims { guarantees: vec![checker], ..Claims::default() };
         return Ok(Request { source: Some(source), ..claims.into() });
     }

@@ -21,9 +21,9 @@ pub(super) struct Input {
 impl Input {
     /// Declares the initial value of a history, if the user has named one.
     pub(super) fn apply(&self, history: &mut History) -> Result<()> {
-        let value = self.initial.as_deref().map(initial_value).transpose()?;
-        if let Some(value) = value.filter(|it| !(history.zero_is_null && *it == Value::Int(0))) {
-            history.set_initial(value);
+        if let Some(value) = self.initial.as_deref().map(initial_value).transpose()? {
+            let is_null = history.zero_is_null && value == Value::Int(0);
+            history.set_initial(if is_null { Value::Null } else { value });
         }
         Ok(())
     }

@@ -60,6 +60,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         )));
     }
     let mut loaded = load::load(&args.results, args.run.as_deref(), args.input.from)?;
+    args.input.apply(&mut loaded.history)?;
     loaded.print_notes();
     let filters = [&args.key, &args.process, &args.f, &args.kind];
     if args.around.is_some() || filters.into_iter().any(Option::is_some) {
@@ -67,7 +68,6 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         print_events(args, &loaded.history, &events)?;
     } else {
         loaded.history.apply_setup();
-        args.input.apply(&mut loaded.history)?;
         print_verdict(args, &loaded)?;
     }
     Ok(ExitCode::SUCCESS)

@@ -14,6 +14,9 @@ use std::io::{BufReader, Read};
 /// which Cobra's verifier writes without logging it.
 const INITIAL_IDS: [i64; 4] = [0xbebe_ebee, 0xdead_beef, 0x2333_2333, 0x6666_6666];
 
+/// The write id of all deletes, after which reads have the id of the initial value.
+const DELETE_ID: i64 = 0xabcd_efab;
+
 /// Reads Cobra's logs, each with the number of its session and its file name in errors.
 pub fn read<R: Read>(
     logs: impl IntoIterator<Item = (u64, String, R)>,
@@ -35,7 +38,7 @@ fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) ->
                 let id = number(bytes, "W")?;
                 let key = number(bytes, "W")?;
                 number(bytes, "W")?;
-                recording.op(true, key.into(), Some(id.into()));
+                recording.op(true, key.into(), (id != DELETE_ID).then_some(id.into()));
             }
             (b'R', Some(_)) => {
                 number(bytes, "R")?;

@@ -34,10 +34,13 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
             let amounts: Vec<i64> = amounts.collect();
             (!is_subset_sum(read.as_int()?.into(), &amounts)).then_some((group.key, read))
         };
-        // In a short history, the increments and the decrements may each return only one sum.
+        // In a short history, the increments and the decrements may return only one or two sums.
         let results = group.ops().filter(|op| op.verb() == "add").filter_map(|op| op.output());
         let vary = results.filter_map(Value::as_int).collect::<BTreeSet<_>>().len() > 1;
-        unexplained(Returns::Sums).or_else(|| unexplained(Returns::Constant).filter(|_| vary))
+        let has_sums = returns.values().any(|it| *it == Returns::Sums);
+        unexplained(Returns::Sums)
+            .or_else(|| unexplained(Returns::Constant).filter(|_| vary))
+            .or_else(|| unexplained(Returns::Bits).filter(|_| has_sums))
     });
     let old: BTreeMap<_, _> = old.collect();
     let value = (*old.values().next()?).clone();

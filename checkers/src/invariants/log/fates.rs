@@ -10,6 +10,9 @@ use crate::history::{EventType, OpIndex, OpView};
 use crate::linearizable::describe::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// An event after all others.
+const NEVER: OpIndex = OpIndex(u32::MAX);
+
 /// The known facts about a log.
 #[derive(Clone, Default)]
 struct Log {
@@ -19,6 +22,8 @@ struct Log {
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
     sent_until: Option<OpIndex>,
+    /// The event by which polls have shown that all crashed transactions on the log have ended.
+    open_until: Option<OpIndex>,
     /// The lowest offset of a new message. The initial ones come before it.
     first_new: Option<i64>,
     /// Whether the empty polls of the reading came before the end: its process was only slow.
@@ -105,11 +110,17 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
         let log = &mut logs[message.key as usize];
         let new = message.only_sender().and(message.offset);
         log.first_new = log.first_new.into_iter().chain(new).min();
-        // A crashed transaction stays open until the database aborts it. A final phase waits.
-        let op = steps.op(step.txn);
-        let is_open = !has_waited && op.outcome == EventType::Info && op.f().as_str() == "txn";
-        let end = op.complete.filter(|_| !is_open || steps.is_committed(step.txn));
-        log.sent_until = log.sent_until.max(Some(end.map_or(OpIndex(u32::MAX), |end| end.index)));
+        let (op, sent) = (steps.op(step.txn), steps.sent_by(step.txn));
+        log.sent_until = log.sent_until.max(Some(op.end().unwrap_or(NEVER)));
+        // A final phase waits until the database has ended such transactions.
+        if !has_waited
+            && op.outcome == EventType::Info
+            && (op.f().as_str() == "txn" || sent.len() > 1)
+        {
+            let messages = sent.iter().map(|step| &steps.messages[step.message as usize]);
+            let seen = messages.filter(|it| it.sends == 1).filter_map(|it| it.first_polled).min();
+            log.open_until = log.open_until.max(Some(seen.unwrap_or(NEVER)));
+        }
     }
     logs
 }
@@ -271,7 +282,8 @@ fn find(
         let is_passed = at_most.is_some() && at_most < reading.reached;
         // A message that came after the empty polls was only late.
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
-        let is_quiet = log.sent_until < Some(OpIndex(reading.begin));
+        let is_quiet = log.sent_until < Some(OpIndex(reading.begin))
+            && log.open_until < Some(OpIndex(reading.until));
         if is_covered && (is_passed || has_ended && !log.is_slow && is_quiet) {
             let (kind, how) = if is_passed {
                 ("lost-write", "from the beginning, and got later messages but not this one")

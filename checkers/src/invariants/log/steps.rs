@@ -38,7 +38,7 @@ pub(super) struct Message<'a> {
     /// The first operation to end among those that polled it.
     pub(super) reader: Option<u32>,
     /// The first and the last event that returned it from a poll.
-    first_polled: Option<OpIndex>,
+    pub(super) first_polled: Option<OpIndex>,
     pub(super) last_polled: Option<OpIndex>,
 }
 

@@ -34,7 +34,16 @@ impl<'a> Explainer<'a, '_, '_> {
                      must have ignored the first.",
                     self.observed(first),
                 );
-                ("lost-update", vec![first, second], text)
+                let seen: Vec<u32> =
+                    [first, second].into_iter().filter_map(|it| self.witness(it)).collect();
+                let proofs = seen.iter().map(|it| {
+                    format!(
+                        " The {} shows that a cas of unknown outcome took effect.",
+                        self.words(*it)
+                    )
+                });
+                let text = text + &proofs.collect::<String>();
+                ("lost-update", [vec![first, second], seen].concat(), text)
             }
             Conflict::Cycle(call) => {
                 let (cas, value) = (self.words(call), self.observed(call));
@@ -53,6 +62,15 @@ impl<'a> Explainer<'a, '_, '_> {
         };
         calls.retain(|call| *call != NONE);
         self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
+    }
+
+    /// Returns a call that found the value of a crashed one.
+    fn witness(&self, crashed: u32) -> Option<u32> {
+        let calls = &self.register.calls;
+        let value =
+            installs(self.action(crashed)).filter(|_| calls[crashed as usize].complete == OPEN)?;
+        let finds = |call: &u32| *call != crashed && observes(self.action(*call)) == Some(value);
+        (0..calls.len() as u32).filter(finds).min_by_key(|call| calls[*call as usize].complete)
     }
 
     /// Explains why those of these calls that crashed count as ended.

@@ -20,7 +20,7 @@ impl Universe {
             if let Some(state) = written(op.action) {
                 let before = known.insert(op.key, (state, true));
                 if let (Action::Insert(_), Some((Some(_), true))) = (op.action, before) {
-                    self.facts.inserted_over = true;
+                    self.facts.inserted_over |= table.txn(TxnId(txn)).outcome == Outcome::Ok;
                 }
             }
             match op.action {

@@ -87,7 +87,7 @@ impl Queue<'_> {
                 let sends = self.ops.iter().filter(|op| op.f().as_str() == "enqueue");
                 sends
                     .filter(|op| op.input() == value)
-                    .all(|op| op.output().is_some() && op.precedes(empty))
+                    .any(|op| op.output().is_some() && op.precedes(empty))
             };
             let is_late = |value: &Value| {
                 self.ops.iter().all(|op| empty.precedes(op) || !delivered(op).contains(value))
