@@ -7,7 +7,7 @@
 //! To add a checker, write its module and add a row here. Each row becomes a `static`, by which
 //! workloads refer to their checkers, so a misspelt name does not compile.
 
-use crate::history::{History, OpView};
+use crate::history::History;
 use crate::linearizable::{ModelKind, Variant};
 use crate::models::{DecidedBy, Model};
 use crate::transactions::{isolation, serial, timestamps};
@@ -17,6 +17,7 @@ use crate::{
     availability, consistency, convergence, counter, in_doubt_locks, invariants, linearizable,
     metastable, orders, protocol, recovery, replicated_set, session, stats, transactions,
 };
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// The guarantees that a history is checked against. By default there are none.
@@ -279,15 +280,8 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     };
     let (text, measured) = match (object, case.claims.variant) {
         (ModelKind::Register, Variant::Plain) => {
-            // A read of an undeclared initial value may be stale, but is not wrong otherwise. Beside
-            // reads of `null`, it is unknown when that value was written.
-            let reads_null =
-                |op: OpView<'_>| op.verb() == "read" && op.output() == Some(&Value::Null);
-            let earlier = case
-                .history
-                .with_earlier_writes()
-                .filter(|_| !case.history.ops().any(reads_null) && !case.history.is_run());
-            let history = earlier.as_ref().map_or(case.history, |(history, _)| history);
+            let earlier = with_initial_writes(case.history);
+            let history = earlier.as_ref().unwrap_or(case.history);
             let mut staleness = linearizable::staleness(history, &options(case));
             if report.valid == Valid::True {
                 staleness.fresh += std::mem::take(&mut staleness.undecided);
@@ -300,6 +294,17 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     report.figures.staleness = Some(text);
     report.details.insert("staleness".into(), measured);
     report
+}
+
+/// Returns a history after writes of its undeclared initial values, whose reads may be stale but are
+/// not wrong otherwise. If such a key was also read as `null`, it is unknown when it was written.
+fn with_initial_writes(history: &History) -> Option<History> {
+    let (earlier, _) = history.with_earlier_writes().filter(|_| !history.is_run())?;
+    let added = earlier.operations().len().checked_sub(history.operations().len())?;
+    let keys: BTreeSet<_> = earlier.ops().take(added).map(|op| op.key()).collect();
+    let mut reads = history.ops().filter(|op| op.verb() == "read" && keys.contains(&op.key()));
+    let is_clear = reads.all(|op| op.output() != Some(&Value::Null));
+    is_clear.then_some(earlier)
 }
 
 /// Returns the claimed models of registers, except the session guarantees.

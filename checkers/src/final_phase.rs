@@ -13,6 +13,7 @@
 
 use crate::history::{EventType, EventView, History, KeyGroup, Nanos, OpIndex, OpView, Process};
 use crate::value::Value;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The nemesis event with which every run begins.
@@ -123,12 +124,19 @@ pub(crate) fn unanswered(
     let answered: BTreeSet<_> =
         reads().filter(|op| op.output().is_some()).map(|op| node(&op)).collect();
     // Maelstrom's final reads name no node, but each process has its own. After `info`, it is new.
+    let began = LazyCell::new(|| {
+        let mut began = BTreeMap::new();
+        group.ops().for_each(|op| _ = began.entry(op.process()).or_insert(op.invoke.index));
+        began
+    });
     let is_retried = |op: &OpView<'_>| {
         reads().any(|it| {
             let is_own = it.process() == op.process();
-            let follows = op.precedes(&it);
-            is_own && follows && is_final(&it)
-                || it.output().is_some() && (is_own || follows && op.outcome == EventType::Info)
+            is_own && op.precedes(&it) && is_final(&it)
+                || it.output().is_some()
+                    && (is_own
+                        || op.outcome == EventType::Info
+                            && op.end().is_some_and(|end| end < began[&it.process()]))
         })
     };
     let is_silent = |op: &OpView<'_>| match node(op) {

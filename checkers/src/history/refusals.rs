@@ -60,11 +60,19 @@ impl History {
         for (_, text) in texts() {
             *counts.entry(text).or_insert(0) += 1;
         }
-        let total = self.adds().count();
-        counts.retain(|text, count| {
-            let text = text.as_str().unwrap_or_default();
+        // The word that all of many adds with one name return is their form of success.
+        let mut by_name = BTreeMap::new();
+        for (op, result) in self.adds().filter(|_| !counts.is_empty()) {
+            let (word, count) = by_name.entry(op.f()).or_insert((Some(result), 0));
+            (*word, *count) = (word.filter(|word| *word == result), *count + 1);
+        }
+        let is_alone = by_name.len() == 1;
+        let usual: Vec<_> =
+            by_name.values().filter(|it| is_alone || it.1 > 2).map(|it| it.0).collect();
+        counts.retain(|word, count| {
+            let text = word.as_str().unwrap_or_default();
             let is_word = *count > 1 || !text.contains(char::is_numeric);
-            is_word && *count < total && !text.eq_ignore_ascii_case("ok")
+            is_word && !usual.contains(&Some(word)) && !text.eq_ignore_ascii_case("ok")
         });
         for op in self.ops().filter(is_add).filter(|_| !counts.is_empty()) {
             by_item

@@ -70,7 +70,7 @@ pub fn check(history: &History) -> CheckerReport {
             mark if mark.f().as_str() == final_phase::FINAL_PHASE => Some(mark.index),
             _ => Some(OpIndex(final_phase::begin_of_key(&group, over)?.0.saturating_sub(1))),
         };
-        let last = round(feed.appends.iter().filter_map(|it| Some(it.op.end()?)).max());
+        let last = round(feed.appends.iter().filter_map(|it| it.op.end()).max());
         let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
         deliveries::check(&feed, rounds.into_iter().flatten(), &mut findings);
         deliveries::check_stalled(&feed, round(None), &mut findings);

@@ -155,6 +155,28 @@ fn cobra_logs() {
 }
 
 #[test]
+fn cobra_has_special_ids_for_deletes_and_for_garbage_collection() {
+    let mut log = Vec::new();
+    record(&mut log, b'S', &[1]);
+    for key in [5, 6] {
+        record(&mut log, b'W', &[0xabcd_efab, key, 0]);
+    }
+    for (id, key) in [(0xdead_beef, 5), (0x2333_2333, 7), (0x6666_6666, 8)] {
+        record(&mut log, b'R', &[0xbebe_ebee, id, key, 0]);
+    }
+    record(&mut log, b'C', &[1]);
+    let expected =
+        r#"0 ok [["w",5,null],["w",6,2882400171],["r",5,null],["r",7,null],["r",8,null]]"#;
+    assert_eq!(lines(&load(&log, Format::Cobra)), [expected]);
+}
+
+#[test]
+fn a_failed_action_of_the_nemesis_keeps_an_error() {
+    let loaded = load(b"{:process :nemesis :type :fail :f :stop}", Format::Edn);
+    assert!(loaded.history.nemesis().next().unwrap().error().is_some());
+}
+
+#[test]
 fn formats_are_detected_by_their_first_bytes() {
     let detected = |name: &str, head: &str| Format::detect(name, head.as_bytes());
     assert_eq!(detected("x.txt", "r(1,2,3,4)\n"), Some(Format::Plume));

@@ -8,6 +8,7 @@
 
 use super::{Bytes, ParseResult, Recording};
 use crate::history::{EventType, ParsedHistory, ReadError, ReadErrorKind};
+use std::collections::BTreeSet;
 use std::io::{BufReader, Read};
 
 /// The write ids that represent the initial value, and the two of the flag for garbage collection,
@@ -15,7 +16,7 @@ use std::io::{BufReader, Read};
 const INITIAL_IDS: [i64; 4] = [0xbebe_ebee, 0xdead_beef, 0x2333_2333, 0x6666_6666];
 
 /// The write id of all deletes, after which reads have the id of the initial value.
-const DELETE_ID: i64 = 0xabcd_efab;
+const DELETE_ID: i128 = 0xabcd_efab;
 
 /// Reads Cobra's logs, each with the number of its session and its file name in errors.
 pub fn read<R: Read>(
@@ -25,6 +26,17 @@ pub fn read<R: Read>(
     for (session, name, input) in logs {
         let mut bytes = Bytes { input: BufReader::new(input), at: 0 };
         log(session, &mut bytes, &mut recording).map_err(|(_, fault)| fault.at(&name, 1))?;
+    }
+    // A delete counts as a write of a value of its own, unless a read may have seen it.
+    let ops = recording.txns.iter().flat_map(|txn| &txn.2);
+    let absent: BTreeSet<_> = ops.filter(|op| op.value.is_none()).map(|op| op.key).collect();
+    let ops = recording.txns.iter_mut().flat_map(|txn| &mut txn.2);
+    let deletes =
+        ops.filter(|op| op.write && op.value == Some(DELETE_ID) && absent.contains(&op.key));
+    let mut deletes = deletes.peekable();
+    if deletes.peek().is_some() {
+        deletes.for_each(|op| op.value = None);
+        recording.notes.push("deletes became writes of `null`, which cannot be checked".into());
     }
     recording.finish().map_err(|error| ReadErrorKind::History(error).at("", 1))
 }
@@ -38,7 +50,7 @@ fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) ->
                 let id = number(bytes, "W")?;
                 let key = number(bytes, "W")?;
                 number(bytes, "W")?;
-                recording.op(true, key.into(), (id != DELETE_ID).then_some(id.into()));
+                recording.op(true, key.into(), Some(id.into()));
             }
             (b'R', Some(_)) => {
                 number(bytes, "R")?;
@@ -76,20 +88,4 @@ fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) ->
 
 fn number(bytes: &mut Bytes<impl Read>, what: &'static str) -> ParseResult<i64> {
     bytes.array(what).map(i64::from_be_bytes)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_flag_for_garbage_collection_needs_no_write() {
-        let record = |tag: u8, numbers: &[i64]| -> Vec<u8> {
-            [tag].into_iter().chain(numbers.iter().flat_map(|it| it.to_be_bytes())).collect()
-        };
-        for id in [0x2333_2333, 0x6666_6666] {
-            let read = record(b'R', &[0xbebe_ebee, id, 7, 0]);
-            let log = [record(b'S', &[1]), read, record(b'C', &[1])].concat();
-            let history = super::read([(0, String::new(), log.as_slice())]).unwrap().history;
-            assert_eq!(history.op(0).output().unwrap().to_string(), r#"[["r",7,null]]"#);
-        }
-    }
 }

@@ -22,8 +22,10 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
     let (counters, returns) = (history.by_key(), returns(history));
     let old = counters.groups().filter_map(|group| {
         let unexplained = |meaning: Returns| {
-            let is_read =
-                |op: &OpView<'_>| op.verb() == "read" || returns.get(op.f()) == Some(&meaning);
+            let is_read = |op: &OpView<'_>| {
+                op.verb() == "read"
+                    || returns.get(op.f()).is_some_and(|it| [Returns::Sums, meaning].contains(it))
+            };
             let reads = group.ops().filter(is_read);
             let (end, read) = reads.filter_map(|op| Some((op.end()?, op.output()?))).min()?;
             let adds = group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end);
@@ -74,7 +76,7 @@ pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
     let texts = history.by_key();
     let old = texts.groups().filter_map(|group| {
         let reads = group.ops().filter(|op| op.verb() == "read" && op.outcome == EventType::Ok);
-        let first = reads.clone().min_by_key(|op| op.end())?;
+        let first = reads.clone().min_by_key(OpView::end)?;
         let text = reads.take_while(|read| !first.precedes(read)).find_map(|read| {
             let mut rest = read.output()?.as_str()?;
             let mut begun = group.ops().take_while(|op| !read.precedes(op));
