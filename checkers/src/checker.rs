@@ -296,8 +296,8 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
     report
 }
 
-/// Returns a history after writes of its undeclared initial values, whose reads may be stale but are
-/// not wrong otherwise. If such a key was also read as `null`, it is unknown when it was written.
+/// Returns a history after writes of its undeclared initial values, whose reads can only be stale.
+/// Returns `None` if such a key was also read as `null`, because the time of its write matters.
 fn with_initial_writes(history: &History) -> Option<History> {
     let (earlier, _) = history.with_earlier_writes().filter(|_| !history.is_run())?;
     let added = earlier.operations().len().checked_sub(history.operations().len())?;

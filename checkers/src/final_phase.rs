@@ -130,13 +130,12 @@ pub(crate) fn unanswered(
         began
     });
     let is_retried = |op: &OpView<'_>| {
+        let crash = op.end().filter(|_| op.outcome == EventType::Info);
         reads().any(|it| {
-            let is_own = it.process() == op.process();
-            is_own && op.precedes(&it) && is_final(&it)
-                || it.output().is_some()
-                    && (is_own
-                        || op.outcome == EventType::Info
-                            && op.end().is_some_and(|end| end < began[&it.process()]))
+            if it.process() == op.process() {
+                return it.output().is_some() || op.precedes(&it) && is_final(&it);
+            }
+            it.output().is_some() && crash.is_some_and(|crash| crash < began[&it.process()])
         })
     };
     let is_silent = |op: &OpView<'_>| match node(op) {

@@ -167,15 +167,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         if outcome.is_none() && events.get(at + 1).is_some_and(has_outcome) {
             continue;
         }
-        let (kind, begins) = match (f, f.split_once('-')) {
-            ("start", _) if restarts => ("kill", false),
-            ("start" | "stop", _) => ("start", f == "start"),
-            ("kill", _) => ("kill", true),
-            ("pause" | "resume", _) => ("pause", f == "pause"),
-            ("power-off" | "power-on", _) => ("power", f == "power-off"),
-            (_, Some((verb @ ("start" | "stop"), kind))) => (kind, verb == "start"),
-            _ => return Err(format!("the history does not show when the fault {f:?} ended")),
-        };
+        let (kind, begins) = kind_of(f, restarts)?;
         // In `stop-node`, `start-node`, it is `stop` that begins the fault.
         let begins_first = *first_events.entry(kind).or_insert(begins || outcome.is_some());
         if begins && !begins_first {
@@ -218,6 +210,20 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         (_, Some((kind, _))) => Err(format!("the fault {kind:?} never ended")),
         (Some(begin), None) => Ok(begin..end),
     }
+}
+
+/// Returns the kind of fault that an action concerns, and whether it begins that fault. If the
+/// nemesis `restarts` nodes, `start` ends a `kill`.
+fn kind_of(f: &str, restarts: bool) -> Result<(&str, bool), String> {
+    Ok(match (f, f.split_once('-')) {
+        ("start", _) if restarts => ("kill", false),
+        ("start" | "stop", _) => ("start", f == "start"),
+        ("kill", _) => ("kill", true),
+        ("pause" | "resume", _) => ("pause", f == "pause"),
+        ("power-off" | "power-on", _) => ("power", f == "power-off"),
+        (_, Some((verb @ ("start" | "stop"), kind))) => (kind, verb == "start"),
+        _ => return Err(format!("the history does not show when the fault {f:?} ended")),
+    })
 }
 
 /// Returns the nodes that an event of the nemesis may name, or only `None` if it names none.

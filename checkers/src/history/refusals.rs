@@ -52,8 +52,8 @@ impl History {
     }
 
     /// Returns the adds with words such as `"full"`, if the results differ. A text with a digit is
-    /// an identifier, unless it repeats. A word means success if it is `ok`, or if an item was found
-    /// whose only add had it.
+    /// an identifier, unless it repeats. A word means success if it is `ok`, or if an item was
+    /// found whose only add had it.
     fn unclear_words(&self, is_counter: bool) -> Vec<(OpView<'_>, &Value)> {
         let texts = || self.adds().filter(|(op, it)| it.as_str().is_some() && *it != op.input());
         let (mut counts, mut by_item) = (BTreeMap::new(), BTreeMap::new());

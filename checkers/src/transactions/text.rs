@@ -94,8 +94,9 @@ impl Table {
 
     /// Formats a micro-operation, such as `r x [1 2]`, `w x 3` or `append x 3`.
     pub(super) fn op_text(&self, key: KeyId, action: Action) -> String {
-        let is_predicate = matches!(self.key(key).as_list(), Some([name, _]) if name.as_str() == Some("rp"))
-            && matches!(action, Action::ReadWhere(_) | Action::ReadUnknown);
+        let name = self.key(key).as_list().and_then(|parts| parts.first()?.as_str());
+        let is_predicate =
+            name == Some("rp") && matches!(action, Action::ReadWhere(_) | Action::ReadUnknown);
         let key = if is_predicate { self.predicate_text(key) } else { self.key_text(key) };
         match action {
             Action::Read(seen) => format!("r {key} {}", self.value_text(seen)),

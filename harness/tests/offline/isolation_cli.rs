@@ -33,7 +33,8 @@ fn each_model_has_its_own_verdict() {
     for weak in ["read-committed", "read-atomic", "causal"] {
         expect(&path, &["--model", weak], 0, "valid");
     }
-    expect(&path, &["--model", "strict-serializable"], 2, "no real-time order");
+    expect(&path, &["--model", "strict-serializable"], 1, "G2-item");
+    expect(&path, &["--model", "strong-snapshot-isolation"], 2, "no real-time order");
     expect(&path, &[], 1, "strong-session-serializable");
     expect(&path, &["--model", "serialisable"], 254, "serializable");
     let verdict = verdict(&path, &["--model", "serializable"]);

@@ -2,15 +2,15 @@
 //! the value.
 //!
 //! In Jepsen's memory, such a tuple is a `MapEntry`. In its files it looks like any vector of two
-//! items: `[3 4]` may have the key 3, or be a compare-and-set from 3 to 4. So all
-//! events of the file are examined. The file has tuples if
+//! items: `[3 4]` may have the key 3, or be a compare-and-set from 3 to 4. So all events of
+//! the file are examined. The file has tuples if
 //!
 //! * no event has a field `key`,
 //! * the value of each client's invocation is a vector of two items, and the first one is not a
 //!   collection (a single `:read nil` or transaction therefore excludes tuples),
 //! * the second item of each `cas` is itself a vector of two items, like the argument of a `cas`,
-//! * the pairs of `acquire` cannot be names: one ends in `nil`, a client has several,
-//!   or all have the same first item,
+//! * the pairs of `acquire` cannot be names: one ends in `nil`, a client has several, or all have
+//!   the same first item,
 //! * and each completion with a value repeats the key; one that is not `ok` may also have a value
 //!   that is not a vector of two items.
 //!

@@ -6,7 +6,7 @@
 //! revision, and after the reads of older revisions that it would have made fail.
 
 use super::{COMPACTED, FUTURE, Findings, Request, name};
-use crate::history::{EventType, OpIndex, OpView};
+use crate::history::{EventType, OpView};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A place in the order: a revision, and whether it is after the writer of this revision.
@@ -19,7 +19,7 @@ impl<'a> Deadlines<'a> {
     /// Keeps only the operations that ended before all those at later places.
     fn new(mut ends: Vec<(Place, OpView<'a>)>) -> Deadlines<'a> {
         ends.sort_by_key(|(place, _)| std::cmp::Reverse(*place));
-        ends.dedup_by(|(_, op), (_, kept)| end(op) >= end(kept));
+        ends.dedup_by(|(_, op), (_, kept)| op.end() >= kept.end());
         ends.reverse();
         Deadlines(ends)
     }
@@ -34,10 +34,6 @@ impl<'a> Deadlines<'a> {
     pub(super) fn missed_by(&self, op: &OpView<'_>, place: Place) -> Option<(i64, OpView<'a>)> {
         self.at(place).filter(|(_, first)| first.precedes(op))
     }
-}
-
-fn end(op: &OpView<'_>) -> Option<OpIndex> {
-    op.end()
 }
 
 fn error<'a>(op: &OpView<'a>) -> Option<&'a str> {
@@ -114,7 +110,7 @@ fn check_compactions<'a>(all: &[(i64, OpView<'a>)], findings: &mut Findings) -> 
     };
     let mut attempts = all.iter().filter(may_happen).peekable();
     let mut refused: Vec<_> = all.iter().filter(|(_, op)| error(op) == Some(COMPACTED)).collect();
-    refused.sort_by_key(|(_, op)| end(op));
+    refused.sort_by_key(|(_, op)| op.end());
     let mut begun = BTreeSet::new();
     // etcd begins as if it had compacted revision -1.
     for (revision, op) in refused.into_iter().filter(|(revision, _)| *revision >= 0) {

@@ -87,7 +87,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     if unread > 0 {
         findings.undecided(|| {
             let is_open = logs.iter().any(|log| log.open_until == Some(NEVER));
-            let open = if is_open { ", while no transaction can have been open" } else { "" };
+            let open = if is_open { "; a crashed transaction may have blocked them" } else { "" };
             let messages = counted(unread, "acknowledged message");
             format!(
                 "consumers never polled {messages}, and none of them read the logs from beginning \
