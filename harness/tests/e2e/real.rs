@@ -16,6 +16,11 @@ const SHORT: [&str; 6] = ["-t", "6", "--nemesis-interval", "2", "--seed", "1"];
 /// Options for databases that answer few requests while nodes are down.
 const LONGER: [&str; 6] = ["-t", "14", "--nemesis-interval", "2", "--seed", "1"];
 
+/// Options for a short run of `PostgreSQL` without faults. By default, each deadlock stalls all
+/// clients for a second, so a busy machine would complete only a few transactions between them.
+const CALM: [&str; 8] =
+    ["-t", "4", "--nemesis", "none", "--seed", "1", "--target-opt", "deadlock=10ms"];
+
 /// Runs a database with faults. The run must be valid, and faults must have taken effect.
 fn assert_valid_run(bench: &Bench, target: &str, args: &[&str]) {
     let ran = bench.quorate(&[&["run", target], args].concat());
@@ -140,8 +145,8 @@ fn postgres_satisfies_its_isolation_levels() {
     let Some(bench) = bench_with(&["initdb", "postgres"]) else { return };
     let run = |level: &str, workload: &str| {
         let level = format!("isolation={level}");
-        let args = ["--workload", workload, "--target-opt", &level, "-t", "3", "--seed", "1"];
-        assert_valid_run(&bench, "postgres", &[&args[..], &["--nemesis", "none"]].concat());
+        let args = ["--workload", workload, "--target-opt", &level];
+        assert_valid_run(&bench, "postgres", &[&args[..], &CALM].concat());
     };
     run("serializable", "append");
     run("read-committed", "wr");
@@ -215,8 +220,7 @@ fn postgres_allows_write_skew_behind_a_long_transaction() {
 fn a_replica_of_postgres_answers_reads() {
     let Some(bench) = bench_with(&["initdb", "postgres", "pg_basebackup"]) else { return };
     let level = ["--workload", "append", "--target-opt", "isolation=read-committed"];
-    let no_faults = ["-t", "4", "--nemesis", "none", "--seed", "1"];
-    assert_valid_run(&bench, "postgres-replica", &[&level[..], &no_faults].concat());
+    assert_valid_run(&bench, "postgres-replica", &[&level[..], &CALM].concat());
     let history = bench.history();
     let answered = |node: &str| history.iter().any(|e| e["type"] == "ok" && e["node"] == node);
     assert!(answered("n1") && answered("n2"));
