@@ -297,13 +297,13 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
 }
 
 /// Returns a history after writes of its undeclared initial values, whose reads can only be stale.
-/// Returns `None` if such a key was also read as `null`, because the time of its write matters.
+/// Returns `None` if a key has several, or was also read as `null`: then the times of writes matter.
 fn with_initial_writes(history: &History) -> Option<History> {
     let (earlier, _) = history.with_earlier_writes().filter(|_| !history.is_run())?;
     let added = earlier.operations().len().checked_sub(history.operations().len())?;
     let keys: BTreeSet<_> = earlier.ops().take(added).map(|op| op.key()).collect();
     let mut reads = history.ops().filter(|op| op.verb() == "read" && keys.contains(&op.key()));
-    let is_clear = reads.all(|op| op.output() != Some(&Value::Null));
+    let is_clear = keys.len() == added && reads.all(|op| op.output() != Some(&Value::Null));
     is_clear.then_some(earlier)
 }
 

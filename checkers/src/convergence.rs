@@ -18,7 +18,7 @@
 
 use crate::counter::is_subset_sum;
 use crate::figures::Quantiles;
-use crate::final_phase::{self, key_text};
+use crate::final_phase::{self, KeyPhase, key_text};
 use crate::findings::Findings;
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::describe::counted;
@@ -61,27 +61,25 @@ pub fn check(history: &History) -> CheckerReport {
     let (mut keys, mut diverged, mut nodes) = (0, 0_u64, BTreeSet::new());
     let partition = history.by_key();
     for group in partition.groups() {
-        let over = final_phase::last_change(group.ops()).max(begin.map(|event| event.index));
-        let reads = final_reads(&group, over);
+        let phase = KeyPhase::of(&group, begin);
+        let reads = final_reads(&group, phase.over);
         let here: BTreeSet<&str> = reads.iter().map(|read| read.node).collect();
         let agree = reads.iter().all(|read| read.value == reads[0].value);
         if !(is_final || agree && here == named) {
             findings.undecided(|| undecided(group.key, why));
         } else if !reads.is_empty() {
             keys += 1;
-            if let Some(why) = final_phase::unanswered(&group, over, is_final) {
+            if let Some(why) = phase.unanswered(&group, is_final) {
                 findings.undecided(|| why);
             }
-            let (from, last) =
-                (final_phase::begin_of_key(&group, over), reads.last().map(|it| it.op));
-            match ending(&group, &reads, from) {
+            match ending(&group, &reads, phase) {
                 Ending::Agreed(agreed) => {
-                    let since = over.map_or(0, |over| history.event(over).time().0);
+                    let since = phase.over.map_or(0, |over| history.event(over).time().0);
                     let since = begin.map_or(since, |event| event.time().0);
                     latencies.push(latency(since, &reads, agreed));
                 }
                 Ending::Undecided(why) => findings.undecided(|| why),
-                Ending::Diverged(..) if final_phase::is_left_out(begin, from, last) => {
+                Ending::Diverged(..) if phase.is_left_out(reads.last().map(|it| it.op)) => {
                     findings.undecided(|| undecided(group.key, final_phase::LEFT_OUT));
                 }
                 Ending::Diverged(one, other) => {
@@ -128,12 +126,8 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
 }
 
 /// Compares the last reads of all nodes.
-fn ending<'a, 'b>(
-    group: &KeyGroup<'_>,
-    reads: &'a [Read<'b>],
-    from: Option<OpIndex>,
-) -> Ending<'a, 'b> {
-    let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), from);
+fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>], phase: KeyPhase) -> Ending<'a, 'b> {
+    let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), phase);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
     let crashed = group.ops().filter(|op| op.outcome == EventType::Info && op.verb() != "read");
     let crashed: Vec<OpView<'_>> = crashed.collect();

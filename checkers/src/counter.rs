@@ -18,7 +18,7 @@
 
 mod sums;
 
-use crate::final_phase::{self, at, key_text};
+use crate::final_phase::{self, KeyPhase, at, key_text};
 use crate::findings::Findings;
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::crashed_if_false;
@@ -69,12 +69,11 @@ pub fn check(history: &History) -> CheckerReport {
         let bounds =
             possible.sums.bounds().map(|sum| serde_json::Value::from(&Value::integer(sum)));
         totals.bounds.insert(name, bounds.to_vec().into());
-        let over = final_phase::last_change(group.ops()).max(begin.map(|event| event.index));
+        let phase = KeyPhase::of(&group, begin);
         let finals = reads.iter().map(|(op, _)| *op).enumerate();
-        let finals = finals.filter(|(_, op)| Some(op.invoke.index) > over);
-        let from = final_phase::begin_of_key(&group, over);
-        let last = final_phase::last_reads(finals, from);
-        let is_left_out = final_phase::is_left_out(begin, from, reads.last().map(|(op, _)| *op));
+        let finals = finals.filter(|(_, op)| Some(op.invoke.index) > phase.over);
+        let last = final_phase::last_reads(finals, phase);
+        let is_left_out = phase.is_left_out(reads.last().map(|(op, _)| *op));
         let fits = |read: usize| possible.sums.has(reads[read].1);
         let may_differ = last.values().all(|reads| reads.iter().copied().any(fits));
         for (node, read) in final_phase::final_reads(&last, |read| reads[read].1, fits) {

@@ -89,64 +89,83 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
     })
 }
 
-/// Returns the first operation of a key with the field `final?` that began after the event `over`,
-/// unless an event begins the final phase for all keys at once.
-pub(crate) fn begin_of_key(group: &KeyGroup<'_>, over: Option<OpIndex>) -> Option<OpIndex> {
-    let mut later = group.ops().filter(|op| Some(op.invoke.index) > over);
-    let first = group.history().may_have_fields().then(|| later.find(is_final))??;
-    let has_mark = group.history().nemesis().any(|event| event.f().as_str() == FINAL_PHASE);
-    (!has_mark).then_some(first.invoke.index)
-}
-
-/// The reason why nothing is final for a key that [`is_left_out`].
+/// The reason why nothing is final for a key that [`KeyPhase::is_left_out`].
 pub(crate) const LEFT_OUT: &str = "no final read was answered after the last change";
 
-/// Returns whether the `last` answered read of a key is final only because the field `final?` of
-/// another key or of an earlier round began the final phase. `from` comes from [`begin_of_key`].
-pub(crate) fn is_left_out(
-    begin: Option<EventView<'_>>,
-    from: Option<OpIndex>,
-    last: Option<OpView<'_>>,
-) -> bool {
-    begin.is_some_and(|event| event.f().as_str() != FINAL_PHASE)
-        && last.is_some_and(|read| from.is_none_or(|from| read.invoke.index < from))
+/// The final phase of one key.
+#[derive(Clone, Copy)]
+pub(crate) struct KeyPhase {
+    /// The last change of the key or the begin of the final phase, whichever came later.
+    pub(crate) over: Option<OpIndex>,
+    /// The first later operation with the field `final?`, if such fields begin the final phase.
+    pub(crate) from: Option<OpIndex>,
+    /// Whether they do. Otherwise, an event begins it for all keys at once, or there is none.
+    has_flags: bool,
 }
 
-/// Explains that a node answered none of its reads of a key after the event `over`. Without a final
-/// phase, one answer at any node is enough. A run records such silence itself, but other tools do
-/// not.
-pub(crate) fn unanswered(
-    group: &KeyGroup<'_>,
-    over: Option<OpIndex>,
-    has_phase: bool,
-) -> Option<String> {
-    let reads = || group.ops().filter(|op| op.verb() == "read" && Some(op.invoke.index) > over);
-    let answered: BTreeSet<_> =
-        reads().filter(|op| op.output().is_some()).map(|op| node(&op)).collect();
-    // Maelstrom's final reads name no node, but each process has its own. After `info`, it is new.
-    let began = LazyCell::new(|| {
-        let mut began = BTreeMap::new();
-        group.ops().for_each(|op| _ = began.entry(op.process()).or_insert(op.invoke.index));
-        began
-    });
-    let is_retried = |op: &OpView<'_>| {
-        let crash = op.end().filter(|_| op.outcome == EventType::Info);
-        reads().any(|it| {
-            if it.process() == op.process() {
-                return it.output().is_some() || op.precedes(&it) && is_final(&it);
-            }
-            it.output().is_some() && crash.is_some_and(|crash| crash < began[&it.process()])
-        })
-    };
-    let is_silent = |op: &OpView<'_>| match node(op) {
-        _ if answered.is_empty() => true,
-        "" => op.output().is_none() && is_final(op) && !is_retried(op),
-        node => has_phase && !answered.contains(node),
-    };
-    let op = reads().find(is_silent).filter(|_| !group.history().is_run())?;
-    let is_of_client = node(&op).is_empty() && !answered.is_empty();
-    let place = if is_of_client { format!(" by client {}", op.process()) } else { at(node(&op)) };
-    Some(format!("no final read{}{place} was answered", of_key(group.key)))
+impl KeyPhase {
+    /// Finds the final phase of a key. `begin` is the result of [`begin`].
+    pub(crate) fn of(group: &KeyGroup<'_>, begin: Option<EventView<'_>>) -> KeyPhase {
+        KeyPhase::after(last_change(group.ops()), group, begin)
+    }
+
+    /// Finds the final phase of a key that follows this change.
+    pub(crate) fn after(
+        change: Option<OpIndex>,
+        group: &KeyGroup<'_>,
+        begin: Option<EventView<'_>>,
+    ) -> KeyPhase {
+        let over = change.max(begin.map(|event| event.index));
+        let has_flags = begin.is_some_and(|event| event.f().as_str() != FINAL_PHASE);
+        let mut later = group.ops().filter(|op| Some(op.invoke.index) > over);
+        let first = has_flags.then(|| later.find(is_final)).flatten();
+        KeyPhase { over, from: first.map(|op| op.invoke.index), has_flags }
+    }
+
+    /// Returns whether the `last` answered read is final only because the field `final?` of another
+    /// key or of an earlier round began the final phase.
+    pub(crate) fn is_left_out(self, last: Option<OpView<'_>>) -> bool {
+        let is_early = |read: OpView<'_>| self.from.is_none_or(|from| read.invoke.index < from);
+        self.has_flags && last.is_some_and(is_early)
+    }
+
+    /// Explains that a node answered none of its final reads. Without a final phase, one answer at
+    /// any node is enough. A run records such silence itself, but other tools do not.
+    pub(crate) fn unanswered(self, group: &KeyGroup<'_>, has_phase: bool) -> Option<String> {
+        let is_late = |op: &OpView<'_>| Some(op.invoke.index) > self.over;
+        let reads = || group.ops().filter(|op| op.verb() == "read" && is_late(op));
+        let counts = |op: &OpView<'_>| op.output().is_some() && Some(op.invoke.index) >= self.from;
+        let answered: BTreeSet<_> = reads().filter(counts).map(|op| node(&op)).collect();
+        // Maelstrom's final reads name no node, but each process has its own. After `info`, it is
+        // new.
+        let retries = LazyCell::new(|| {
+            let served: BTreeSet<_> = reads().filter(counts).map(|op| op.process()).collect();
+            let last = reads().filter(is_final).map(|op| (op.process(), op.invoke.index));
+            let mut waiting = served.clone();
+            let firsts = group.ops().filter(|op| waiting.remove(&op.process()));
+            let newest = firsts.map(|op| op.invoke.index).max();
+            (served, last.collect::<BTreeMap<_, _>>(), newest)
+        });
+        let is_retried = |op: &OpView<'_>| {
+            let (served, last, newest) = &*retries;
+            let crash = op.end().filter(|_| op.outcome == EventType::Info);
+            served.contains(&op.process())
+                || last[&op.process()] > op.invoke.index
+                || crash.is_some() && crash < *newest
+        };
+        let is_silent = |op: &OpView<'_>| match node(op) {
+            _ if answered.is_empty() => true,
+            "" => op.output().is_none() && is_final(op) && !is_retried(op),
+            node => has_phase && !answered.contains(node),
+        };
+        let finals = reads().filter(|op| Some(op.invoke.index) >= self.from);
+        let op = { finals }.find(is_silent).filter(|_| !group.history().is_run())?;
+        let place = match node(&op) {
+            "" if !answered.is_empty() => format!(" by client {}", op.process()),
+            node => at(node),
+        };
+        Some(format!("no final read{}{place} was answered", of_key(group.key)))
+    }
 }
 
 /// Like [`begin`], but only if the final phase has waited for everything that may lag.
@@ -166,7 +185,7 @@ pub(crate) fn has_flag(event: EventView<'_>, field: &str) -> bool {
 
 /// Returns the last event among the operations that may have changed something. A crashed one
 /// may take effect later: see [`late_change`].
-pub(crate) fn last_change<'a>(ops: impl Iterator<Item = OpView<'a>>) -> Option<OpIndex> {
+fn last_change<'a>(ops: impl Iterator<Item = OpView<'a>>) -> Option<OpIndex> {
     let changes = ops.filter(|op| op.verb() != "read" && op.outcome != EventType::Fail);
     changes.map(|op| op.complete.unwrap_or(op.invoke).index).max()
 }
@@ -203,11 +222,10 @@ pub(crate) fn alternations<'a>(reads: impl Iterator<Item = (OpView<'a>, bool)>) 
 /// read with the field `final?` has no node, its process counts as one, also for its other reads.
 pub(crate) type LastReads<'a> = BTreeMap<(&'a str, Option<Process>), Vec<usize>>;
 
-/// Finds the last reads among answered ones, which must be sorted by invocation. `from` is the
-/// result of [`begin_of_key`].
+/// Finds the last reads among answered ones, which must be sorted by invocation.
 pub(crate) fn last_reads<'a>(
     reads: impl Iterator<Item = (usize, OpView<'a>)> + Clone,
-    mut from: Option<OpIndex>,
+    KeyPhase { mut from, .. }: KeyPhase,
 ) -> LastReads<'a> {
     let finals = reads.clone().filter(|(_, op)| node(op).is_empty() && is_final(op));
     let as_nodes: BTreeSet<Process> = finals.map(|(_, op)| op.process()).collect();

@@ -43,7 +43,8 @@ pub use error::HistoryError;
 pub use event_view::{EventIter, EventView, Events};
 pub(crate) use jsonl::Names;
 pub use jsonl::ParsedHistory;
-pub use op_view::OpView;
+pub(crate) use op_view::verb;
+pub use op_view::{ADDS, OpView, TAKES};
 pub use pairing::Builder;
 pub use partition::{KeyGroup, Partition};
 pub use read_error::{ReadError, ReadErrorKind};
@@ -56,6 +57,11 @@ use tables::{Body, NONE, Tables};
 /// The position of an event in its history, counted from 0 without gaps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpIndex(pub u32);
+
+impl OpIndex {
+    /// A position after all events.
+    pub(crate) const NEVER: OpIndex = OpIndex(u32::MAX);
+}
 
 /// Nanoseconds since the start of the run, on a monotonic clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -298,9 +304,8 @@ impl History {
 
     /// Returns the usual names of the client operations. Needs a pass only if some are unusual.
     pub(crate) fn verbs(&self) -> BTreeSet<&str> {
-        let is_usual = |f: &&str| {
-            [Value::Null, Value::Int(0)].iter().all(|input| op_view::verb(f, || input) == *f)
-        };
+        let is_usual =
+            |f: &&str| [Value::Null, Value::Int(0)].iter().all(|input| verb(f, || input) == *f);
         let mut verbs: BTreeSet<&str> = self.names().into_iter().filter(is_usual).collect();
         if verbs.len() < self.names().len() {
             verbs.extend(self.ops().map(|op| op.verb()));

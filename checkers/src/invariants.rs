@@ -46,7 +46,7 @@ pub use log::check as log;
 pub use long_fork::check as long_fork;
 pub use monotonic::check as monotonic;
 pub use once::check as exactly_once;
-pub use total_queue::check as total_queue;
+pub use total_queue::{OPERATIONS as QUEUE_OPERATIONS, check as total_queue};
 pub use unique_ids::check as unique_ids;
 pub use watch::check as reliable_watch;
 

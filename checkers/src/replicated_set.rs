@@ -55,9 +55,9 @@ mod element;
 mod fate;
 
 use crate::figures::Quantiles;
-use crate::final_phase;
+use crate::final_phase::{self, KeyPhase};
 use crate::findings::Findings;
-use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
+use crate::history::{EventType, EventView, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use element::Element;
@@ -86,8 +86,7 @@ struct Set<'a> {
     doubt: &'a str,
     /// The index of the first read that may show the final state of a node.
     finals: usize,
-    /// The first operation with the field `final?`, if it begins the final phase of this key.
-    from: Option<OpIndex>,
+    phase: KeyPhase,
 }
 
 /// The reason why the last reads are final.
@@ -128,8 +127,8 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_real_time(history);
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
-        let mut set = Set::new(history, &group, begin.map(|event| event.index), &mut findings);
-        if final_phase::is_left_out(begin, set.from, set.reads.last().map(|read| read.op)) {
+        let mut set = Set::new(history, &group, begin, &mut findings);
+        if set.phase.is_left_out(set.reads.last().map(|read| read.op)) {
             (set.finality, set.doubt) = (Finality::None, final_phase::LEFT_OUT);
         }
         if let Some(why) = &unfinished {
@@ -143,8 +142,7 @@ pub fn check(history: &History) -> CheckerReport {
             let key = final_phase::of_key(set.key);
             findings.undecided(|| format!("no final read{key} shows whether elements were kept"));
         }
-        let over = final_phase::last_change(group.ops()).max(begin.map(|event| event.index));
-        if let Some(why) = final_phase::unanswered(&group, over, begin.is_some())
+        if let Some(why) = set.phase.unanswered(&group, begin.is_some())
             && set.elements.iter().any(Element::may_exist)
         {
             findings.undecided(|| why);
@@ -158,7 +156,7 @@ impl<'a> Set<'a> {
     fn new(
         history: &'a History,
         group: &KeyGroup<'a>,
-        begin: Option<OpIndex>,
+        begin: Option<EventView<'_>>,
         findings: &mut Findings,
     ) -> Set<'a> {
         let mut set = Set {
@@ -171,7 +169,7 @@ impl<'a> Set<'a> {
             finality: Finality::Phase,
             doubt: "the history has no final phase, and no final reads that agree",
             finals: 0,
-            from: final_phase::begin_of_key(group, final_phase::last_change(group.ops())),
+            phase: KeyPhase::of(group, begin),
         };
         for value in findings.initial_items(history, group.key) {
             let number = set.number(value);
@@ -207,7 +205,7 @@ impl<'a> Set<'a> {
                 None => {}
             }
         }
-        set.finish(group, begin);
+        set.finish(group, begin.is_some());
         set
     }
 
@@ -233,10 +231,10 @@ impl<'a> Set<'a> {
     }
 
     /// Finds the reads that may show the final states of nodes.
-    fn finish(&mut self, group: &KeyGroup<'_>, begin: Option<OpIndex>) {
-        let over = final_phase::last_change(group.ops()).max(begin);
+    fn finish(&mut self, group: &KeyGroup<'_>, has_phase: bool) {
+        let over = self.phase.over;
         self.finals = self.reads.partition_point(|read| Some(read.op.invoke.index) <= over);
-        if begin.is_none() {
+        if !has_phase {
             let named = group.ops().any(|op| !final_phase::node(&op).is_empty());
             let agreement = self.finals < self.reads.len() && !named;
             let none = (Finality::None, 0);
@@ -256,7 +254,7 @@ impl<'a> Set<'a> {
             numbers
         };
         let possible = |read| fate::is_possible(&self.elements, &self.reads, read);
-        let last = final_phase::last_reads(finals, self.from);
+        let last = final_phase::last_reads(finals, self.phase);
         let chosen = final_phase::final_reads(&last, elements, possible);
         let overlap = self.finality != Finality::None && last.values().any(|it| it.len() > 1);
         let differs = |read: &usize| self.reads[*read].elements != self.reads[chosen[0].1].elements;

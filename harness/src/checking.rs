@@ -55,6 +55,9 @@ const HISTORY: &str = "history";
 /// The default time limit of a check.
 const TIMEOUT: Duration = Duration::from_mins(10);
 
+/// The time limit of the search for optional evidence.
+const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The guarantees to check and the budget for it.
 #[derive(Clone, Debug)]
 pub struct Request {
@@ -123,10 +126,16 @@ fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + 
     }
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
         // This evidence is optional, so it leaves most of the time to `--minimal`.
-        let is_late = stop_after(request.timeout / 4);
+        let is_late = stop_after((request.timeout / 4).min(EVIDENCE_TIMEOUT));
         add_longest_prefixes(history, *object, &mut verdict, &|| stop() || is_late());
     }
     verdict
+}
+
+/// Returns the history that an invalid verdict is about, if that assumed another beginning.
+pub fn as_checked(history: &History, request: &Request, verdict: &Verdict) -> Option<History> {
+    let assumed = || with_likely_initial(history, request, &stop_after(request.timeout));
+    Some((verdict.valid == Valid::False).then(assumed)??.0)
 }
 
 /// Returns the first of the [`likely_beginnings`] of an invalid history that explains as much as

@@ -3,6 +3,12 @@
 use super::{EventType, EventView, OpIndex, Process};
 use crate::value::{Name, Value};
 
+/// The [verbs](OpView::verb) of the operations that add one item to an object.
+pub const ADDS: [&str; 6] = ["add", "append", "broadcast", "enqueue", "insert", "push"];
+
+/// The verbs of the operations that take items out of an object.
+pub const TAKES: [&str; 6] = ["delete", "dequeue", "drain", "poll", "pop", "remove"];
+
 /// An operation together with its events.
 #[derive(Clone, Copy, Debug)]
 pub struct OpView<'a> {
@@ -85,7 +91,7 @@ impl<'a> OpView<'a> {
 
 /// Returns the usual name of the operation `f`, which may depend on its argument.
 #[inline]
-pub(super) fn verb<'a, 'v>(f: &'a str, input: impl Fn() -> &'v Value) -> &'a str {
+pub(crate) fn verb<'a, 'v>(f: &'a str, input: impl Fn() -> &'v Value) -> &'a str {
     match f {
         "get" | "r" => "read",
         "put" | "w" => "write",

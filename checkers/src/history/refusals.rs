@@ -1,6 +1,6 @@
 //! Results of adds that may mean that the add was refused, although it was recorded as `ok`.
 
-use super::{EventType, History, OpView};
+use super::{ADDS, EventType, History, OpView};
 use crate::linearizable::{Returns, returns, success};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,8 +10,8 @@ const STATUSES_MAX: usize = 3;
 
 impl History {
     /// Returns a history for each choice of statuses that may be refusals. In it, the adds with
-    /// these statuses have failed. All events keep their indices.
-    pub fn with_refused_adds(&self) -> Vec<History> {
+    /// these statuses have failed; one of them comes with it. All events keep their indices.
+    pub fn with_refused_adds(&self) -> Vec<(History, OpView<'_>)> {
         let found =
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_int).is_some();
         let is_counter = self.ops().any(found);
@@ -22,13 +22,13 @@ impl History {
         let bits: BTreeMap<&Value, _> = statuses.into_iter().enumerate().map(bit).collect();
         let history = |choice: usize| {
             let mut events = self.events().to_vec();
-            let refused = unclear.iter().filter(|(_, status)| bits[status] & choice != 0);
-            for end in refused.filter_map(|(op, _)| op.end()) {
+            let mut refused = unclear.iter().filter(|(_, status)| bits[status] & choice != 0);
+            for end in refused.clone().filter_map(|(op, _)| op.end()) {
                 events[end.0 as usize].kind = EventType::Fail;
             }
-            self.with_events(events.into_iter())
+            Some((self.with_events(events.into_iter()), refused.next()?.0))
         };
-        (1..1 << bits.len().min(STATUSES_MAX)).map(history).collect()
+        (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.
@@ -60,19 +60,21 @@ impl History {
         for (_, text) in texts() {
             *counts.entry(text).or_insert(0) += 1;
         }
-        // The word that all of many adds with one name return is their form of success.
+        // Without an `ok`, the word that all of many adds with one name return means success.
         let mut by_name = BTreeMap::new();
         for (op, result) in self.adds().filter(|_| !counts.is_empty()) {
             let (word, count) = by_name.entry(op.f()).or_insert((Some(result), 0));
             (*word, *count) = (word.filter(|word| *word == result), *count + 1);
         }
         let is_alone = by_name.len() == 1;
-        let usual: Vec<_> =
-            by_name.values().filter(|it| is_alone || it.1 > 2).map(|it| it.0).collect();
+        let is_ok = |word: &Value| word.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"));
+        let has_ok = counts.keys().copied().any(is_ok);
+        let usual = by_name.values().filter(|it| !has_ok && (is_alone || it.1 > 2));
+        let usual: Vec<_> = usual.map(|it| it.0).collect();
         counts.retain(|word, count| {
             let text = word.as_str().unwrap_or_default();
             let is_word = *count > 1 || !text.contains(char::is_numeric);
-            is_word && !usual.contains(&Some(word)) && !text.eq_ignore_ascii_case("ok")
+            is_word && !usual.contains(&Some(word)) && !is_ok(word)
         });
         for op in self.ops().filter(is_add).filter(|_| !counts.is_empty()) {
             by_item
@@ -98,6 +100,7 @@ impl History {
     }
 }
 
+/// The result of an `append` is no status, because it may be the whole text or list.
 fn is_add(op: &OpView<'_>) -> bool {
-    matches!(op.verb(), "add" | "broadcast" | "enqueue" | "insert" | "push")
+    ADDS.contains(&op.verb()) && op.verb() != "append"
 }

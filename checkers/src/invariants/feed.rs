@@ -34,7 +34,7 @@ mod observations;
 
 pub use observations::{Feed, Poll, Sighting, View};
 
-use crate::final_phase;
+use crate::final_phase::{self, KeyPhase};
 use crate::findings::Findings;
 use crate::history::{History, OpIndex};
 use crate::verdict::CheckerReport;
@@ -68,7 +68,7 @@ pub fn check(history: &History) -> CheckerReport {
         // The field `final?` holds for one feed, and may come again after further appends.
         let round = |over: Option<OpIndex>| match begin? {
             mark if mark.f().as_str() == final_phase::FINAL_PHASE => Some(mark.index),
-            _ => Some(OpIndex(final_phase::begin_of_key(&group, over)?.0.saturating_sub(1))),
+            _ => Some(OpIndex(KeyPhase::after(over, &group, begin).from?.0.saturating_sub(1))),
         };
         let last = round(feed.appends.iter().filter_map(|it| it.op.end()).max());
         let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];

@@ -16,7 +16,7 @@
 //! Effects may come late, so only the final phase of a run, which waits for them, shows a loss. See
 //! Helland, *Idempotence Is Not a Medical Condition*, 2012. The check takes linear time.
 
-use crate::final_phase::{self, key_text};
+use crate::final_phase::{self, KeyPhase, key_text};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, EventView, History, KeyGroup, OpView};
 use crate::value::Value;
@@ -109,9 +109,8 @@ impl<'a> Request<'a> {
             return;
         }
         let key = key_text(self.key);
-        let from = final_phase::begin_of_key(group, last.end());
         if begin.is_some_and(|begin| begin.index < read.invoke.index)
-            && !final_phase::is_left_out(begin, from, Some(*read))
+            && !KeyPhase::after(last.end(), group, begin).is_left_out(Some(*read))
         {
             findings.add("lost-effect", [*last, *read], || {
                 format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))

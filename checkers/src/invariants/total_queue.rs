@@ -43,11 +43,9 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BinaryHeap;
 
-/// The operations of this workload.
-const OPERATIONS: [&str; 4] = ["enqueue", "dequeue", "drain", "redrive"];
-
-/// An event after all others.
-const NEVER: OpIndex = OpIndex(u32::MAX);
+/// The operations of this workload, with their other names.
+pub const OPERATIONS: [&str; 8] =
+    ["enqueue", "enq", "offer", "dequeue", "deq", "take", "drain", "redrive"];
 
 /// The counts over all queues.
 #[derive(Default)]
@@ -126,7 +124,7 @@ impl<'a> Queue<'a> {
         let mut texts = Vec::new();
         for op in group.ops() {
             let value = op.complete.map(EventView::value).filter(|value| !value.is_null());
-            match op.f().as_str() {
+            match op.verb() {
                 "enqueue" => {
                     let number = queue.number(op.input());
                     queue.sent.push((number, crashed_if_false(op)));
@@ -142,7 +140,7 @@ impl<'a> Queue<'a> {
                     let end = match op.outcome {
                         EventType::Ok => Some(end(&op)),
                         EventType::Fail => None,
-                        _ => Some(NEVER),
+                        _ => Some(OpIndex::NEVER),
                     };
                     queue.redriven = queue.redriven.max(end);
                 }
@@ -162,8 +160,7 @@ impl<'a> Queue<'a> {
         let first = self.sent.iter().find(|(number, _)| *number == null);
         let is_initial = (null as usize) < self.initial.len();
         let since = first.filter(|_| !is_initial).map(|(_, op)| op.invoke.index);
-        let is_null =
-            |op: &mut OpView<'_>| op.f().as_str() == "dequeue" && op.outcome == EventType::Ok;
+        let is_null = |op: &mut OpView<'_>| op.verb() == "dequeue" && op.outcome == EventType::Ok;
         let taken = self.empty.extract_if(.., is_null).filter(|op| Some(end(op)) > since);
         self.delivered.extend(taken.map(|op| (null, op)));
     }
@@ -233,7 +230,7 @@ impl<'a> Queue<'a> {
                 && let Some(first) = taken.iter().min_by_key(|op| end(op))
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
-                if sent.is_empty() && first.f().as_str() == "dequeue" && self.may_be_status(value) {
+                if sent.is_empty() && first.verb() == "dequeue" && self.may_be_status(value) {
                     findings.give_up(format!(
                         "the dequeue at event {} returned {value}, which may mean that there was \
                          no message; record that as null",
@@ -269,18 +266,19 @@ impl<'a> Queue<'a> {
     /// Returns, in ascending order, the events by which delivered messages were in the queue, each
     /// with the latest beginning of a first delivery of such a message or an older one.
     fn latest_deliveries(&self) -> Vec<(Option<OpIndex>, OpIndex)> {
-        let mut sent = vec![Some(NEVER); self.values.len()];
+        let mut sent = vec![Some(OpIndex::NEVER); self.values.len()];
         sent[..self.initial.len()].fill(None);
         for (number, op) in self.sent.iter().filter(|(_, op)| op.outcome == EventType::Ok) {
             sent[*number as usize] = sent[*number as usize].min(op.end());
         }
-        let mut taken = vec![NEVER; self.values.len()];
+        let mut taken = vec![OpIndex::NEVER; self.values.len()];
         // The result `null` may also mean that there was no message.
         for (number, op) in self.delivered.iter().filter(|it| !self.values[it.0 as usize].is_null())
         {
             taken[*number as usize] = taken[*number as usize].min(op.invoke.index);
         }
-        let mut late: Vec<_> = sent.into_iter().zip(taken).filter(|it| it.1 != NEVER).collect();
+        let mut late: Vec<_> =
+            sent.into_iter().zip(taken).filter(|it| it.1 != OpIndex::NEVER).collect();
         late.sort_unstable();
         for at in 1..late.len() {
             late[at].1 = late[at].1.max(late[at - 1].1);
@@ -340,7 +338,7 @@ impl<'a> Queue<'a> {
         } else if missing.len() > there {
             findings.undecided(|| {
                 let left = counted(missing.len() - there, "undelivered value");
-                format!("the queue was not drained, so it may still contain {left}{of}")
+                format!("the queue was not drained in the end, so it may still contain {left}{of}")
             });
         }
     }
@@ -388,7 +386,7 @@ impl Holders {
 
 /// Returns the event that completed an operation.
 fn end(op: &OpView<'_>) -> OpIndex {
-    op.complete.map_or(NEVER, |event| event.index)
+    op.end().unwrap_or(OpIndex::NEVER)
 }
 
 /// Returns whether an operation failed because the queue was empty.

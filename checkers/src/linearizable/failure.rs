@@ -58,12 +58,10 @@ fn pattern<'a, S>(
     culprit: &OpView<'a>,
     op: &impl Fn(usize) -> OpView<'a>,
 ) -> &'static str {
-    let takes = |op: &OpView<'_>| {
-        matches!(op.f().as_str(), "dequeue" | "deq" | "pop" | "poll" | "take" | "peek")
-    };
+    let takes = |op: &OpView<'_>| matches!(op.verb(), "dequeue" | "pop" | "poll" | "peek");
     let mut placed = failure.order.iter().map(|placed| op(placed.call));
     let seen = culprit.output().filter(|seen| !seen.is_null());
-    match (culprit.f().as_str(), seen) {
+    match (culprit.verb(), seen) {
         (_, None) if takes(culprit) => "false-empty",
         (_, seen) if takes(culprit) => {
             let begun = group.ops().filter(|op| !culprit.precedes(op) && !takes(op));
@@ -79,12 +77,11 @@ fn pattern<'a, S>(
                 "reordered"
             }
         }
-        ("read" | "get", seen) => {
-            let wrote = |op: OpView<'a>| match op.verb() {
-                _ if op.outcome == EventType::Fail => false,
-                "write" => Some(op.input()) == seen,
-                "cas" => op.input().as_list().and_then(|pair| pair.get(1)) == seen,
-                _ => false,
+        ("read", seen) => {
+            let wrote = |op: OpView<'a>| {
+                op.outcome != EventType::Fail
+                    && matches!(op.verb(), "write" | "cas")
+                    && Some(op.written()) == seen
             };
             if placed.any(wrote) { "stale-read" } else { "nonlinearizable" }
         }

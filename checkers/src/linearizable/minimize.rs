@@ -53,8 +53,14 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     // The deadlines of a part, and the owner of a lock, depend on the processes.
     let may_merge = options.variant == Variant::Plain && kind != ModelKind::OwnedLock;
     let variant = deadlines.map_or(Variant::Plain, |_| options.variant);
-    let options = &Options { variant, ..*options };
-    let report = check(history, kind, options);
+    let full = Options { variant, ..*options };
+    // If the whole fails without a long search, no hard prefix may use up the time.
+    let mut options = &full.brief(CORE_STEPS, history);
+    let mut report = check(history, kind, options);
+    if report.valid == Valid::Unknown {
+        options = &full;
+        report = check(history, kind, options);
+    }
     if report.valid != Valid::False {
         return None;
     }

@@ -9,6 +9,15 @@ use std::marker::PhantomData;
 
 /// A map of objects of the same kind, one for each key. An object that was never used is in its
 /// initial state. Inputs are `(key, input)`. Keys are checked separately.
+///
+/// ```
+/// use quorate_checkers::linearizable::{Call, is_linearizable};
+/// use quorate_checkers::model::{Map, Membership, MembershipInput::*, MembershipOutput::*};
+///
+/// let add = |key, at| Call::new(0, (key, Add), at, Absent, at + 1);
+/// assert!(is_linearizable(&Map::of(Membership), &[add('a', 0), add('b', 2)]));
+/// assert!(!is_linearizable(&Map::of(Membership), &[add('a', 0), add('b', 2), add('a', 4)]));
+/// ```
 #[derive(Clone, Debug)]
 pub struct Map<K, M> {
     each: M,

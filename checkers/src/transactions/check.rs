@@ -18,6 +18,9 @@ use std::cell::OnceCell;
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
 
+/// The budget of each search that confirms the violation of a model that nobody asked for.
+const DOUBT_STEPS: u64 = 200_000;
+
 impl Workload {
     /// Guesses the workload from the operations: lists if anything was appended or read as a
     /// list, rows if anything was inserted, deleted or read by predicate, and registers
@@ -57,7 +60,11 @@ pub fn check_until(
     };
     let mut report = check(options);
     if options.everything && options.if_order_unknown == IfOrderUnknown::Search {
-        doubt_models(&mut report, options, check);
+        let has_rows = || {
+            let workload = options.workload.or_else(|| Workload::guess(history).ok());
+            workload == Some(Workload::ClosedPredicate)
+        };
+        doubt_models(&mut report, options, !options.deletes_always_write && has_rows(), check);
     }
     report
 }
@@ -68,18 +75,23 @@ pub fn check_until(
 fn doubt_models(
     report: &mut CheckerReport,
     options: &Options,
+    has_deletes: bool,
     check: impl Fn(&Options) -> CheckerReport,
 ) {
-    let rows = Some(&Workload::ClosedPredicate.name().into());
-    let has_deletes = report.details.get("workload") == rows && !options.deletes_always_write;
     let may_be_doubted = |model: &Model| has_deletes || !model.implies(Model::ReadCommitted);
     let mut certain = vec![Model::Serializable];
+    if report.valid == Valid::False && options.models.len() == 1 && options.anomalies.is_empty() {
+        certain.extend(&options.models);
+    }
     for model in Family::Transactions.models().rev().filter(may_be_doubted) {
         let valid = report.models.get_mut(model.name()).filter(|valid| **valid == Valid::False);
         if let Some(valid) = valid.filter(|_| !certain.iter().any(|weaker| model.implies(*weaker)))
         {
             let (models, anomalies) = (vec![model], KindSet::EMPTY);
-            let alone = check(&Options { models, anomalies, everything: false, ..options.clone() });
+            let is_requested = options.models.iter().any(|it| it.implies(model));
+            let steps = options.steps.min(if is_requested { u64::MAX } else { DOUBT_STEPS });
+            let alone = Options { models, anomalies, steps, everything: false, ..options.clone() };
+            let alone = check(&alone);
             if alone.valid == Valid::False {
                 certain.push(model);
             } else {
@@ -330,7 +342,9 @@ fn no_merge_explains(anomaly: &Anomaly) -> bool {
 /// Returns the position of each transaction in an order that the history records in `field`.
 fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Value>>, String> {
     let of = |at: OpIndex| history.event(at).field(field).cloned().filter(Value::is_number);
-    let ranks: Vec<_> = table.txns().iter().map(|txn| txn.complete.and_then(of)).collect();
+    // A client that got no answer has only a placeholder, such as 0.
+    let ends = table.txns().iter().map(|txn| txn.complete.filter(|_| txn.outcome != Outcome::Info));
+    let ranks: Vec<_> = ends.map(|end| end.and_then(of)).collect();
     ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
         format!("No transaction has a number in an extra field `{field}` to order them by.")
     })

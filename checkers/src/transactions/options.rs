@@ -47,7 +47,7 @@ pub struct Options {
     /// The assumptions that order the versions of registers.
     pub keys: KeyRules,
     /// For registers: a field in the completion events of transactions that gives the order in
-    /// which they wrote. If it is missing or not a number, the position is unknown.
+    /// which they wrote. The position is unknown if the field is no number, or the outcome unknown.
     pub transaction_order: Option<String>,
     /// For registers: the verdict if the order of versions remains open.
     pub if_order_unknown: IfOrderUnknown,

@@ -13,7 +13,7 @@ use super::options::{CHECKER, IfOrderUnknown, Options, Workload};
 use super::order::{self, Intervals};
 use super::reason::{A, B, Reason};
 use super::stop::{LATE, Stop};
-use super::table::Table;
+use super::table::{Action, Table};
 use super::verdicts::{self, ModelVerdicts};
 use super::version_order::{VersionFacts, VersionOrderSearch, needs_order};
 use crate::evidence::{self, Evidence, Step};
@@ -154,6 +154,9 @@ impl Report<'_, '_> {
             }
             Some(_) => {}
             None => anomalies.extend(self.decide_open(&mut holds, &requested, open.is_none())),
+        }
+        if self.table.all_ops().iter().any(|op| matches!(op.action, Action::ReadWhere(_))) {
+            holds.allow_for_predicates();
         }
         let anomalies = without_repetitions(anomalies, direct);
         let timeless = || {

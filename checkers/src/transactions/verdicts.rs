@@ -108,6 +108,17 @@ impl ModelVerdicts {
         }
     }
 
+    /// Reopens monotonic atomic view if only repeatable read proves it, which ignores predicates.
+    pub(super) fn allow_for_predicates(&mut self) {
+        let view = Model::MonotonicAtomicView;
+        let proves = |(model, valid): (&Model, &Valid)| {
+            *valid == Valid::True && model.implies(view) && !Model::RepeatableRead.implies(*model)
+        };
+        if self.of(view) == Valid::True && !self.verdicts.iter().any(proves) {
+            self.verdicts.insert(view, Valid::Unknown);
+        }
+    }
+
     /// Decides open models by a search for an order of the versions of registers, within its
     /// budget. If `table` is not the `whole` history, but leaves out some reads, it can only show
     /// that requested models are violated. Returns the violations of the models in `requested`.

@@ -78,6 +78,17 @@ fn with_tuples(history: &History) -> String {
     String::from_utf8(text).unwrap().replace(", :quorate/tuples false", "")
 }
 
+/// Checks whether the tuples could be the names of the clients that hold one lock.
+fn may_name_holders(history: &History) -> bool {
+    let acquires = || history.ops().filter(|op| op.verb() == "acquire");
+    let pairs = || acquires().flat_map(|a| acquires().map(move |b| (a, b)));
+    acquires().all(|op| !op.input().is_null())
+        && pairs().all(|(a, b)| {
+            a.process() != b.process() || (a.key(), a.input()) == (b.key(), b.input())
+        })
+        && pairs().any(|(a, b)| a.key() != b.key())
+}
+
 #[test]
 fn jepsens_tuples_become_keys_for_all_operations() {
     let mut keyed = 0;
@@ -86,8 +97,7 @@ fn jepsens_tuples_become_keys_for_all_operations() {
         let is_plain = |key: &Value| key.as_list().is_none();
         if history.operations().is_empty()
             || !history.ops().all(|op| op.key().is_some_and(is_plain))
-            // These pairs may name the holders of one lock.
-            || history.ops().any(|op| op.verb() == "acquire" && !op.input().is_null())
+            || may_name_holders(&history)
         {
             continue;
         }

@@ -208,8 +208,8 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
     let is_causal = isolation.contains(&Model::SessionCausal)
         && is_transactional(history)
         && matches!(Workload::guess(history), Ok(Workload::Register));
-    if !(is_causal || isolation::is_lists(history, &isolation) || isolation::is_registers(history))
-    {
+    let is_lists = isolation::is_lists(history, &isolation);
+    if !(is_causal || is_lists || isolation::is_registers(history)) {
         return None;
     }
     let method = |model: &Model| match model.decided_by() {
@@ -218,7 +218,6 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
     };
     let methods: BTreeSet<&str> = isolation.iter().map(method).collect();
     let methods: Vec<&str> = methods.into_iter().collect();
-    let is_lists = isolation::is_lists(history, &isolation);
     let objects = if is_lists { "lists" } else { "registers whose version order is unknown" };
     let source = format!("checked as {objects}, based on {}", methods.join(" and "));
     let claims = Claims { isolation, ..Claims::default() };
@@ -267,10 +266,12 @@ fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Erro
             "this history cannot be checked for `causal` together with these models",
         );
     }
-    usage_error(format!(
-        "`{name}` is a model for {of}, but this history contains other operations: {}",
-        operation_names(history)
-    ))
+    let other = if linearizable::has_rows(history) {
+        "reads that return lists of rows".to_owned()
+    } else {
+        format!("other operations: {}", operation_names(history))
+    };
+    usage_error(format!("`{name}` is a model for {of}, but this history contains {other}"))
 }
 
 fn is_linearizable(name: &str) -> bool {

@@ -8,7 +8,7 @@ mod shapes;
 
 use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
 use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
-use quorate_checkers::history::{EventType, History, OpView};
+use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Boundary, Family, Model};
@@ -31,8 +31,6 @@ const ATTEMPTS: &str = "The history lacks its beginning, and may be right if ear
 const REFUSALS: &str = "The log does not say why a cas failed, and the history may be right if it \
                         did not find another value. If it did, end its line with the error \
                         :precondition-failed";
-const UNCLEAR: &str = "Some adds have results that may mean that they were refused, and the history \
-                       may be right if they were. Record a refusal as `fail`, or with the result false";
 const CUT: &str = "The last line may be cut off, and the history may be right without it. If the \
                    line is complete, end it with a line break";
 const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
@@ -51,12 +49,6 @@ const STEPS: &str = "A transaction lists no steps, and may have made the changes
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
 const ASSUMED: &str = " (initial values appear as operations before the history)";
-
-/// The operations that add an item to an object.
-const GIVES: [&str; 6] = ["add", "append", "broadcast", "enqueue", "insert", "push"];
-
-/// The operations that take items out of an object.
-const TAKES: [&str; 6] = ["delete", "dequeue", "drain", "poll", "pop", "remove"];
 
 /// The types of anomaly that mean an effect without a cause. The refusal of a `cas` is one, too: it
 /// found another value. So is the value of a failed write, which others may have written as well.
@@ -303,7 +295,7 @@ pub(super) fn is_excerpt(history: &History) -> bool {
 /// Checks whether a completion that usually repeats the argument has another value of its type. A
 /// gap may have hidden the end of one operation and the beginning of the next.
 fn changes_argument(op: &OpView<'_>) -> bool {
-    let repeats = op.outcome == EventType::Fail || GIVES.contains(&op.verb());
+    let repeats = op.outcome == EventType::Fail || ADDS.contains(&op.verb());
     let differs = |it: &Value| it != op.input() && discriminant(it) == discriminant(op.input());
     repeats && op.complete.is_some_and(|end| differs(end.value()))
 }
@@ -320,7 +312,7 @@ fn is_cut(op: &OpView<'_>) -> bool {
 fn may_lack_item(history: &History) -> bool {
     let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
     let of_rows = linearizable::has_rows(history).then_some("write");
-    GIVES.into_iter().chain(of_rows).any(|f| {
+    ADDS.into_iter().chain(of_rows).any(|f| {
         let (cut, whole): (Vec<_>, Vec<_>) = done().filter(|op| op.verb() == f).partition(is_cut);
         if cut.iter().any(|op| matches!(op.input(), Value::Bool(_) | Value::Null)) {
             return true;
@@ -435,9 +427,14 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
-    all.extend(
-        history.with_refused_adds().into_iter().flat_map(|it| and_earlier(Some(it), UNCLEAR)),
-    );
+    for (reading, op) in history.with_refused_adds() {
+        let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
+        let why = format!(
+            "The {f} at index {index} returned {result}, and the history may be right if such \
+             results mean a refusal. Record a refusal as `fail`, or with the result false"
+        );
+        all.extend(and_earlier(Some(reading), &why));
+    }
     // Without arguments or keys, nothing is known to have happened.
     all.extend(shapes::unclear(history, is_monotonic).map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both));
@@ -582,6 +579,25 @@ mod tests {
             let source = Some("guessed".to_owned());
             let request = Request { source, starts_empty: false, ..claims.into() };
             assert_eq!(check(&read.unwrap().history, &request).valid, valid, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_crashed_write_without_its_invocation_explains_only_values_that_nobody_wrote() {
+        use crate::checking::{Request, check};
+        for (last, valid) in [(4, Valid::Unknown), (1, Valid::False)] {
+            let ops = [(0, "ok", "write", "1"), (0, "ok", "write", "2")];
+            let ops = ops.into_iter().chain([(1, "info", "write", ":timed-out")]);
+            let line = |(process, kind, f, value): (u32, &str, &str, &str)| {
+                format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
+            };
+            let text =
+                ops.map(line).collect::<String>() + &line((0, "ok", "read", &last.to_string()));
+            let options = Options { synthesise: true, ..Options::default() };
+            let read = format::read(text.as_bytes(), "test", Format::Edn, options).unwrap();
+            let claims = Claims { objects: vec![ModelKind::Register], ..Claims::default() };
+            let request = Request { starts_empty: false, ..claims.into() };
+            assert_eq!(check(&read.history, &request).valid, valid, "{text}");
         }
     }
 

@@ -95,7 +95,7 @@ pub(super) fn guess_objects(history: &History) -> Result<Request> {
 /// may occur with it, and their checker.
 static OWN_CHECKERS: [(&str, &[&str], &Checker); 9] = [
     ("broadcast", &["broadcast", "read"], &SET),
-    ("drain", &["enqueue", "dequeue", "drain", "redrive"], &TOTAL_QUEUE),
+    ("drain", &invariants::QUEUE_OPERATIONS, &TOTAL_QUEUE),
     ("echo", &["echo"], &ECHO),
     ("effects", &["request", "effects"], &EXACTLY_ONCE),
     ("generate", &["generate"], &UNIQUE_IDS),

@@ -10,6 +10,7 @@ use crate::usage::{file_error, usage_error, usage_error_from};
 use anyhow::{Context, Result};
 use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
+use quorate_checkers::history::jsonl::LINE_MAX;
 use quorate_checkers::history::{
     EventType, History, HistoryError, OpView, ParsedHistory, ReadError, ReadErrorKind,
 };
@@ -256,9 +257,6 @@ const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// The number of bytes needed to detect a file's format.
 const HEAD: usize = 256;
-
-/// The maximum length of a line from a stream.
-const LINE_MAX: usize = 64 << 20;
 
 /// The maximum length of a text from a stream that must be in memory as a whole.
 const TEXT_MAX: usize = 1 << 30;
@@ -516,7 +514,7 @@ fn leniently(
     let mut loaded = match format::read(input, origin, format, options) {
         Ok(loaded) => loaded,
         Err(next) if !lacks_invocations => return leniently(source, origin, format, options, next),
-        Err(_) => return Err(error),
+        Err(next) => return Err(next),
     };
     if without_argument(&loaded.history).is_some() {
         loaded.history.set_excerpt();

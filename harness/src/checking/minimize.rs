@@ -2,7 +2,7 @@
 
 use super::doubts::{Remaining, UNCAUSED, accesses, is_excerpt};
 use super::guess::own_checker;
-use super::{Request, check_until, run_checkers, stop_after, with_likely_initial};
+use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::checker::{BANK, Claims, ORDERS, TIMESTAMPS};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::value::Value;
@@ -19,8 +19,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     }
     let claims = &request.claims;
     let stop = stop_after(request.timeout);
-    let assumed = with_likely_initial(history, request, &stop);
-    let history = assumed.as_ref().map_or(history, |(assumed, _)| assumed);
+    let assumed = as_checked(history, request, verdict);
+    let history = assumed.as_ref().unwrap_or(history);
     if let Some(smallest) = despite_first_reads(history, request, verdict, &stop) {
         return Some(smallest);
     }

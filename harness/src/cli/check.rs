@@ -141,9 +141,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     let verdict = deadline.run(|| loaded.check(request));
     let verdict = leak(verdict.unwrap_or_else(|| checking::undecided(format!("{LATE}."))));
     if let Some(path) = &args.dot {
-        let keys = request.claims.transactions.as_ref().map(|it| it.keys).unwrap_or_default();
-        let limits = Deadlines::certain(history, request.claims.variant, request.claims.clients);
-        let graph = deadline.run(move || dot::of_history(history, keys, limits.as_ref()));
+        let graph = deadline.run(|| draw(history, request, verdict));
         write_text(path, graph.transpose()?)?;
     }
     // The report comes before the smallest history, whose search may use all the time.
@@ -170,13 +168,22 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             let ModelOptions { models, anomalies, .. } = &args.model_options;
             let is_other = |name: &&String| run.is_some_and(|(plan, _)| plan.workload != **name);
             let named = models.iter().chain(anomalies).chain(args.workload.iter().filter(is_other));
-            summary::print(verdict, history, run, &named.cloned().collect::<Vec<_>>());
+            summary::print(verdict, history, run, &named.cloned().collect::<Vec<_>>(), 1);
             if args.staleness {
                 outln!("  staleness  {}", staleness(verdict));
             }
         }
     }
     Ok(exit_code(verdict.valid))
+}
+
+/// Returns the graph for Graphviz of the history that the verdict is about.
+fn draw(history: &History, request: &Request, verdict: &Verdict) -> Result<String> {
+    let assumed = checking::as_checked(history, request, verdict);
+    let (history, claims) = (assumed.as_ref().unwrap_or(history), &request.claims);
+    let keys = claims.transactions.as_ref().map(|it| it.keys).unwrap_or_default();
+    let limits = Deadlines::certain(history, claims.variant, claims.clients);
+    dot::of_history(history, keys, limits.as_ref())
 }
 
 /// Keeps a value until the process ends. A step that is abandoned may still use it, and freeing

@@ -258,7 +258,7 @@ impl Output {
         let FinishedRun { plan, folder, history, verdict, .. } = &done;
         match self.format {
             Format::Json => out::json(&VerdictFile::of(verdict, plan, folder))?,
-            Format::Text => summary::print(verdict, history, Some((plan, folder)), &[]),
+            Format::Text => summary::print(verdict, history, Some((plan, folder)), &[], 1),
         }
         Ok(done)
     }

@@ -87,12 +87,7 @@ fn print_verdict(args: &Args, loaded: &load::LoadedHistory) -> Result<()> {
     if args.format == Format::Json {
         return out::json(&verdict);
     }
-    summary::print(&verdict, &loaded.history, loaded.run(), &[]);
-    let style = Style::stdout();
-    for anomaly in verdict.anomalies.iter().skip(summary::ANOMALIES_SHOWN_MAX) {
-        outln!();
-        summary::print_anomaly(anomaly, &loaded.history, loaded.plan.as_ref(), style);
-    }
+    summary::print(&verdict, &loaded.history, loaded.run(), &[], usize::MAX);
     Ok(())
 }
 

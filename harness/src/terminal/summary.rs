@@ -20,8 +20,6 @@ use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// The number of anomalies that are shown in full; `quorate show` has more.
-pub const ANOMALIES_SHOWN_MAX: usize = 1;
 /// The maximum number of events that are shown of an order.
 const EVENTS_MAX: usize = 40;
 /// Shorter histories, in seconds, have no meaningful rate.
@@ -30,13 +28,14 @@ const MEASURED_MIN_S: f64 = 0.05;
 const LINE_MAX: usize = 160;
 
 /// Prints the verdict on a history. `run` is the plan and the folder of the run, if there is one;
-/// `requested` are the checks that the user named instead of the run's. The conclusion comes last,
-/// where it stays on the screen.
+/// `requested` are the checks that the user named instead of the run's. At most `shown` anomalies
+/// appear in full. The conclusion comes last, where it stays on the screen.
 pub fn print(
     verdict: &Verdict,
     history: &History,
     run: Option<(&Plan, &Path)>,
     requested: &[String],
+    shown: usize,
 ) {
     let style = Style::stdout();
     if let Some((plan, _)) = run {
@@ -45,7 +44,7 @@ pub fn print(
     }
     print_counts(history, style);
     print_checkers(verdict, style);
-    print_anomalies(verdict, history, run.map(|(plan, _)| plan), style);
+    print_anomalies(verdict, history, run.map(|(plan, _)| plan), shown);
     for note in &verdict.notes {
         outln!();
         outln!("{}", wrap(note, 2));
@@ -246,29 +245,24 @@ fn describe_algorithm(algorithm: &str) -> &str {
     }
 }
 
-fn print_anomalies(verdict: &Verdict, history: &History, plan: Option<&Plan>, style: Style) {
-    let (first, others) =
-        verdict.anomalies.split_at(ANOMALIES_SHOWN_MAX.min(verdict.anomalies.len()));
+fn print_anomalies(verdict: &Verdict, history: &History, plan: Option<&Plan>, shown: usize) {
+    let (first, others) = verdict.anomalies.split_at(shown.min(verdict.anomalies.len()));
     let is_death = |anomaly: &&Anomaly| anomaly.kind == NODE_DIED;
     // A crashed node often explains everything else.
     let death = others.iter().find(is_death).filter(|_| !first.iter().any(|a| is_death(&a)));
     for anomaly in first.iter().chain(death) {
-        outln!();
-        print_anomaly(anomaly, history, plan, style);
+        outln!("\n{}", describe_anomaly(anomaly, history, plan, Style::stdout()).join("\n"));
     }
     let shown = first.len() + usize::from(death.is_some());
     if let Some(others) = headline::count_more(verdict, shown, "other violation") {
-        outln!();
-        outln!(
-            "  and {others}; see `{}`",
-            if plan.is_some() { "quorate show" } else { "--format json" }
-        );
+        let place = if plan.is_some() { "quorate show" } else { "--format json" };
+        let hint = if shown < verdict.anomalies.len() {
+            format!("; see `{place}`")
+        } else {
+            String::new()
+        };
+        outln!("\n  and {others}{hint}");
     }
-}
-
-/// Prints an anomaly with the operations that show it.
-pub fn print_anomaly(anomaly: &Anomaly, history: &History, plan: Option<&Plan>, style: Style) {
-    outln!("{}", describe_anomaly(anomaly, history, plan, style).join("\n"));
 }
 
 /// Returns the text of an anomaly: its explanation, a timeline, and the operations that show it.

@@ -27,7 +27,7 @@ pub fn read<R: Read>(
         let mut bytes = Bytes { input: BufReader::new(input), at: 0 };
         log(session, &mut bytes, &mut recording).map_err(|(_, fault)| fault.at(&name, 1))?;
     }
-    // A delete counts as a write of a value of its own, unless a read may have seen it.
+    // All deletes write the same id. Where a read found no value, it may have seen one of them.
     let ops = recording.txns.iter().flat_map(|txn| &txn.2);
     let absent: BTreeSet<_> = ops.filter(|op| op.value.is_none()).map(|op| op.key).collect();
     let ops = recording.txns.iter_mut().flat_map(|txn| &mut txn.2);

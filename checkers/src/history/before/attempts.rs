@@ -4,17 +4,10 @@
 
 use super::Object;
 use crate::final_phase::has_flag;
-use crate::history::{Event, EventType, History, OpIndex, OpView, Process};
+use crate::history::{ADDS, Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::linearizable::success;
 use crate::value::Value;
 use std::collections::BTreeMap;
-
-/// Operations of locks, sets and queues, which counters and tables lack.
-const TAKES: [&str; 8] =
-    ["contains", "delete", "dequeue", "drain", "poll", "pop", "release", "remove"];
-
-/// Operations that others can undo, or that add to a set.
-const GIVES: [&str; 6] = ["add", "broadcast", "enqueue", "insert", "push", "release"];
 
 impl History {
     /// Returns this excerpt after attempts to acquire the locks that it first releases, and to add
@@ -22,12 +15,14 @@ impl History {
     /// too, because others may have undone them by then. Returns `None` if nothing changes.
     pub fn with_earlier_attempts(&self) -> Option<History> {
         let is_log = crate::invariants::is_log(self);
-        let has_takes = || is_log || self.ops().any(|op| TAKES.contains(&op.verb()));
-        if !(self.lacks_beginning() && has_takes()) {
+        let takes = |verb| TAKES.contains(&verb) || matches!(verb, "contains" | "release");
+        if !(self.lacks_beginning() && (is_log || self.ops().any(|op| takes(op.verb())))) {
             return None;
         }
         let is_cut = |op: &OpView<'_>| {
-            (GIVES.contains(&op.verb()) || is_log) && has_flag(op.invoke, "synthetic")
+            // Nothing undoes an append.
+            let gives = op.verb() != "append" && ADDS.contains(&op.verb());
+            (gives || op.verb() == "release" || is_log) && has_flag(op.invoke, "synthetic")
         };
         let mut unused = self.unused_processes();
         let mut events = attempts(self.ops().filter(|op| !is_cut(op)), &mut unused);

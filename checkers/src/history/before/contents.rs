@@ -3,7 +3,7 @@
 use super::Object;
 use crate::counter::is_subset_sum;
 use crate::final_phase::{key_text, node};
-use crate::history::{Event, EventType, EventView, History, Nanos, OpIndex, OpView};
+use crate::history::{ADDS, Event, EventType, EventView, History, Nanos, OpIndex, OpView};
 use crate::invariants::feed::feeds;
 use crate::linearizable::{ModelKind, Returns, guess, returns, success};
 use crate::value::Value;
@@ -25,6 +25,7 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
             let is_read = |op: &OpView<'_>| {
                 op.verb() == "read"
                     || returns.get(op.f()).is_some_and(|it| [Returns::Sums, meaning].contains(it))
+                        && op.output().and_then(Value::as_int).is_some()
             };
             let reads = group.ops().filter(is_read);
             let (end, read) = reads.filter_map(|op| Some((op.end()?, op.output()?))).min()?;
@@ -147,9 +148,6 @@ struct Collection<'a> {
 
 /// Collections by key, and by the name of the log, which JSON may have turned into a string.
 type Collections<'a> = BTreeMap<(Option<&'a Value>, Option<String>), Collection<'a>>;
-
-/// The operations that add one item.
-const ADDS: [&str; 6] = ["add", "broadcast", "append", "enqueue", "push", "insert"];
 
 impl<'a> Collection<'a> {
     fn of<'c>(all: &'c mut Collections<'a>, object: Object<'a>) -> &'c mut Collection<'a> {

@@ -10,9 +10,6 @@ use crate::history::{EventType, OpIndex, OpView};
 use crate::linearizable::describe::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An event after all others.
-const NEVER: OpIndex = OpIndex(u32::MAX);
-
 /// The known facts about a log.
 #[derive(Clone, Default)]
 struct Log {
@@ -22,6 +19,8 @@ struct Log {
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
     sent_until: Option<OpIndex>,
+    /// The invocation of the first crashed transaction on the log.
+    open_from: Option<OpIndex>,
     /// The event by which polls have shown that all crashed transactions on the log have ended.
     open_until: Option<OpIndex>,
     /// The lowest offset of a new message. The initial ones come before it.
@@ -50,7 +49,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     if !has_waited {
         mark_slow(steps, readings, &in_reading, &mut logs);
     }
-    let (mut unread, mut copies) = (0, copies(steps, readings, &logs));
+    let (mut unread, mut is_open, mut copies) = (0, false, copies(steps, readings, &logs));
     for (number, message) in steps.messages.iter().enumerate() {
         let number = number as u32;
         let log = &logs[message.key as usize];
@@ -62,7 +61,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         }
         let reading = log.reading.map(|reading| &readings.all[reading as usize]);
         let missed_by = reading.filter(|_| !in_reading[number as usize]);
-        unread += match message.sends {
+        let missing = match message.sends {
             0 | 1 if missed_by.is_none() && message.reader.is_some() => 0,
             0 | 1 => {
                 let past = message.offset.and_then(|offset| readings.past(message.key, offset));
@@ -82,17 +81,18 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
                 if message.reader.is_none() { missing } else { 0 }
             }
         };
+        unread += missing;
+        is_open |= missing > 0 && log.open_until == Some(OpIndex::NEVER);
     }
     findings.detail("never-polled", unread);
     if unread > 0 {
         findings.undecided(|| {
-            let is_open = logs.iter().any(|log| log.open_until == Some(NEVER));
-            let open = if is_open { "; a crashed transaction may have blocked them" } else { "" };
-            let messages = counted(unread, "acknowledged message");
-            format!(
-                "consumers never polled {messages}, and none of them read the logs from beginning \
-                 to end afterwards{open}"
-            )
+            let why = if is_open {
+                "but a crashed transaction may still have blocked them"
+            } else {
+                "and none of them read the logs from beginning to end afterwards"
+            };
+            format!("consumers never polled {}, {why}", counted(unread, "acknowledged message"))
         });
     }
 }
@@ -113,7 +113,7 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
         let new = message.only_sender().and(message.offset);
         log.first_new = log.first_new.into_iter().chain(new).min();
         let (op, sent) = (steps.op(step.txn), steps.sent_by(step.txn));
-        log.sent_until = log.sent_until.max(Some(op.end().unwrap_or(NEVER)));
+        log.sent_until = log.sent_until.max(Some(op.end().unwrap_or(OpIndex::NEVER)));
         // A final phase waits until the database has ended such transactions.
         if !has_waited
             && op.outcome == EventType::Info
@@ -121,7 +121,8 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
         {
             let messages = sent.iter().map(|step| &steps.messages[step.message as usize]);
             let seen = messages.filter(|it| it.sends == 1).filter_map(|it| it.first_polled).min();
-            log.open_until = log.open_until.max(Some(seen.unwrap_or(NEVER)));
+            log.open_from = log.open_from.into_iter().chain([op.invoke.index]).min();
+            log.open_until = log.open_until.max(Some(seen.unwrap_or(OpIndex::NEVER)));
         }
     }
     logs
@@ -177,7 +178,7 @@ fn copies(steps: &Steps<'_>, readings: &Readings, logs: &[Log]) -> BTreeMap<u32,
         all.entry(step.message).or_default().shown.push(*step);
         let log = &logs[steps.messages[step.message as usize].key as usize];
         let last = log.reading.map(|it| &readings.all[it as usize]).filter(|it| it.ended);
-        if steps.op(step.txn).complete.map(|end| end.index.0) > last.map(|it| it.begin) {
+        if steps.op(step.txn).end() > last.map(|it| OpIndex(it.begin)) {
             all.entry(step.message).or_default().polled.insert(step.offset);
         }
     }
@@ -284,8 +285,11 @@ fn find(
         let is_passed = at_most.is_some() && at_most < reading.reached;
         // A message that came after the empty polls was only late.
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
-        let is_quiet = log.sent_until < Some(OpIndex(reading.begin))
-            && log.open_until < Some(OpIndex(reading.until));
+        // An open transaction blocks only later messages, and nobody gets those.
+        let is_blocked = message.reader.is_none()
+            && log.open_from < acknowledged.map(|end| end.index)
+            && log.open_until >= Some(OpIndex(reading.until));
+        let is_quiet = log.sent_until < Some(OpIndex(reading.begin)) && !is_blocked;
         if is_covered && (is_passed || has_ended && !log.is_slow && is_quiet) {
             let (kind, how) = if is_passed {
                 ("lost-write", "from the beginning, and got later messages but not this one")

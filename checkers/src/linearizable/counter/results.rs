@@ -1,14 +1,15 @@
 //! Checks the sums that the additions of a counter return.
 
 use crate::history::OpView;
+use crate::linearizable::Outcome;
 use crate::linearizable::by_model::{ModelCalls, malformed_output};
 use crate::linearizable::key::{KeyContext, KeyReport};
 use crate::linearizable::objects::{INTEGER, counter_by_search, hides_number};
 use crate::linearizable::options::Unknown;
 use crate::linearizable::returns::{Returns, returns};
-use crate::linearizable::{Call, Outcome};
 use crate::model::{Counter, CounterInput};
 use crate::value::Value;
+use std::ops::RangeInclusive;
 
 /// Checks the calls with the results of their additions. Returns `None` if no result may be a sum,
 /// and fails if the verdict depends on whether one is.
@@ -33,24 +34,14 @@ pub(super) fn check(
     let is_observed = second.is_none()
         || calls.calls.iter().any(|it| it.input == CounterInput::Read && it.complete > second)
         || adds.iter().any(|add| add.3 == Returns::Sums || !op(add.0).input().is_null());
-    // A constant can be a sum only if the additions that began before its first end reach it.
-    let first_end = adds
-        .iter()
-        .filter(|add| add.3 == Returns::Constant)
-        .map(|add| calls.calls[add.0].complete)
-        .min()
-        .flatten();
-    let size = |call: &Call<CounterInput, _>| match call.input {
-        CounterInput::Add(delta) if Some(call.invoke) < first_end => delta.unsigned_abs().into(),
-        _ => 0_u128,
-    };
-    let total = calls.calls.iter().map(size).sum();
+    let reachable =
+        first_sums(calls, adds.iter().filter(|add| add.3 == Returns::Constant).map(|add| add.0));
     // Beside sums, even a result that is always 0 or 1 may be one.
     let least = if sums.is_empty() { 2 } else { 0 };
     adds.retain(|(_, _, result, meaning)| match meaning {
         Returns::Amounts => !is_observed,
         Returns::Constant => {
-            !is_observed || (least..=total).contains(&result.unsigned_abs().into())
+            !is_observed || result.unsigned_abs() >= least && reachable.contains(&(*result).into())
         }
         Returns::Bits | Returns::Sums => true,
     });
@@ -66,6 +57,23 @@ pub(super) fn check(
                status as true or false";
     let violation = certain.filter(|report| report.outcome == Outcome::Violation);
     violation.map(Some).ok_or_else(|| Unknown::Input(why.into()))
+}
+
+/// Returns the bounds of the sums before and after the first of these additions.
+fn first_sums(
+    calls: &ModelCalls<Counter>,
+    adds: impl Iterator<Item = usize> + Clone,
+) -> RangeInclusive<i128> {
+    let begin = adds.clone().map(|at| calls.calls[at].invoke).min();
+    let end = adds.filter_map(|at| calls.calls[at].complete).min();
+    let (mut low, mut high) = (0, 0);
+    for call in calls.calls.iter().filter(|call| Some(call.invoke) < end) {
+        let CounterInput::Add(delta) = call.input else { continue };
+        let is_certain = call.complete.is_some() && call.complete < begin;
+        low += i128::from(if is_certain { delta } else { delta.min(0) });
+        high += i128::from(if is_certain { delta } else { delta.max(0) });
+    }
+    low..=high
 }
 
 /// Returns whether an operation returned what may be a sum, but not as a plain integer.

@@ -21,7 +21,7 @@ pub(super) struct Explainer<'a, 'b, 'c> {
 impl<'a> Explainer<'a, '_, '_> {
     /// Turns a conflict into an anomaly.
     pub(super) fn explain(&self, conflict: &Conflict) -> Anomaly {
-        let (kind, mut calls, explanation) = match *conflict {
+        let (kind, mut calls, mut explanation) = match *conflict {
             Conflict::ThinAir(call) => self.thin_air(call),
             Conflict::Contradiction(call) => {
                 let text = " failed, although it reports that it found the expected value.";
@@ -34,16 +34,7 @@ impl<'a> Explainer<'a, '_, '_> {
                      must have ignored the first.",
                     self.observed(first),
                 );
-                let seen: Vec<u32> =
-                    [first, second].into_iter().filter_map(|it| self.witness(it)).collect();
-                let proofs = seen.iter().map(|it| {
-                    format!(
-                        " The {} shows that a cas of unknown outcome took effect.",
-                        self.words(*it)
-                    )
-                });
-                let text = text + &proofs.collect::<String>();
-                ("lost-update", [vec![first, second], seen].concat(), text)
+                ("lost-update", vec![first, second], text)
             }
             Conflict::Cycle(call) => {
                 let (cas, value) = (self.words(call), self.observed(call));
@@ -61,6 +52,13 @@ impl<'a> Explainer<'a, '_, '_> {
             Conflict::Between { first, second } => self.between(&first, &second),
         };
         calls.retain(|call| *call != NONE);
+        let swaps = calls.iter().filter(|call| matches!(self.action(**call), Action::Cas(..)));
+        let seen = swaps.filter_map(|call| self.witness(*call)).filter(|it| !calls.contains(it));
+        for call in seen.collect::<BTreeSet<_>>() {
+            let proof = "shows that a cas of unknown outcome took effect";
+            let _ = write!(explanation, " The {} {proof}.", self.words(call));
+            calls.push(call);
+        }
         self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
     }
 
@@ -149,10 +147,9 @@ impl<'a> Explainer<'a, '_, '_> {
             _ => format!("{} found {value}", describe(&self.op(call))),
         };
         let failed = self.context.group.ops().find(|op| {
-            let new = op.input().as_list().and_then(|pair| pair.get(1));
             op.outcome == EventType::Fail
-                && (op.verb() == "write" && *op.input() == value
-                    || op.f().as_str() == "cas" && new == Some(&value))
+                && matches!(op.verb(), "write" | "cas")
+                && *op.written() == value
         });
         if let Some(failed) = failed.as_ref().map(describe) {
             let text =
@@ -224,7 +221,7 @@ impl<'a> Explainer<'a, '_, '_> {
         } else {
             let text = format!(
                 "{early} had completed before {late} began, but it depends on the value {value}, \
-                 which no write that may have succeeded had written before the latter."
+                 which nobody else can have written by then."
             );
             ("future-read", text)
         };

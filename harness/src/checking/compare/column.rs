@@ -21,6 +21,7 @@ use quorate_checkers::verdict::{Anomaly, Valid};
 use serde_json::{Value, json};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::time::Duration;
 
 /// The maximum number of steps of the search for the least k, for each key and k.
@@ -91,7 +92,7 @@ impl Column {
                 for (_, k) in &mut versions.keys {
                     *k = SmallestK::Exactly(1);
                 }
-                time.fresh += std::mem::take(&mut time.undecided);
+                time.fresh += take(&mut time.undecided) + take(&mut time.invalid);
             }
             (versions, time)
         });

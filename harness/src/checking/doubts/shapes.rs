@@ -1,7 +1,7 @@
 //! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
 
-use super::{GIVES, is_cut};
-use quorate_checkers::history::{History, OpView};
+use super::is_cut;
+use quorate_checkers::history::{ADDS, History, OpView};
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
 
@@ -67,7 +67,7 @@ fn may_name_keys(history: &History) -> bool {
 /// Names an operation that adds something without saying what.
 fn missing_argument(history: &History) -> Option<String> {
     let lacks_argument = |op: &OpView<'_>| {
-        GIVES.contains(&op.f().as_str())
+        ADDS.contains(&op.f().as_str())
             && op.input().is_null()
             && op.output().is_some_and(|value| !matches!(value, Value::Null | Value::Bool(_)))
     };

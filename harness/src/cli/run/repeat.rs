@@ -90,7 +90,7 @@ impl Tally {
             "command": plan.command,
         }));
         if format == Format::Text && verdict.valid == Valid::False {
-            summary::print(verdict, &done.history, Some((plan, &done.folder)), &[]);
+            summary::print(verdict, &done.history, Some((plan, &done.folder)), &[], 1);
         } else if format == Format::Text {
             let word = summary::word(verdict.valid, Style::default());
             let why = verdict.why.as_ref().map_or_else(String::new, |why| format!("  {why}"));
