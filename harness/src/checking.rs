@@ -92,7 +92,15 @@ impl From<Claims> for Request {
 
 /// Checks a history.
 pub fn check(history: &History, request: &Request) -> Verdict {
-    check_until(history, request, &stop_after(request.timeout))
+    let stop = stop_after(request.timeout);
+    let (assumed, mut verdict) = judge(history, request, &stop);
+    if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
+        // This evidence is optional, so it leaves most of the time to `--minimal`.
+        let is_late = stop_after((request.timeout / 4).min(EVIDENCE_TIMEOUT));
+        let history = assumed.as_ref().unwrap_or(history);
+        add_longest_prefixes(history, *object, &mut verdict, &|| stop() || is_late());
+    }
+    verdict
 }
 
 /// Returns the verdict "unknown", for a reason that concerns the whole history.
@@ -100,7 +108,12 @@ pub fn undecided(why: String) -> Verdict {
     Verdict::merge([(HISTORY.into(), CheckerReport::unknown(why))])
 }
 
-fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + Sync)) -> Verdict {
+/// Returns the verdict, with the history that it is about if it assumed another beginning.
+fn judge(
+    history: &History,
+    request: &Request,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> (Option<History>, Verdict) {
     let mut verdict = run_checkers(history, request, stop);
     simplest::sort_for_display(history, &mut verdict.anomalies);
     if verdict.valid == Valid::False && !request.starts_empty {
@@ -115,21 +128,16 @@ fn check_until(history: &History, request: &Request, stop: &(dyn Fn() -> bool + 
             doubts::undeclared(history, &request.claims.objects, &options)
         };
         if let Some(why) = siblings.or_else(doubt).or_else(undeclared) {
-            return undecided(why);
+            return (None, undecided(why));
         }
-        if let Some((_, verdict)) = with_likely_initial(history, request, stop) {
-            return verdict;
+        if let Some((assumed, verdict)) = with_likely_initial(history, request, stop) {
+            return (Some(assumed), verdict);
         }
     }
     if verdict.valid == Valid::True && history.ops().all(|op| op.outcome != EventType::Ok) {
         verdict.notes.push("no operation succeeded, so the verdict says little".to_owned());
     }
-    if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
-        // This evidence is optional, so it leaves most of the time to `--minimal`.
-        let is_late = stop_after((request.timeout / 4).min(EVIDENCE_TIMEOUT));
-        add_longest_prefixes(history, *object, &mut verdict, &|| stop() || is_late());
-    }
-    verdict
+    (None, verdict)
 }
 
 /// Returns the history that an invalid verdict is about, if that assumed another beginning.
@@ -153,7 +161,7 @@ fn with_likely_initial(
     let is_excerpt = doubts::is_excerpt(history);
     let lacks_cause = |it: &Anomaly| is_excerpt && doubts::UNCAUSED.contains(&it.kind.as_str());
     likely.into_iter().find_map(|(assumed, note)| {
-        let mut verdict = check_until(&assumed, request, stop);
+        let (_, mut verdict) = judge(&assumed, request, stop);
         verdict.notes.push(note);
         let is_same = verdict.valid == Valid::False
             && verdict.anomalies.iter().all(|anomaly| remaining.has(history, anomaly))

@@ -51,6 +51,8 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
     let notes =
         vec!["process numbers are unreliable in this format, so clients were renumbered".into()];
     let mut history = history(&calls)?;
+    // The objects of these monitors are empty at first.
+    history.set_initial(Value::Null);
     history.zero_is_null = calls.iter().any(|call| call.f == "cas");
     Ok(ParsedHistory { history, notes })
 }

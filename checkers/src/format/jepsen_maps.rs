@@ -112,7 +112,7 @@ pub(super) fn draft(
         }
         other => return Err(syntax(format!("expected a map, found {}", other.kind()))),
     };
-    let (mut kind, mut f) = (None, None);
+    let (mut kind, mut f, mut node) = (None, None, Value::Null);
     let mut draft = Draft::new(at, EventType::Invoke, names.get("txn"));
     for (field, value) in pairs {
         let Some(field) = field.as_str() else {
@@ -133,9 +133,15 @@ pub(super) fn draft(
             "key" => draft.key = Some(value),
             "value" => draft.value = value,
             "error" => draft.error = Some(value).filter(|error| !error.is_null()),
-            "node" => draft.node = fields::node(&value, names)?,
+            "node" => node = value,
             other => draft.extra.push((names.get(other), value)),
         }
+    }
+    // A fault may affect several nodes.
+    if draft.process == Some(Process::Nemesis) && node.as_items().is_some() {
+        draft.extra.push((names.get("original-node"), node));
+    } else {
+        draft.node = fields::node(&node, names)?;
     }
     draft.kind = kind.ok_or(ReadErrorKind::Missing { field: "type", expected: TYPE })?;
     match f {
