@@ -297,14 +297,15 @@ fn linearizable(case: &Case<'_>) -> CheckerReport {
 }
 
 /// Returns a history after writes of its undeclared initial values, whose reads can only be stale.
-/// Returns `None` if a key has several, or was also read as `null`: then the times of writes matter.
+/// A key gets none if it has several, or was also read as `null`: then the times of writes matter.
 fn with_initial_writes(history: &History) -> Option<History> {
     let (earlier, _) = history.with_earlier_writes().filter(|_| !history.is_run())?;
     let added = earlier.operations().len().checked_sub(history.operations().len())?;
-    let keys: BTreeSet<_> = earlier.ops().take(added).map(|op| op.key()).collect();
-    let mut reads = history.ops().filter(|op| op.verb() == "read" && keys.contains(&op.key()));
-    let is_clear = keys.len() == added && reads.all(|op| op.output() != Some(&Value::Null));
-    is_clear.then_some(earlier)
+    let mut seen = BTreeSet::new();
+    let twice = earlier.ops().take(added).filter(|op| !seen.insert(op.key()));
+    let empty = history.ops().filter(|op| op.verb() == "read" && op.output() == Some(&Value::Null));
+    let unclear: BTreeSet<_> = twice.chain(empty).map(|op| op.key()).collect();
+    Some(earlier.part(|op| op.position >= added || !unclear.contains(&op.key()), |_| true))
 }
 
 /// Returns the claimed models of registers, except the session guarantees.

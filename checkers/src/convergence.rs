@@ -127,7 +127,7 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
 
 /// Compares the last reads of all nodes.
 fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>], phase: KeyPhase) -> Ending<'a, 'b> {
-    let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), phase);
+    let last = final_phase::last_reads(reads.iter().map(|read| read.op).enumerate(), group, phase);
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
     let crashed = group.ops().filter(|op| op.outcome == EventType::Info && op.verb() != "read");
     let crashed: Vec<OpView<'_>> = crashed.collect();

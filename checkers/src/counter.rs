@@ -72,7 +72,7 @@ pub fn check(history: &History) -> CheckerReport {
         let phase = KeyPhase::of(&group, begin);
         let finals = reads.iter().map(|(op, _)| *op).enumerate();
         let finals = finals.filter(|(_, op)| Some(op.invoke.index) > phase.over);
-        let last = final_phase::last_reads(finals, phase);
+        let last = final_phase::last_reads(finals, &group, phase);
         let is_left_out = phase.is_left_out(reads.last().map(|(op, _)| *op));
         let fits = |read: usize| possible.sums.has(reads[read].1);
         let may_differ = last.values().all(|reads| reads.iter().copied().any(fits));

@@ -138,20 +138,15 @@ impl KeyPhase {
         let answered: BTreeSet<_> = reads().filter(counts).map(|op| node(&op)).collect();
         // Maelstrom's final reads name no node, but each process has its own. After `info`, it is
         // new.
+        let served = || reads().filter(counts).map(|op| op.process());
         let retries = LazyCell::new(|| {
-            let served: BTreeSet<_> = reads().filter(counts).map(|op| op.process()).collect();
             let last = reads().filter(is_final).map(|op| (op.process(), op.invoke.index));
-            let mut waiting = served.clone();
-            let firsts = group.ops().filter(|op| waiting.remove(&op.process()));
-            let newest = firsts.map(|op| op.invoke.index).max();
-            (served, last.collect::<BTreeMap<_, _>>(), newest)
+            let done: BTreeSet<_> = served().chain(replaced(group, served())).collect();
+            (done, last.collect::<BTreeMap<_, _>>())
         });
         let is_retried = |op: &OpView<'_>| {
-            let (served, last, newest) = &*retries;
-            let crash = op.end().filter(|_| op.outcome == EventType::Info);
-            served.contains(&op.process())
-                || last[&op.process()] > op.invoke.index
-                || crash.is_some() && crash < *newest
+            let (done, last) = &*retries;
+            done.contains(&op.process()) || last[&op.process()] > op.invoke.index
         };
         let is_silent = |op: &OpView<'_>| match node(op) {
             _ if answered.is_empty() => true,
@@ -159,13 +154,32 @@ impl KeyPhase {
             node => has_phase && !answered.contains(node),
         };
         let finals = reads().filter(|op| Some(op.invoke.index) >= self.from);
-        let op = { finals }.find(is_silent).filter(|_| !group.history().is_run())?;
+        // A change may have ended after the only final read of a node began.
+        let is_early = |op: &OpView<'_>| {
+            op.verb() == "read" && is_final(op) && !is_late(op) && !node(op).is_empty()
+        };
+        let early = group.ops().filter(|op| self.has_flags && is_early(op));
+        let op = finals.chain(early).find(is_silent).filter(|_| !group.history().is_run())?;
+        let when = if is_late(&op) { "" } else { " after the last change" };
         let place = match node(&op) {
             "" if !answered.is_empty() => format!(" by client {}", op.process()),
             node => at(node),
         };
-        Some(format!("no final read{}{place} was answered", of_key(group.key)))
+        Some(format!("no final read{}{place} was answered{when}", of_key(group.key)))
     }
+}
+
+/// Returns the processes whose final read timed out before one of those that were `served` began.
+/// The reads name no node, so the newer process may have continued at the same one.
+fn replaced(group: &KeyGroup<'_>, served: impl Iterator<Item = Process>) -> BTreeSet<Process> {
+    let newest = LazyCell::new(|| {
+        let mut served: BTreeSet<_> = served.collect();
+        group.ops().filter(|op| served.remove(&op.process())).map(|op| op.invoke.index).max()
+    });
+    let crashed = group.ops().filter(|op| op.outcome == EventType::Info && is_final(op));
+    let is_replaced =
+        |op: &OpView<'_>| node(op).is_empty() && op.end().is_some() && op.end() < *newest;
+    crashed.filter(is_replaced).map(|op| op.process()).collect()
 }
 
 /// Like [`begin`], but only if the final phase has waited for everything that may lag.
@@ -225,12 +239,14 @@ pub(crate) type LastReads<'a> = BTreeMap<(&'a str, Option<Process>), Vec<usize>>
 /// Finds the last reads among answered ones, which must be sorted by invocation.
 pub(crate) fn last_reads<'a>(
     reads: impl Iterator<Item = (usize, OpView<'a>)> + Clone,
+    group: &KeyGroup<'_>,
     KeyPhase { mut from, .. }: KeyPhase,
 ) -> LastReads<'a> {
     let finals = reads.clone().filter(|(_, op)| node(op).is_empty() && is_final(op));
     let as_nodes: BTreeSet<Process> = finals.map(|(_, op)| op.process()).collect();
+    let replaced = replaced(group, reads.clone().map(|(_, op)| op.process()));
     let mut by_node: BTreeMap<_, Vec<(Option<OpIndex>, usize)>> = BTreeMap::new();
-    for (number, op) in reads {
+    for (number, op) in reads.filter(|(_, op)| !replaced.contains(&op.process())) {
         // The final phase may have begun earlier for other keys.
         if from.take_if(|from| op.invoke.index >= *from).is_some() {
             by_node.clear();

@@ -147,7 +147,7 @@ pub fn check(history: &History) -> CheckerReport {
         {
             findings.undecided(|| why);
         }
-        set.check_elements(&mut tally, &mut findings);
+        set.check_elements(&group, &mut tally, &mut findings);
     }
     tally.report(findings)
 }
@@ -244,7 +244,7 @@ impl<'a> Set<'a> {
     }
 
     /// Returns the last read of each node. If it is unknown which to choose, nothing is final.
-    fn last(&mut self) -> Vec<(&'a str, usize)> {
+    fn last(&mut self, group: &KeyGroup<'_>) -> Vec<(&'a str, usize)> {
         let finals = self.reads.iter().map(|read| read.op).enumerate().skip(self.finals);
         let elements = |read: usize| {
             let numbers = self.reads[read].elements.iter().map(|value| self.numbers[value]);
@@ -254,7 +254,7 @@ impl<'a> Set<'a> {
             numbers
         };
         let possible = |read| fate::is_possible(&self.elements, &self.reads, read);
-        let last = final_phase::last_reads(finals, self.phase);
+        let last = final_phase::last_reads(finals, group, self.phase);
         let chosen = final_phase::final_reads(&last, elements, possible);
         let overlap = self.finality != Finality::None && last.values().any(|it| it.len() > 1);
         let differs = |read: &usize| self.reads[*read].elements != self.reads[chosen[0].1].elements;
@@ -279,8 +279,8 @@ impl<'a> Set<'a> {
         })
     }
 
-    fn check_elements(&mut self, tally: &mut Tally, findings: &mut Findings) {
-        let last = self.last();
+    fn check_elements(&mut self, group: &KeyGroup<'_>, tally: &mut Tally, findings: &mut Findings) {
+        let last = self.last(group);
         tally.observed += usize::from(!last.is_empty() && self.elements.is_empty());
         for element in &self.elements {
             let mut fate = fate::of_element(element, &self.reads, &last);

@@ -93,7 +93,7 @@ impl From<Claims> for Request {
 /// Checks a history.
 pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
-    let (assumed, mut verdict) = judge(history, request, &stop);
+    let (assumed, mut verdict) = check_until(history, request, &stop);
     if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
         // This evidence is optional, so it leaves most of the time to `--minimal`.
         let is_late = stop_after((request.timeout / 4).min(EVIDENCE_TIMEOUT));
@@ -109,7 +109,7 @@ pub fn undecided(why: String) -> Verdict {
 }
 
 /// Returns the verdict, with the history that it is about if it assumed another beginning.
-fn judge(
+fn check_until(
     history: &History,
     request: &Request,
     stop: &(dyn Fn() -> bool + Sync),
@@ -161,7 +161,7 @@ fn with_likely_initial(
     let is_excerpt = doubts::is_excerpt(history);
     let lacks_cause = |it: &Anomaly| is_excerpt && doubts::UNCAUSED.contains(&it.kind.as_str());
     likely.into_iter().find_map(|(assumed, note)| {
-        let (_, mut verdict) = judge(&assumed, request, stop);
+        let (_, mut verdict) = check_until(&assumed, request, stop);
         verdict.notes.push(note);
         let is_same = verdict.valid == Valid::False
             && verdict.anomalies.iter().all(|anomaly| remaining.has(history, anomaly))

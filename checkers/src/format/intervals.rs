@@ -51,8 +51,11 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
     let notes =
         vec!["process numbers are unreliable in this format, so clients were renumbered".into()];
     let mut history = history(&calls)?;
-    // The objects of these monitors are empty at first.
-    history.set_initial(Value::Null);
+    // Objects are empty at first. But a declaration would also rule out that a semaphore has
+    // permits, and that a priority queue returns its least item first.
+    if !calls.iter().any(|call| matches!(call.f, "acquire" | "poll")) {
+        history.set_initial(Value::Null);
+    }
     history.zero_is_null = calls.iter().any(|call| call.f == "cas");
     Ok(ParsedHistory { history, notes })
 }

@@ -16,7 +16,7 @@ impl History {
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_int).is_some();
         let is_counter = self.ops().any(found);
         let mut unclear = self.unclear_words(is_counter);
-        unclear.extend(if is_counter { self.unclear_bits() } else { Vec::new() });
+        unclear.extend(if is_counter { self.unclear_bits() } else { self.unclear_enqueues() });
         let statuses: BTreeSet<_> = unclear.iter().map(|(_, status)| *status).collect();
         let bit = |(at, status): (usize, _)| (status, 1_usize << at.min(STATUSES_MAX - 1));
         let bits: BTreeMap<&Value, _> = statuses.into_iter().enumerate().map(bit).collect();
@@ -51,6 +51,19 @@ impl History {
         adds
     }
 
+    /// Returns the enqueues before a drain, if their results are 0 and 1 and do not repeat their
+    /// items. Without a drain, the checker of queues has this doubt itself.
+    fn unclear_enqueues(&self) -> Vec<(OpView<'_>, &Value)> {
+        let all = || self.adds().filter(|(op, _)| op.verb() == "enqueue");
+        let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
+        let are_bits = results.iter().eq(&[Some(0), Some(1)]) && self.names().contains("drain");
+        if are_bits && all().any(|(op, it)| it != op.input()) {
+            all().collect()
+        } else {
+            Vec::new()
+        }
+    }
+
     /// Returns the adds with words such as `"full"`, if the results differ. A text with a digit is
     /// an identifier, unless it repeats. A word means success if it is `ok`, or if an item was
     /// found whose only add had it.
@@ -68,7 +81,8 @@ impl History {
         }
         let is_alone = by_name.len() == 1;
         let is_ok = |word: &Value| word.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"));
-        let has_ok = counts.keys().copied().any(is_ok);
+        let has_ok = !counts.is_empty()
+            && self.adds().any(|(op, it)| is_ok(it) || success(&op) == Some(true));
         let usual = by_name.values().filter(|it| !has_ok && (is_alone || it.1 > 2));
         let usual: Vec<_> = usual.map(|it| it.0).collect();
         counts.retain(|word, count| {

@@ -57,7 +57,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     // If the whole fails without a long search, no hard prefix may use up the time.
     let mut options = &full.brief(CORE_STEPS, history);
     let mut report = check(history, kind, options);
-    if report.valid == Valid::Unknown {
+    if report.valid != Valid::True && report.anomalies.is_empty() {
         options = &full;
         report = check(history, kind, options);
     }

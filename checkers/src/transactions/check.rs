@@ -4,7 +4,7 @@ use super::graph::Edges;
 use super::kind::{AnomalyKind, KindSet};
 use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
-use super::report::{Inference, UnknownOrder, add_boundary, conclude};
+use super::report::{Inference, STEPS_OTHERS, UnknownOrder, add_boundary, conclude};
 use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::{LATE, Stop};
 use super::table::{Outcome, Table};
@@ -17,9 +17,6 @@ use std::cell::OnceCell;
 
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
-
-/// The budget of each search that confirms the violation of a model that nobody asked for.
-const DOUBT_STEPS: u64 = 200_000;
 
 impl Workload {
     /// Guesses the workload from the operations: lists if anything was appended or read as a
@@ -60,11 +57,8 @@ pub fn check_until(
     };
     let mut report = check(options);
     if options.everything && options.if_order_unknown == IfOrderUnknown::Search {
-        let has_rows = || {
-            let workload = options.workload.or_else(|| Workload::guess(history).ok());
-            workload == Some(Workload::ClosedPredicate)
-        };
-        doubt_models(&mut report, options, !options.deletes_always_write && has_rows(), check);
+        let has_deletes = !options.deletes_always_write && parse::may_delete(history);
+        doubt_models(&mut report, options, has_deletes, check);
     }
     report
 }
@@ -88,8 +82,8 @@ fn doubt_models(
         if let Some(valid) = valid.filter(|_| !certain.iter().any(|weaker| model.implies(*weaker)))
         {
             let (models, anomalies) = (vec![model], KindSet::EMPTY);
-            let is_requested = options.models.iter().any(|it| it.implies(model));
-            let steps = options.steps.min(if is_requested { u64::MAX } else { DOUBT_STEPS });
+            let is_requested = options.models.contains(&model);
+            let steps = options.steps.min(if is_requested { u64::MAX } else { STEPS_OTHERS });
             let alone = Options { models, anomalies, steps, everything: false, ..options.clone() };
             let alone = check(&alone);
             if alone.valid == Valid::False {
@@ -346,7 +340,7 @@ fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Val
     let ends = table.txns().iter().map(|txn| txn.complete.filter(|_| txn.outcome != Outcome::Info));
     let ranks: Vec<_> = ends.map(|end| end.and_then(of)).collect();
     ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
-        format!("No transaction has a number in an extra field `{field}` to order them by.")
+        format!("No transaction of known outcome has a number in an extra field `{field}` to order them by.")
     })
 }
 

@@ -213,6 +213,11 @@ pub(super) fn shows(history: &History, workloads: &[Workload]) -> bool {
     history.may_have_step(&NAMES, fits) && ops.filter(is_transaction).any(is_one)
 }
 
+/// Returns false if no transaction deletes a row.
+pub(super) fn may_delete(history: &History) -> bool {
+    history.may_have_step(&NAMES, |name, _| name == "delete")
+}
+
 /// Returns the workload that a micro-operation belongs to, if it is typical of one.
 fn sign(name: &str, value: &Value) -> Option<Workload> {
     match (name, value) {

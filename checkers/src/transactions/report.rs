@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The number of edges that may be visited for a model that was requested, and for any other
 /// model.
 const STEPS_REQUESTED: u64 = 200_000_000;
-const STEPS_OTHERS: u64 = 5_000_000;
+pub(super) const STEPS_OTHERS: u64 = 5_000_000;
 /// In histories with more transactions, only requested models are decided by a search.
 const OTHERS_MAX: usize = 100_000;
 

@@ -34,7 +34,7 @@ const REFUSALS: &str = "The log does not say why a cas failed, and the history m
 const CUT: &str = "The last line may be cut off, and the history may be right without it. If the \
                    line is complete, end it with a line break";
 const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
-                       instead of amounts. Check the whole history";
+                       instead of their arguments. Check the whole history";
 const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
                         of the item that it added. Check the whole history, with invocations";
 const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
@@ -250,7 +250,9 @@ pub(super) fn of_excerpt(
         is_cut(&op) && (op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null())
     };
     let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
-    if counts && history.ops().any(lacks_amount) {
+    let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);
+    let has_tokens = objects.contains(&ModelKind::OwnedLock) && history.ops().any(has_token);
+    if (counts || has_tokens) && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
     if may_lack_item(history) || may_lack_value(history) {

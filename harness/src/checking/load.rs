@@ -513,8 +513,8 @@ fn leniently(
     let Ok(input) = source.open_as(format) else { return Err(error) };
     let mut loaded = match format::read(input, origin, format, options) {
         Ok(loaded) => loaded,
-        Err(next) if !lacks_invocations => return leniently(source, origin, format, options, next),
-        Err(next) => return Err(next),
+        Err(next) if lacks_invocations => return Err(next),
+        Err(next) => return leniently(source, origin, format, options, next),
     };
     if without_argument(&loaded.history).is_some() {
         loaded.history.set_excerpt();

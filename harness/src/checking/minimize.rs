@@ -2,7 +2,7 @@
 
 use super::doubts::{Remaining, UNCAUSED, accesses, is_excerpt};
 use super::guess::own_checker;
-use super::{Request, as_checked, judge, run_checkers, stop_after};
+use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::checker::{BANK, Claims, ORDERS, TIMESTAMPS};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::value::Value;
@@ -133,7 +133,7 @@ fn is_beyond_doubt(
     }
     part.set_from_start();
     let request = Request { source: None, ..request.clone() };
-    let (_, smaller) = judge(&part, &request, stop);
+    let (_, smaller) = check_until(&part, &request, stop);
     let certain = |verdict: &Verdict| -> BTreeSet<String> {
         let certain = verdict.anomalies.iter().filter(|it| !it.evidence.doubted);
         certain.map(|it| it.kind.clone()).collect()

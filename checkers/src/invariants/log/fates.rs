@@ -82,7 +82,10 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             }
         };
         unread += missing;
-        is_open |= missing > 0 && log.open_until == Some(OpIndex::NEVER);
+        is_open |= missing > 0
+            && log.open_until == Some(OpIndex::NEVER)
+            && reading.is_some_and(|it| it.ended)
+            && log.open_from < message.sender.and_then(|txn| steps.op(txn).end());
     }
     findings.detail("never-polled", unread);
     if unread > 0 {

@@ -34,8 +34,10 @@ pub(super) fn check(
     let is_observed = second.is_none()
         || calls.calls.iter().any(|it| it.input == CounterInput::Read && it.complete > second)
         || adds.iter().any(|add| add.3 == Returns::Sums || !op(add.0).input().is_null());
-    let reachable =
-        first_sums(calls, adds.iter().filter(|add| add.3 == Returns::Constant).map(|add| add.0));
+    let constants = adds.iter().filter(|add| add.3 == Returns::Constant).map(|add| add.0);
+    // A stale sum may be far from the right one, but several equal results are no sums then.
+    let is_exact = sums.is_empty() && constants.clone().count() > 2;
+    let reachable = first_sums(calls, constants, is_exact);
     // Beside sums, even a result that is always 0 or 1 may be one.
     let least = if sums.is_empty() { 2 } else { 0 };
     adds.retain(|(_, _, result, meaning)| match meaning {
@@ -59,12 +61,14 @@ pub(super) fn check(
     violation.map(Some).ok_or_else(|| Unknown::Input(why.into()))
 }
 
-/// Returns the bounds of the sums before and after the first of these additions.
+/// Returns the bounds of the sums before and after the first of these additions. Unless the sums
+/// must be `exact`, they may lack additions that had ended.
 fn first_sums(
     calls: &ModelCalls<Counter>,
     adds: impl Iterator<Item = usize> + Clone,
+    exact: bool,
 ) -> RangeInclusive<i128> {
-    let begin = adds.clone().map(|at| calls.calls[at].invoke).min();
+    let begin = adds.clone().map(|at| calls.calls[at].invoke).min().filter(|_| exact);
     let end = adds.filter_map(|at| calls.calls[at].complete).min();
     let (mut low, mut high) = (0, 0);
     for call in calls.calls.iter().filter(|call| Some(call.invoke) < end) {

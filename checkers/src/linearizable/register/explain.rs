@@ -62,13 +62,15 @@ impl<'a> Explainer<'a, '_, '_> {
         self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
     }
 
-    /// Returns a call that found the value of a crashed one.
+    /// Returns a call that ended, and found a value which only this crashed one writes.
     fn witness(&self, crashed: u32) -> Option<u32> {
-        let calls = &self.register.calls;
-        let value =
-            installs(self.action(crashed)).filter(|_| calls[crashed as usize].complete == OPEN)?;
-        let finds = |call: &u32| *call != crashed && observes(self.action(*call)) == Some(value);
-        (0..calls.len() as u32).filter(finds).min_by_key(|call| calls[*call as usize].complete)
+        let end = |call: &u32| self.register.calls[*call as usize].complete;
+        let value = installs(self.action(crashed)).filter(|_| end(&crashed) == OPEN)?;
+        let others = || (0..self.register.calls.len() as u32).filter(|call| *call != crashed);
+        let is_only =
+            value != INITIAL && others().all(|it| installs(self.action(it)) != Some(value));
+        let finds = |call: &u32| end(call) != OPEN && observes(self.action(*call)) == Some(value);
+        others().filter(finds).min_by_key(end).filter(|_| is_only)
     }
 
     /// Explains why those of these calls that crashed count as ended.
