@@ -138,11 +138,11 @@ impl KeyPhase {
         let answered: BTreeSet<_> = reads().filter(counts).map(|op| node(&op)).collect();
         // Maelstrom's final reads name no node, but each process has its own. After `info`, it is
         // new.
-        let served = || reads().filter(counts).map(|op| op.process());
         let retries = LazyCell::new(|| {
             let last = reads().filter(is_final).map(|op| (op.process(), op.invoke.index));
-            let done: BTreeSet<_> = served().chain(replaced(group, served())).collect();
-            (done, last.collect::<BTreeMap<_, _>>())
+            let served: BTreeSet<_> = reads().filter(counts).map(|op| op.process()).collect();
+            // If a process that had an answer was replaced, it is unclear whether that still counts.
+            (&served ^ &replaced(group, reads().filter(counts)), last.collect::<BTreeMap<_, _>>())
         });
         let is_retried = |op: &OpView<'_>| {
             let (done, last) = &*retries;
@@ -160,7 +160,10 @@ impl KeyPhase {
         };
         let early = group.ops().filter(|op| self.has_flags && is_early(op));
         let op = finals.chain(early).find(is_silent).filter(|_| !group.history().is_run())?;
-        let when = if is_late(&op) { "" } else { " after the last change" };
+        let had_answer =
+            node(&op).is_empty() && reads().any(|it| it.process() == op.process() && counts(&it));
+        let when = if had_answer { " in the end" } else { "" };
+        let when = if is_late(&op) { when } else { " after the last change" };
         let place = match node(&op) {
             "" if !answered.is_empty() => format!(" by client {}", op.process()),
             node => at(node),
@@ -169,17 +172,33 @@ impl KeyPhase {
     }
 }
 
-/// Returns the processes whose final read timed out before one of those that were `served` began.
-/// The reads name no node, so the newer process may have continued at the same one.
-fn replaced(group: &KeyGroup<'_>, served: impl Iterator<Item = Process>) -> BTreeSet<Process> {
-    let newest = LazyCell::new(|| {
-        let mut served: BTreeSet<_> = served.collect();
-        group.ops().filter(|op| served.remove(&op.process())).map(|op| op.invoke.index).max()
-    });
+/// Returns the processes whose final read without a node timed out, and which a newer process may
+/// have continued. That one got one of the `answers`, or was continued itself.
+fn replaced<'a>(
+    group: &KeyGroup<'_>,
+    answers: impl Iterator<Item = OpView<'a>>,
+) -> BTreeSet<Process> {
     let crashed = group.ops().filter(|op| op.outcome == EventType::Info && is_final(op));
-    let is_replaced =
-        |op: &OpView<'_>| node(op).is_empty() && op.end().is_some() && op.end() < *newest;
-    crashed.filter(is_replaced).map(|op| op.process()).collect()
+    let crashed = crashed.filter(|op| node(op).is_empty());
+    let crashed: BTreeMap<_, _> =
+        crashed.filter_map(|op| Some((op.end()?, op.process()))).collect();
+    if crashed.is_empty() {
+        return BTreeSet::new();
+    }
+    let mut first = BTreeMap::new();
+    group.ops().for_each(|op| _ = first.entry(op.process()).or_insert(op.invoke.index));
+    let nodes: BTreeMap<_, _> = answers.map(|op| (op.process(), node(&op))).collect();
+    let mut spare: BTreeSet<OpIndex> = nodes.keys().map(|process| first[process]).collect();
+    let is_continued = |(end, process): &(OpIndex, Process)| {
+        let found =
+            nodes.get(process).is_none_or(|node| node.is_empty()) && spare.last() > Some(end);
+        if found {
+            spare.pop_last();
+            spare.insert(first[process]);
+        }
+        found
+    };
+    crashed.into_iter().rev().filter(is_continued).map(|(_, process)| process).collect()
 }
 
 /// Like [`begin`], but only if the final phase has waited for everything that may lag.
@@ -244,7 +263,7 @@ pub(crate) fn last_reads<'a>(
 ) -> LastReads<'a> {
     let finals = reads.clone().filter(|(_, op)| node(op).is_empty() && is_final(op));
     let as_nodes: BTreeSet<Process> = finals.map(|(_, op)| op.process()).collect();
-    let replaced = replaced(group, reads.clone().map(|(_, op)| op.process()));
+    let replaced = replaced(group, reads.clone().map(|(_, op)| op));
     let mut by_node: BTreeMap<_, Vec<(Option<OpIndex>, usize)>> = BTreeMap::new();
     for (number, op) in reads.filter(|(_, op)| !replaced.contains(&op.process())) {
         // The final phase may have begun earlier for other keys.

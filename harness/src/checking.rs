@@ -161,7 +161,7 @@ fn with_likely_initial(
     let is_excerpt = doubts::is_excerpt(history);
     let lacks_cause = |it: &Anomaly| is_excerpt && doubts::UNCAUSED.contains(&it.kind.as_str());
     likely.into_iter().find_map(|(assumed, note)| {
-        let (_, mut verdict) = check_until(&assumed, request, stop);
+        let (inner, mut verdict) = check_until(&assumed, request, stop);
         verdict.notes.push(note);
         let is_same = verdict.valid == Valid::False
             && verdict.anomalies.iter().all(|anomaly| remaining.has(history, anomaly))
@@ -171,7 +171,7 @@ fn with_likely_initial(
             && verdict.anomalies.len() == certain.anomalies.len();
         let explains =
             verdict.valid == Valid::False && explains_reads(history, &verdict.anomaly_types);
-        (is_same || explains).then_some((assumed, verdict))
+        (is_same || explains).then_some((inner.unwrap_or(assumed), verdict))
     })
 }
 

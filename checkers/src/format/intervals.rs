@@ -12,7 +12,7 @@ use crate::history::{
     Builder, Event, EventType, History, Names, Nanos, ParsedHistory, Process, ReadErrorKind,
 };
 use crate::value::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The collections that the first line may name, with their operations.
 const OBJECTS: [(&str, [&str; 3]); 4] = [
@@ -52,8 +52,12 @@ pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> 
         vec!["process numbers are unreliable in this format, so clients were renumbered".into()];
     let mut history = history(&calls)?;
     // Objects are empty at first. But a declaration would also rule out that a semaphore has
-    // permits, and that a priority queue returns its least item first.
-    if !calls.iter().any(|call| matches!(call.f, "acquire" | "poll")) {
+    // permits, and that a priority queue returns the least of its items first.
+    let items: BTreeSet<_> =
+        calls.iter().filter(|it| it.f == "insert").map(|it| &it.input).collect();
+    let is_known = |call: &Call| call.output.is_null() || items.contains(&call.output);
+    let may_be_least = !items.is_empty() && calls.iter().all(is_known);
+    if !may_be_least && calls.iter().all(|call| call.f != "acquire") {
         history.set_initial(Value::Null);
     }
     history.zero_is_null = calls.iter().any(|call| call.f == "cas");

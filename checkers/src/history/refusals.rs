@@ -16,7 +16,7 @@ impl History {
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_int).is_some();
         let is_counter = self.ops().any(found);
         let mut unclear = self.unclear_words(is_counter);
-        unclear.extend(if is_counter { self.unclear_bits() } else { self.unclear_enqueues() });
+        unclear.extend(if is_counter { self.unclear_bits() } else { Vec::new() });
         let statuses: BTreeSet<_> = unclear.iter().map(|(_, status)| *status).collect();
         let bit = |(at, status): (usize, _)| (status, 1_usize << at.min(STATUSES_MAX - 1));
         let bits: BTreeMap<&Value, _> = statuses.into_iter().enumerate().map(bit).collect();
@@ -51,24 +51,24 @@ impl History {
         adds
     }
 
-    /// Returns the enqueues before a drain, if their results are 0 and 1 and do not repeat their
-    /// items. Without a drain, the checker of queues has this doubt itself.
-    fn unclear_enqueues(&self) -> Vec<(OpView<'_>, &Value)> {
+    /// Returns whether the results of the enqueues before a drain are 0 and 1, and not their items.
+    /// Without a drain, the checker of queues has this doubt itself.
+    fn enqueues_return_bits(&self) -> bool {
         let all = || self.adds().filter(|(op, _)| op.verb() == "enqueue");
-        let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
-        let are_bits = results.iter().eq(&[Some(0), Some(1)]) && self.names().contains("drain");
-        if are_bits && all().any(|(op, it)| it != op.input()) {
-            all().collect()
-        } else {
-            Vec::new()
-        }
+        let results = || all().map(|(_, result)| result.as_int()).collect::<BTreeSet<_>>();
+        self.names().contains("drain")
+            && results().iter().eq(&[Some(0), Some(1)])
+            && all().any(|(op, result)| result != op.input())
     }
 
     /// Returns the adds with words such as `"full"`, if the results differ. A text with a digit is
     /// an identifier, unless it repeats. A word means success if it is `ok`, or if an item was
     /// found whose only add had it.
     fn unclear_words(&self, is_counter: bool) -> Vec<(OpView<'_>, &Value)> {
-        let texts = || self.adds().filter(|(op, it)| it.as_str().is_some() && *it != op.input());
+        let are_bits = self.enqueues_return_bits();
+        let texts = || {
+            self.adds().filter(|(op, it)| are_bits || it.as_str().is_some() && *it != op.input())
+        };
         let (mut counts, mut by_item) = (BTreeMap::new(), BTreeMap::new());
         for (_, text) in texts() {
             *counts.entry(text).or_insert(0) += 1;
@@ -82,7 +82,9 @@ impl History {
         let is_alone = by_name.len() == 1;
         let is_ok = |word: &Value| word.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"));
         let has_ok = !counts.is_empty()
-            && self.adds().any(|(op, it)| is_ok(it) || success(&op) == Some(true));
+            && self.adds().any(|(op, it)| {
+                is_ok(it) || success(&op) == Some(true) || is_counter && it.is_number()
+            });
         let usual = by_name.values().filter(|it| !has_ok && (is_alone || it.1 > 2));
         let usual: Vec<_> = usual.map(|it| it.0).collect();
         counts.retain(|word, count| {

@@ -336,11 +336,13 @@ fn no_merge_explains(anomaly: &Anomaly) -> bool {
 /// Returns the position of each transaction in an order that the history records in `field`.
 fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Value>>, String> {
     let of = |at: OpIndex| history.event(at).field(field).cloned().filter(Value::is_number);
-    // A client that got no answer has only a placeholder, such as 0.
-    let ends = table.txns().iter().map(|txn| txn.complete.filter(|_| txn.outcome != Outcome::Info));
+    // A transaction that did not succeed has only a placeholder, such as 0.
+    let ends = table.txns().iter().map(|txn| txn.complete.filter(|_| txn.outcome == Outcome::Ok));
     let ranks: Vec<_> = ends.map(|end| end.and_then(of)).collect();
     ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
-        format!("No transaction of known outcome has a number in an extra field `{field}` to order them by.")
+        format!(
+            "No committed transaction has a number in an extra field `{field}` to order them by."
+        )
     })
 }
 

@@ -319,14 +319,15 @@ impl Oracle<'_> {
         (begin..self.ops.len()).flat_map(|op| self.sent(op)).all(|message| message.0 != log)
     }
 
-    /// Returns whether a transaction on a log crashed before `sender`, and one may still be open
-    /// when a reading ends.
+    /// Returns whether a transaction on a log crashed before `sender`, and may still be open when a
+    /// reading ends.
     fn is_blocked(&self, begin: usize, log: u8, sender: usize) -> bool {
         let end = self.reading(begin).into_iter().rfind(|op| self.sent(*op).is_empty());
         let is_seen = |message: &Observed| self.reader(message.1).is_some_and(|op| Some(op) < end);
         let is_on_log = |op: &usize| self.sent(*op).iter().any(|message| message.0 == log);
-        let crashed = || self.all().filter(|op| self.ops[*op].outcome == "info").filter(is_on_log);
-        crashed().any(|op| op < sender) && crashed().any(|op| !self.sent(op).iter().any(is_seen))
+        let mut crashed =
+            (0..sender).filter(|op| self.ops[*op].outcome == "info").filter(is_on_log);
+        crashed.any(|op| !self.sent(op).iter().any(is_seen))
     }
 
     /// Returns whether a reading missed an older message which a later poll returned.
@@ -355,7 +356,8 @@ impl Oracle<'_> {
             if ended
                 && self.is_quiet(begin, log)
                 && !self.is_slow(begin)
-                && (self.reader(value).is_some() || !self.is_blocked(begin, log, sender))
+                && (self.reader(value).is_some_and(|op| op < begin)
+                    || !self.is_blocked(begin, log, sender))
             {
                 return Some("unseen");
             }

@@ -254,13 +254,12 @@ fn print_anomalies(verdict: &Verdict, history: &History, plan: Option<&Plan>, sh
         outln!("\n{}", describe_anomaly(anomaly, history, plan, Style::stdout()).join("\n"));
     }
     let shown = first.len() + usize::from(death.is_some());
-    // The total has no anomalies in doubt, and those of a type only from its first checker.
-    let certain = || verdict.anomalies.iter().filter(|it| !it.evidence.doubted);
-    let counts = |it: &&Anomaly| {
-        let earliest = certain().find(|other| other.kind == it.kind);
-        !it.evidence.doubted && earliest.is_some_and(|other| other.checker == it.checker)
-    };
-    let counted = first.iter().chain(death).filter(counts).count();
+    // As in the total, anomalies in doubt do not count, and two checkers may report the same.
+    let mut counts: BTreeMap<_, BTreeMap<_, usize>> = BTreeMap::new();
+    for it in first.iter().chain(death).filter(|it| !it.evidence.doubted) {
+        *counts.entry(&it.kind).or_default().entry(&it.checker).or_default() += 1;
+    }
+    let counted = counts.values().filter_map(|by_checker| by_checker.values().max()).sum();
     if let Some(others) = headline::count_more(verdict, counted, "other violation") {
         let place = if plan.is_some() { "quorate show" } else { "--format json" };
         let hint = if shown < verdict.anomalies.len() {

@@ -124,7 +124,12 @@ fn a_given_order_of_transactions_is_used() {
         expect(&path, &ordered, 1, "INVALID");
     }
     let missing = [&model[..], &["--transaction-order", "position"]].concat();
-    expect(&path, &missing, 2, "No transaction has a number in an extra field `position`");
+    expect(
+        &path,
+        &missing,
+        2,
+        "No committed transaction has a number in an extra field `position`",
+    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use super::super::Findings;
 use super::consumers::{Reading, Readings, Span};
-use super::steps::{Step, Steps};
+use super::steps::{Message, Step, Steps};
 use super::{describe, name};
 use crate::final_phase;
 use crate::history::{EventType, OpIndex, OpView};
@@ -19,10 +19,8 @@ struct Log {
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
     sent_until: Option<OpIndex>,
-    /// The invocation of the first crashed transaction on the log.
+    /// The invocation of the first crashed transaction that may have been open during the reading.
     open_from: Option<OpIndex>,
-    /// The event by which polls have shown that all crashed transactions on the log have ended.
-    open_until: Option<OpIndex>,
     /// The lowest offset of a new message. The initial ones come before it.
     first_new: Option<i64>,
     /// Whether the empty polls of the reading came before the end: its process was only slow.
@@ -82,10 +80,8 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             }
         };
         unread += missing;
-        is_open |= missing > 0
-            && log.open_until == Some(OpIndex::NEVER)
-            && reading.is_some_and(|it| it.ended)
-            && log.open_from < message.sender.and_then(|txn| steps.op(txn).end());
+        is_open |=
+            missing > 0 && reading.is_some_and(|it| it.ended && may_block(steps, log, it, message));
     }
     findings.detail("never-polled", unread);
     if unread > 0 {
@@ -124,8 +120,10 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
         {
             let messages = sent.iter().map(|step| &steps.messages[step.message as usize]);
             let seen = messages.filter(|it| it.sends == 1).filter_map(|it| it.first_polled).min();
-            log.open_from = log.open_from.into_iter().chain([op.invoke.index]).min();
-            log.open_until = log.open_until.max(Some(seen.unwrap_or(OpIndex::NEVER)));
+            let until = log.reading.map(|it| OpIndex(readings.all[it as usize].until));
+            if seen.is_none() || seen >= until {
+                log.open_from = log.open_from.into_iter().chain([op.invoke.index]).min();
+            }
         }
     }
     logs
@@ -257,6 +255,14 @@ fn is_moved_past(steps: &Steps<'_>, number: u32, position: u32) -> bool {
     })
 }
 
+/// Returns whether a crashed transaction may have kept a message from a reading. It blocks only
+/// later messages, and nobody gets those until it has ended.
+fn may_block(steps: &Steps<'_>, log: &Log, reading: &Reading, message: &Message<'_>) -> bool {
+    let sent = message.sender.and_then(|txn| steps.op(txn).end());
+    log.open_from.is_some_and(|from| Some(from) < sent)
+        && message.first_polled.is_none_or(|polled| polled.0 > reading.begin)
+}
+
 /// Reports a committed message that a consumer missed. `past` shows a process that read past it.
 /// Returns false if an acknowledged message was never polled, but nothing shows that it was lost.
 fn find(
@@ -288,11 +294,8 @@ fn find(
         let is_passed = at_most.is_some() && at_most < reading.reached;
         // A message that came after the empty polls was only late.
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
-        // An open transaction blocks only later messages, and nobody gets those.
-        let is_blocked = message.reader.is_none()
-            && log.open_from < acknowledged.map(|end| end.index)
-            && log.open_until >= Some(OpIndex(reading.until));
-        let is_quiet = log.sent_until < Some(OpIndex(reading.begin)) && !is_blocked;
+        let is_quiet = log.sent_until < Some(OpIndex(reading.begin))
+            && !may_block(steps, log, reading, message);
         if is_covered && (is_passed || has_ended && !log.is_slow && is_quiet) {
             let (kind, how) = if is_passed {
                 ("lost-write", "from the beginning, and got later messages but not this one")

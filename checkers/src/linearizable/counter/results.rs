@@ -62,7 +62,7 @@ pub(super) fn check(
 }
 
 /// Returns the bounds of the sums before and after the first of these additions. Unless the sums
-/// must be `exact`, they may lack additions that had ended.
+/// must be `exact`, they may lack additions that had ended, or give them the wrong sign.
 fn first_sums(
     calls: &ModelCalls<Counter>,
     adds: impl Iterator<Item = usize> + Clone,
@@ -77,7 +77,7 @@ fn first_sums(
         low += i128::from(if is_certain { delta } else { delta.min(0) });
         high += i128::from(if is_certain { delta } else { delta.max(0) });
     }
-    low..=high
+    if exact { low..=high } else { low - high..=high - low }
 }
 
 /// Returns whether an operation returned what may be a sum, but not as a plain integer.
