@@ -140,9 +140,16 @@ impl KeyPhase {
         // new.
         let retries = LazyCell::new(|| {
             let last = reads().filter(is_final).map(|op| (op.process(), op.invoke.index));
-            let served: BTreeSet<_> = reads().filter(counts).map(|op| op.process()).collect();
-            // If a process that had an answer was replaced, it is unclear whether that still counts.
-            (&served ^ &replaced(group, reads().filter(counts)), last.collect::<BTreeMap<_, _>>())
+            let gone = replaced(group, reads().filter(counts));
+            let shown: BTreeMap<_, _> =
+                reads().filter(counts).map(|op| (op.process(), op.output())).collect();
+            let kept: BTreeSet<_> =
+                shown.iter().filter(|it| !gone.contains(it.0)).map(|it| it.1).collect();
+            // The answer of a replaced process may still count, so it must agree with the others.
+            let agrees = |process: &&Process| shown.get(process).is_none_or(|it| kept.contains(it));
+            let done: BTreeSet<_> =
+                gone.iter().chain(shown.keys()).filter(agrees).copied().collect();
+            (done, last.collect::<BTreeMap<_, _>>())
         });
         let is_retried = |op: &OpView<'_>| {
             let (done, last) = &*retries;

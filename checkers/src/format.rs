@@ -32,7 +32,7 @@ mod sessions;
 pub use sessions::cobra::read as read_cobra;
 
 use crate::history::{History, OpIndex, ParsedHistory, Process, ReadError, ReadErrorKind, jsonl};
-use crate::value;
+use crate::value::{self, Value};
 use jepsen_maps::Notes;
 use std::borrow::Cow;
 use std::fmt;
@@ -191,12 +191,21 @@ pub fn read(
     options: Options,
 ) -> Result<ParsedHistory, ReadError> {
     let at_line = |(line, fault): (u64, ReadErrorKind)| fault.at(origin, line);
+    // These formats define the initial value, but one log of Cobra is only a session.
+    let whole = |mut parsed: ParsedHistory| {
+        if !options.has_gaps {
+            parsed.history.set_initial(Value::Null);
+        }
+        parsed
+    };
     let torn_tail = jsonl::Options { allow_torn_tail: options.allow_torn_tail };
     match format {
         Format::Jsonl => return jsonl::read_with(input, origin, torn_tail),
-        Format::Dbcop => return sessions::dbcop::read(input).map_err(|(_, it)| it.at(origin, 1)),
-        Format::Plume => return sessions::text::read_plume(input).map_err(at_line),
-        Format::Awdit => return sessions::text::read_awdit(input).map_err(at_line),
+        Format::Dbcop => {
+            return sessions::dbcop::read(input).map(whole).map_err(|(_, it)| it.at(origin, 1));
+        }
+        Format::Plume => return sessions::text::read_plume(input).map(whole).map_err(at_line),
+        Format::Awdit => return sessions::text::read_awdit(input).map(whole).map_err(at_line),
         Format::Cobra => return read_cobra([(0, origin.to_owned(), input)]),
         _ => {}
     }
@@ -209,7 +218,7 @@ pub fn read(
     let text: &str = &text_of(&bytes, origin)?;
     let result = match format {
         Format::JepsenLog => log::read(text, options),
-        Format::Intervals => intervals::read(text),
+        Format::Intervals => intervals::read(text, options.has_gaps),
         Format::ElleJson => maps::read_json(text, options),
         _ => maps::read_edn(text, options),
     };

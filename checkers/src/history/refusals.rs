@@ -51,14 +51,11 @@ impl History {
         adds
     }
 
-    /// Returns whether the results of the enqueues before a drain are 0 and 1, and not their items.
-    /// Without a drain, the checker of queues has this doubt itself.
+    /// Returns whether the results of the enqueues are 0 and 1, and not their items.
     fn enqueues_return_bits(&self) -> bool {
         let all = || self.adds().filter(|(op, _)| op.verb() == "enqueue");
-        let results = || all().map(|(_, result)| result.as_int()).collect::<BTreeSet<_>>();
-        self.names().contains("drain")
-            && results().iter().eq(&[Some(0), Some(1)])
-            && all().any(|(op, result)| result != op.input())
+        let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
+        results.iter().eq(&[Some(0), Some(1)]) && all().any(|(op, result)| result != op.input())
     }
 
     /// Returns the adds with words such as `"full"`, if the results differ. A text with a digit is
@@ -83,7 +80,7 @@ impl History {
         let is_ok = |word: &Value| word.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"));
         let has_ok = !counts.is_empty()
             && self.adds().any(|(op, it)| {
-                is_ok(it) || success(&op) == Some(true) || is_counter && it.is_number()
+                is_ok(it) || success(&op) == Some(true) || op.verb() == "add" && it.is_number()
             });
         let usual = by_name.values().filter(|it| !has_ok && (is_alone || it.1 > 2));
         let usual: Vec<_> = usual.map(|it| it.0).collect();

@@ -44,8 +44,8 @@ use rustc_hash::FxBuildHasher;
 use std::collections::BinaryHeap;
 
 /// The operations of this workload, with their other names.
-pub const OPERATIONS: [&str; 9] =
-    ["enqueue", "enq", "offer", "dequeue", "deq", "take", "poll", "drain", "redrive"];
+pub const OPERATIONS: [&str; 8] =
+    ["enqueue", "enq", "offer", "dequeue", "deq", "take", "drain", "redrive"];
 
 /// The counts over all queues.
 #[derive(Default)]
@@ -124,13 +124,15 @@ impl<'a> Queue<'a> {
         let mut texts = Vec::new();
         for op in group.ops() {
             let value = op.complete.map(EventView::value).filter(|value| !value.is_null());
-            match verb(&op) {
+            match op.verb() {
                 "enqueue" => {
                     let number = queue.number(op.input());
                     queue.sent.push((number, crashed_if_false(op)));
                 }
+                // The value of a crash may be a message, or repeat an argument such as a timeout.
                 "dequeue"
-                    if op.outcome == EventType::Info && value.and_then(Value::as_str).is_some() =>
+                    if op.outcome == EventType::Info
+                        && value.is_some_and(|it| it.as_str().is_some() || it == op.input()) =>
                 {
                     texts.push((op, value));
                 }
@@ -160,7 +162,7 @@ impl<'a> Queue<'a> {
         let first = self.sent.iter().find(|(number, _)| *number == null);
         let is_initial = (null as usize) < self.initial.len();
         let since = first.filter(|_| !is_initial).map(|(_, op)| op.invoke.index);
-        let is_null = |op: &mut OpView<'_>| verb(op) == "dequeue" && op.outcome == EventType::Ok;
+        let is_null = |op: &mut OpView<'_>| op.verb() == "dequeue" && op.outcome == EventType::Ok;
         let taken = self.empty.extract_if(.., is_null).filter(|op| Some(end(op)) > since);
         self.delivered.extend(taken.map(|op| (null, op)));
     }
@@ -230,7 +232,7 @@ impl<'a> Queue<'a> {
                 && let Some(first) = taken.iter().min_by_key(|op| end(op))
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
-                if sent.is_empty() && verb(first) == "dequeue" && self.may_be_status(value) {
+                if sent.is_empty() && first.verb() == "dequeue" && self.may_be_status(value) {
                     findings.give_up(format!(
                         "the dequeue at event {} returned {value}, which may mean that there was \
                          no message; record that as null",
@@ -382,11 +384,6 @@ impl Holders {
         let begun = self.begun.partition_point(|begun| *begun < end(op));
         begun - self.ended.partition_point(|ended| *ended < op.invoke.index)
     }
-}
-
-/// Returns the usual name of an operation. Only here is a `poll` the same as a `dequeue`.
-fn verb<'a>(op: &OpView<'a>) -> &'a str {
-    if op.verb() == "poll" { "dequeue" } else { op.verb() }
 }
 
 /// Returns the event that completed an operation.

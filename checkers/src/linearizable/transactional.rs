@@ -21,12 +21,39 @@ type Model = Registers<Value, Value>;
 /// Checks the registers of one key, which usually are all registers of the history.
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let groups = groups(context)?;
-    let model = Model::of(initial_value(context.history, context.group.ops()));
+    let initial = initial_value(context.history, context.group.ops());
+    let model = Model::of(initial.clone());
     let state = |registers: &BTreeMap<Value, Value>| {
         Json::Object(registers.iter().map(|(key, value)| (key_text(key), value.into())).collect())
     };
     let reports = groups.iter().map(|calls| calls.search(context, &model, state));
-    Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Search, None)))
+    let worst = worst(reports, |report| &report.outcome);
+    let mut report = worst.unwrap_or(decided(Algorithm::Search, None));
+    // The type shows that operations before an excerpt, or other initial values, may explain it.
+    if let Some(anomaly) = &mut report.anomaly
+        && let Some(op) = anomaly.ops.first().and_then(|at| context.history.op_at(*at))
+        && reads_thin_air(&op, &groups, &initial)
+    {
+        anomaly.kind = "thin-air-read".into();
+    }
+    Ok(report)
+}
+
+/// Checks whether a transaction read a value that only its own later steps write, if any.
+fn reads_thin_air(op: &OpView<'_>, groups: &[ModelCalls<Model>], initial: &Value) -> bool {
+    let Some(Ok((accesses, seen))) = op.output().map(|it| micro_operations(op, it)) else {
+        return false;
+    };
+    let all = || groups.iter().flat_map(|group| &group.calls).flat_map(|call| &call.input);
+    let reads = accesses.iter().enumerate().filter_map(|(at, access)| match access {
+        Access::Read(key) => Some((at, key)),
+        Access::Write(..) => None,
+    });
+    reads.zip(seen).filter(|(_, value)| value != initial).any(|((at, key), value)| {
+        let write = Access::Write(key.clone(), value);
+        all().filter(|it| **it == write).count()
+            == accesses[at..].iter().filter(|it| **it == write).count()
+    })
 }
 
 /// Returns the initial value of the registers that `ops` access. Unless the history declares it, it
@@ -48,7 +75,9 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknow
         }
         let (accesses, _) = micro_operations(&op, op.input())?;
         let (done, output) = op.output().map(|it| micro_operations(&op, it)).transpose()?.unzip();
-        if done.is_some_and(|done| done != accesses) {
+        // A crashed transaction may list its steps only at its end, too.
+        let listed = || micro_operations(&op, op.complete?.value()).ok().map(|it| it.0);
+        if done.or_else(|| listed().filter(|it| !it.is_empty())).is_some_and(|it| it != accesses) {
             return Err(unsupported(&op, "several registers"));
         }
         let Some(group) = tie(&mut ties, &accesses) else { continue };

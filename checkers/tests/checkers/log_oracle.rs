@@ -304,7 +304,7 @@ impl Oracle<'_> {
         };
         let rank = |op: &usize| {
             let (ended, reached) = self.reached(*op, log);
-            (ended, reached.is_some(), *op)
+            (ended, ended || reached.is_some(), *op)
         };
         self.all().filter(from_start).max_by_key(rank)
     }

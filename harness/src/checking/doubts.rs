@@ -247,7 +247,8 @@ pub(super) fn of_excerpt(
         return Some(STEPS.to_owned());
     }
     let lacks_amount = |op: OpView<'_>| {
-        is_cut(&op) && (op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null())
+        let has_amount = op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null();
+        is_cut(&op) && has_amount && op.outcome != EventType::Fail
     };
     let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
     let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);

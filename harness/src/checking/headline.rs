@@ -170,7 +170,12 @@ pub fn missed_bugs(verdict: &Verdict, plan: &Plan) -> Option<String> {
     if names.is_empty() || verdict.valid == Valid::False {
         return None;
     }
-    let given = |pair: &[&str]| plan.command.contains(&pair.join(" "));
+    let given = |pair: &[&str]| match pair {
+        // The command omits the default workload, and has a plain number of clients.
+        ["--workload", workload] => plan.workload == *workload,
+        ["-c", "6n"] => plan.concurrency >= 6 * usize::from(plan.nodes),
+        _ => plan.command.contains(&pair.join(" ")),
+    };
     let needs = plan.bugs.iter().map(|bug| bug.entry().run_args);
     let needs = needs.filter(|needs| !needs.chunks(2).all(given));
     let needs = needs.map(|needs| format!("the options {}, ", needs.join(" ")));

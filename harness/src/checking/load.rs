@@ -15,6 +15,7 @@ use quorate_checkers::history::{
     EventType, History, HistoryError, OpView, ParsedHistory, ReadError, ReadErrorKind,
 };
 use quorate_checkers::invariants::feed;
+use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Verdict;
 use std::fs;
 use std::io::{self, BufRead, Read};
@@ -198,7 +199,9 @@ fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
     let logs = numbered(folder, "T", ".log")?;
     if !logs.is_empty() {
         let logs = logs.into_iter().map(open_numbered).collect::<Result<Vec<_>>>()?;
-        return format::read_cobra(logs).map(Some).map_err(usage_error_from);
+        let mut read = format::read_cobra(logs).map_err(usage_error_from)?;
+        read.history.set_initial(Value::Null);
+        return Ok(Some(read));
     }
     // A file that cannot be read is an error, because its writes would seem to come from nowhere.
     let is_absent = |path: &Path| {

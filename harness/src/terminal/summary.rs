@@ -44,17 +44,23 @@ pub fn print(
     }
     print_counts(history, style);
     print_checkers(verdict, style);
-    print_anomalies(verdict, history, run.map(|(plan, _)| plan), shown);
+    // The files of a run, and the commands that read them, are about its own checks.
+    let own = run.filter(|_| requested.is_empty());
+    let place =
+        own.map_or("--format json".into(), |(_, it)| format!("quorate show {}", it.display()));
+    print_anomalies(verdict, history, run.map(|(plan, _)| plan), shown, &place);
     for note in &verdict.notes {
         outln!();
         outln!("{}", wrap(note, 2));
     }
     outln!();
-    if let Some((plan, folder)) = run {
+    if let Some((plan, _)) = run {
         outln!("  {}  {}", style.dim("rerun "), plan.command);
-        outln!("  {}  {}", style.dim("report"), folder.join(file::REPORT).display());
-        if plan.is_simulated() && verdict.valid == Valid::False {
-            outln!("  {}  {}", style.dim("causes"), command::why(folder));
+        if let Some((_, folder)) = own {
+            outln!("  {}  {}", style.dim("report"), folder.join(file::REPORT).display());
+            if plan.is_simulated() && verdict.valid == Valid::False {
+                outln!("  {}  {}", style.dim("causes"), command::why(folder));
+            }
         }
         outln!();
     }
@@ -245,7 +251,14 @@ fn describe_algorithm(algorithm: &str) -> &str {
     }
 }
 
-fn print_anomalies(verdict: &Verdict, history: &History, plan: Option<&Plan>, shown: usize) {
+/// Prints the first anomalies, and names the `place` that has the others.
+fn print_anomalies(
+    verdict: &Verdict,
+    history: &History,
+    plan: Option<&Plan>,
+    shown: usize,
+    place: &str,
+) {
     let (first, others) = verdict.anomalies.split_at(shown.min(verdict.anomalies.len()));
     let is_death = |anomaly: &&Anomaly| anomaly.kind == NODE_DIED;
     // A crashed node often explains everything else.
@@ -261,7 +274,6 @@ fn print_anomalies(verdict: &Verdict, history: &History, plan: Option<&Plan>, sh
     }
     let counted = counts.values().filter_map(|by_checker| by_checker.values().max()).sum();
     if let Some(others) = headline::count_more(verdict, counted, "other violation") {
-        let place = if plan.is_some() { "quorate show" } else { "--format json" };
         let hint = if shown < verdict.anomalies.len() {
             format!("; see `{place}`")
         } else {

@@ -100,7 +100,7 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
     let mut logs = vec![Log::default(); steps.keys.len()];
     for (number, reading) in readings.all.iter().enumerate() {
         let log = &mut logs[reading.key as usize];
-        let rank = |reading: &Reading| (reading.ended, reading.reached.is_some(), reading.begin);
+        let rank = |it: &Reading| (it.ended, it.ended || it.reached.is_some(), it.begin);
         let best = log.reading.map(|best| rank(&readings.all[best as usize]));
         if best.is_none_or(|best| best < rank(reading)) {
             log.reading = Some(number as u32);
