@@ -129,10 +129,8 @@ impl<'a> Queue<'a> {
                     let number = queue.number(op.input());
                     queue.sent.push((number, crashed_if_false(op)));
                 }
-                // The value of a crash may be a message, or repeat an argument such as a timeout.
                 "dequeue"
-                    if op.outcome == EventType::Info
-                        && value.is_some_and(|it| it.as_str().is_some() || it == op.input()) =>
+                    if op.outcome == EventType::Info && value.and_then(Value::as_str).is_some() =>
                 {
                     texts.push((op, value));
                 }

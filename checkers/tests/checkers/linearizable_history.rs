@@ -562,7 +562,7 @@ const UNUSUAL: &str = r#"counter 5 True 0 add 1 1; 0 read null 6
     queue {"k":[1]} Unknown 0 dequeue null 1
     queue [1,2] lost 0 dequeue null 2
     - 2 True 0 acquire null null; 1 acquire null null
-    multi-register null nonlinearizable 0 txn [["r",1,null]] [["r",1,0]]
+    multi-register null thin-air-read 0 txn [["r",1,null]] [["r",1,0]]
     multi-register 5 True 0 txn [["r",1,5],["w",1,0],["r",1,0]] [["r",1,5],["w",1,0],["r",1,0]]
     lock null falling-token 0 acquire null 5; 0 release null ?; 2 acquire null 4
     lock null falling-token 0 acquire null 5; 0 release null null; 1 acquire null 1

@@ -18,7 +18,7 @@ const LONGER: [&str; 6] = ["-t", "14", "--nemesis-interval", "2", "--seed", "1"]
 
 /// Options for a short run of `PostgreSQL` without faults. By default, each deadlock stalls all
 /// clients for a second, so a busy machine would complete only a few transactions between them.
-const CALM: [&str; 8] =
+const BRIEF: [&str; 8] =
     ["-t", "4", "--nemesis", "none", "--seed", "1", "--target-opt", "deadlock=10ms"];
 
 /// Runs a database with faults. The run must be valid, and faults must have taken effect.
@@ -146,7 +146,7 @@ fn postgres_satisfies_its_isolation_levels() {
     let run = |level: &str, workload: &str| {
         let level = format!("isolation={level}");
         let args = ["--workload", workload, "--target-opt", &level];
-        assert_valid_run(&bench, "postgres", &[&args[..], &CALM].concat());
+        assert_valid_run(&bench, "postgres", &[&args[..], &BRIEF].concat());
     };
     run("serializable", "append");
     run("read-committed", "wr");
@@ -220,7 +220,7 @@ fn postgres_allows_write_skew_behind_a_long_transaction() {
 fn a_replica_of_postgres_answers_reads() {
     let Some(bench) = bench_with(&["initdb", "postgres", "pg_basebackup"]) else { return };
     let level = ["--workload", "append", "--target-opt", "isolation=read-committed"];
-    assert_valid_run(&bench, "postgres-replica", &[&level[..], &CALM].concat());
+    assert_valid_run(&bench, "postgres-replica", &[&level[..], &BRIEF].concat());
     let history = bench.history();
     let answered = |node: &str| history.iter().any(|e| e["type"] == "ok" && e["node"] == node);
     assert!(answered("n1") && answered("n2"));
