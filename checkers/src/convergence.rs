@@ -18,7 +18,7 @@
 
 use crate::counter::is_subset_sum;
 use crate::figures::Quantiles;
-use crate::final_phase::{self, KeyPhase, key_text};
+use crate::final_phase::{self, KeyPhase, key_text, plain};
 use crate::findings::Findings;
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::describe::counted;
@@ -263,13 +263,6 @@ fn undecided(key: Option<&Value>, why: &str) -> String {
         "it is unknown whether the replicas agree: {why}, and no matching reads of {what} at all \
          nodes after its last change"
     )
-}
-
-/// Normalizes a value for comparison: lists are sorted.
-fn plain(value: &Value) -> Value {
-    let Some(mut items) = value.as_items().map(<[Value]>::to_vec) else { return value.clone() };
-    items.sort();
-    Value::list(items)
 }
 
 /// Returns the time from the healing to the last result that differs from the agreed value.

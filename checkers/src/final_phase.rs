@@ -136,28 +136,10 @@ impl KeyPhase {
         let reads = || group.ops().filter(|op| op.verb() == "read" && is_late(op));
         let counts = |op: &OpView<'_>| op.output().is_some() && Some(op.invoke.index) >= self.from;
         let answered: BTreeSet<_> = reads().filter(counts).map(|op| node(&op)).collect();
-        // Maelstrom's final reads name no node, but each process has its own. After `info`, it is
-        // new.
-        let retries = LazyCell::new(|| {
-            let last = reads().filter(is_final).map(|op| (op.process(), op.invoke.index));
-            let gone = replaced(group, reads().filter(counts));
-            let shown: BTreeMap<_, _> =
-                reads().filter(counts).map(|op| (op.process(), op.output())).collect();
-            let kept: BTreeSet<_> =
-                shown.iter().filter(|it| !gone.contains(it.0)).map(|it| it.1).collect();
-            // The answer of a replaced process may still count, so it must agree with the others.
-            let agrees = |process: &&Process| shown.get(process).is_none_or(|it| kept.contains(it));
-            let done: BTreeSet<_> =
-                gone.iter().chain(shown.keys()).filter(agrees).copied().collect();
-            (done, last.collect::<BTreeMap<_, _>>())
-        });
-        let is_retried = |op: &OpView<'_>| {
-            let (done, last) = &*retries;
-            done.contains(&op.process()) || last[&op.process()] > op.invoke.index
-        };
+        let lost = LazyCell::new(|| not_retried(group, reads(), reads().filter(counts)));
         let is_silent = |op: &OpView<'_>| match node(op) {
             _ if answered.is_empty() => true,
-            "" => op.output().is_none() && is_final(op) && !is_retried(op),
+            "" => op.output().is_none() && lost.contains(&op.invoke.index),
             node => has_phase && !answered.contains(node),
         };
         let finals = reads().filter(|op| Some(op.invoke.index) >= self.from);
@@ -167,16 +149,36 @@ impl KeyPhase {
         };
         let early = group.ops().filter(|op| self.has_flags && is_early(op));
         let op = finals.chain(early).find(is_silent).filter(|_| !group.history().is_run())?;
-        let had_answer =
-            node(&op).is_empty() && reads().any(|it| it.process() == op.process() && counts(&it));
-        let when = if had_answer { " in the end" } else { "" };
-        let when = if is_late(&op) { when } else { " after the last change" };
+        let has_answer = |it: OpView<'_>| it.process() == op.process() && counts(&it);
+        if node(&op).is_empty() && reads().any(has_answer) {
+            let (key, client) = (of_key(group.key), op.process());
+            return Some(format!("the last final read{key} by client {client} got no answer"));
+        }
+        let when = if is_late(&op) { "" } else { " after the last change" };
         let place = match node(&op) {
             "" if !answered.is_empty() => format!(" by client {}", op.process()),
             node => at(node),
         };
         Some(format!("no final read{}{place} was answered{when}", of_key(group.key)))
     }
+}
+
+/// Returns the last final read of each process that got none of the `answers`, and that no other
+/// process continued. Maelstrom's final reads name no node, but each process has its own.
+fn not_retried<'a>(
+    group: &KeyGroup<'_>,
+    reads: impl Iterator<Item = OpView<'a>>,
+    answers: impl Iterator<Item = OpView<'a>> + Clone,
+) -> BTreeSet<OpIndex> {
+    let gone = replaced(group, answers.clone());
+    let shown: BTreeMap<_, _> = answers.map(|op| (op.process(), op.output().map(plain))).collect();
+    let kept: BTreeSet<_> = shown.iter().filter(|it| !gone.contains(it.0)).map(|it| it.1).collect();
+    // The answer of a replaced process may still count, so it must agree with the others.
+    let is_done =
+        |process| shown.get(process).map_or(gone.contains(process), |it| kept.contains(it));
+    let last: BTreeMap<_, _> =
+        reads.filter(is_final).map(|op| (op.process(), op.invoke.index)).collect();
+    last.iter().filter(|(process, _)| !is_done(*process)).map(|(_, index)| *index).collect()
 }
 
 /// Returns the processes whose final read without a node timed out, and which a newer process may
@@ -356,6 +358,13 @@ pub(crate) fn find_choice<'a, V: Ord>(
         }
     }
     Err("too many of the last reads overlap; read all nodes once more")
+}
+
+/// Normalizes a value for comparison: lists are sorted.
+pub(crate) fn plain(value: &Value) -> Value {
+    let Some(mut items) = value.as_items().map(<[Value]>::to_vec) else { return value.clone() };
+    items.sort();
+    Value::list(items)
 }
 
 /// Returns the name of the node of an operation; empty if the history does not record it.

@@ -68,7 +68,7 @@ crate::named_enum! {
     }
 }
 
-/// Options for reading other tools' formats. [`Format::Jsonl`] uses only `allow_torn_tail`.
+/// Options for reading. [`Format::Jsonl`] uses only `allow_torn_tail`, and no other format does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// Whether to ignore a last line that was cut off, as by a run that was killed.
@@ -191,11 +191,9 @@ pub fn read(
     options: Options,
 ) -> Result<ParsedHistory, ReadError> {
     let at_line = |(line, fault): (u64, ReadErrorKind)| fault.at(origin, line);
-    // These formats define the initial value, but one log of Cobra is only a session.
+    // These formats define the initial value.
     let whole = |mut parsed: ParsedHistory| {
-        if !options.has_gaps {
-            parsed.history.set_initial(Value::Null);
-        }
+        parsed.history.set_initial(Value::Null);
         parsed
     };
     let torn_tail = jsonl::Options { allow_torn_tail: options.allow_torn_tail };
@@ -218,7 +216,7 @@ pub fn read(
     let text: &str = &text_of(&bytes, origin)?;
     let result = match format {
         Format::JepsenLog => log::read(text, options),
-        Format::Intervals => intervals::read(text, options.has_gaps),
+        Format::Intervals => intervals::read(text),
         Format::ElleJson => maps::read_json(text, options),
         _ => maps::read_edn(text, options),
     };

@@ -44,7 +44,7 @@ pub use event_view::{EventIter, EventView, Events};
 pub(crate) use jsonl::Names;
 pub use jsonl::ParsedHistory;
 pub(crate) use op_view::verb;
-pub use op_view::{ADDS, OpView, TAKES};
+pub use op_view::{ADDS, ASKS, OpView, TAKES};
 pub use pairing::Builder;
 pub use partition::{KeyGroup, Partition};
 pub use read_error::{ReadError, ReadErrorKind};

@@ -66,7 +66,7 @@ pub struct Queue {
 /// A message in a queue.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Message {
-    /// The log slot that added it; serves as its ID and determines its position in the queue.
+    /// The log slot that added it; serves as its ID.
     id: Slot,
     value: Value,
     /// The number of times that it has returned to the queue.
@@ -231,8 +231,7 @@ impl Queues {
         let late = |open: &mut Delivery| open.since + rules.lease <= self.beats;
         let mut late: Vec<Delivery> = self.out.extract_if(.., late).collect();
         self.counts.returned += late.len() as u64;
-        // They return to the front one by one, the newest first, so that the queue is in order
-        // again.
+        // They return to the front one by one, the newest first, so that they keep their order.
         late.sort_by_key(|open| Reverse(open.message.id));
         if rules.own_order {
             late.reverse();

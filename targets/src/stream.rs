@@ -23,7 +23,7 @@
 //!
 //! | `acks` | answered when | a message can be lost if |
 //! |---|---|---|
-//! | `all` | all in-sync replicas have it; refused if they are fewer than `min-isr` | never |
+//! | `all` | all in-sync replicas have it; refused if fewer than `min-isr` are in sync when it arrives | never |
 //! | `1` | the leader has it | the leader is replaced before its successor has it |
 //! | `0` | immediately | as with `1`, or it reaches no leader, or a later one overtakes it |
 //!

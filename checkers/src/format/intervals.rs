@@ -35,7 +35,7 @@ struct Call {
 }
 
 /// Reads the text. An error has the offset of its line in bytes.
-pub(super) fn read(text: &str, has_gaps: bool) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
+pub(super) fn read(text: &str) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     let mut calls = Vec::new();
     let header = text.trim_start().lines().next().unwrap_or_default().to_lowercase();
     let (mut begin, object) = (0, header.trim_start_matches('#').trim());
@@ -57,7 +57,7 @@ pub(super) fn read(text: &str, has_gaps: bool) -> Result<ParsedHistory, (usize, 
         calls.iter().filter(|it| it.f == "insert").map(|it| &it.input).collect();
     let is_known = |call: &Call| call.output.is_null() || items.contains(&call.output);
     let may_be_least = !items.is_empty() && calls.iter().all(is_known);
-    if !has_gaps && !may_be_least && calls.iter().all(|call| call.f != "acquire") {
+    if !may_be_least && calls.iter().all(|call| call.f != "acquire") {
         history.set_initial(Value::Null);
     }
     history.zero_is_null = calls.iter().any(|call| call.f == "cas");
@@ -172,7 +172,7 @@ mod tests {
     use super::read;
 
     fn lines(text: &str) -> Vec<String> {
-        let history = read(text, false).unwrap().history;
+        let history = read(text).unwrap().history;
         let line = |event: crate::history::EventView<'_>| {
             format!("{} {} {} {}", event.process(), event.kind().as_str(), event.f(), event.value())
         };
@@ -192,7 +192,7 @@ mod tests {
     fn invalid_lines_are_rejected_with_their_position() {
         for line in ["enq 2 0", "enq 2 1 0", "bow 2 0 1", "push 2 0 1"] {
             let text = format!("# queue\n{line}\n");
-            assert_eq!(read(&text, false).err().map(|(at, _)| at), Some(8), "{text}");
+            assert_eq!(read(&text).err().map(|(at, _)| at), Some(8), "{text}");
         }
     }
 }

@@ -69,9 +69,6 @@ impl Draft {
     }
 }
 
-/// The note about a last event that was cut off.
-pub(super) const TORN_TAIL: &str = "the last event is cut off and was omitted";
-
 /// The notes about a file, each with the number of events that it concerns, or `None` if it is a
 /// complete sentence.
 #[derive(Debug, Default)]

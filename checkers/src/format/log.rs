@@ -15,7 +15,7 @@
 //!   so a violation must remain in [`History::without_assumed_refusals`].
 
 use super::edn::{EdnError, Scanner, write_keyword, write_value};
-use super::jepsen_maps::{self, Draft, Notes, TORN_TAIL};
+use super::jepsen_maps::{self, Draft, Notes};
 use super::{Format, Options, WriteError};
 use crate::history::fields;
 use crate::history::{
@@ -89,7 +89,6 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
                 add_fields(&mut draft, fields.take().as_ref(), &mut names);
                 drafts.push(draft);
             }
-            Err(_) if !whole && options.allow_torn_tail => notes.add(TORN_TAIL),
             Err((offset, fault)) => return Err((at + offset, fault)),
         }
     }

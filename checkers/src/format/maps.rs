@@ -2,7 +2,7 @@
 //! reads.
 
 use super::edn::{self, write_keyword, write_value};
-use super::jepsen_maps::{self, Draft, Notes, TORN_TAIL, TUPLES};
+use super::jepsen_maps::{self, Draft, Notes, TUPLES};
 use super::json::{self, Problem};
 use super::{Options, syntax};
 use crate::history::{EventView, History, Names, ParsedHistory, Process, ReadErrorKind};
@@ -32,14 +32,12 @@ impl Reading<'_> {
         Ok(())
     }
 
-    /// Builds the history from the maps read so far. An error in a last line that was cut off is
-    /// ignored if the options allow it.
-    fn finish(mut self, result: ParseResult<()>, options: Options) -> ParseResult<ParsedHistory> {
+    /// Builds the history from the maps read so far.
+    fn finish(self, result: ParseResult<()>, options: Options) -> ParseResult<ParsedHistory> {
         // Whether the text ends inside a last line, in a file with one map per line.
         let unended = !self.text.ends_with('\n') && !self.text[self.begin..].contains('\n');
         let tail = unended && !self.listed;
         match result {
-            Err(_) if tail && options.allow_torn_tail => self.notes.add(TORN_TAIL),
             Err((at, _)) if tail && at >= self.text.len() => {
                 return Err((at, ReadErrorKind::Torn { column: 0, field: None }));
             }

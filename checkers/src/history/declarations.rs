@@ -123,6 +123,7 @@ impl History {
 
     /// Declares that events are missing, although the indices may not show it.
     pub fn set_excerpt(&mut self) {
+        self.declare(FROM_START, None);
         self.declare(EXCERPT, Some(Value::Bool(true)));
     }
 

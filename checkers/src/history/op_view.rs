@@ -9,6 +9,9 @@ pub const ADDS: [&str; 6] = ["add", "append", "broadcast", "enqueue", "insert", 
 /// The verbs of the operations that take items out of an object.
 pub const TAKES: [&str; 6] = ["delete", "dequeue", "drain", "poll", "pop", "remove"];
 
+/// The verbs of the operations that have a result but no argument.
+pub const ASKS: [&str; 7] = ["dequeue", "drain", "generate", "peek", "poll", "pop", "read"];
+
 /// An operation together with its events.
 #[derive(Clone, Copy, Debug)]
 pub struct OpView<'a> {

@@ -51,20 +51,23 @@ impl History {
         adds
     }
 
-    /// Returns whether the results of the enqueues are 0 and 1, and not their items.
-    fn enqueues_return_bits(&self) -> bool {
-        let all = || self.adds().filter(|(op, _)| op.verb() == "enqueue");
+    /// Returns whether enqueues or pushes return several codes, such as 0 and 1 or 0 and -1,
+    /// instead of their items.
+    fn enqueues_return_codes(&self) -> bool {
+        let all = || self.adds().filter(|(op, _)| matches!(op.verb(), "enqueue" | "push"));
         let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
-        results.iter().eq(&[Some(0), Some(1)]) && all().any(|(op, result)| result != op.input())
+        results.len() > 1
+            && results.iter().all(|result| matches!(result, Some(..=1)))
+            && all().any(|(op, result)| result != op.input())
     }
 
     /// Returns the adds with words such as `"full"`, if the results differ. A text with a digit is
     /// an identifier, unless it repeats. A word means success if it is `ok`, or if an item was
     /// found whose only add had it.
     fn unclear_words(&self, is_counter: bool) -> Vec<(OpView<'_>, &Value)> {
-        let are_bits = self.enqueues_return_bits();
+        let are_codes = self.enqueues_return_codes();
         let texts = || {
-            self.adds().filter(|(op, it)| are_bits || it.as_str().is_some() && *it != op.input())
+            self.adds().filter(|(op, it)| are_codes || it.as_str().is_some() && *it != op.input())
         };
         let (mut counts, mut by_item) = (BTreeMap::new(), BTreeMap::new());
         for (_, text) in texts() {

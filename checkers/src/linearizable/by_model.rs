@@ -93,7 +93,7 @@ pub(crate) fn interval(group: &KeyGroup<'_>, at: u32) -> (u32, Option<u32>) {
 /// Describes an operation that a model does not have.
 pub(crate) fn unsupported(op: &OpView<'_>, object: &str) -> Unknown {
     Unknown::Input(format!(
-        "{object} does not support operation {} with the value {} (index {})",
+        "`{} {}` at index {} is not an operation of {object}",
         op.f(),
         op.input(),
         op.invoke.index

@@ -85,7 +85,10 @@ impl fmt::Display for Staleness {
         }
         if self.undecided > 0 {
             let keys = counted(self.undecided, "key");
-            write!(f, "; {keys} could not be measured, which usually means that values repeat")?;
+            write!(
+                f,
+                "; {keys} could not be measured, usually due to repeated values or refused cas"
+            )?;
         }
         Ok(())
     }

@@ -51,8 +51,10 @@ fn reads_thin_air(op: &OpView<'_>, groups: &[ModelCalls<Model>], initial: &Value
     });
     reads.zip(seen).filter(|(_, value)| value != initial).any(|((at, key), value)| {
         let write = Access::Write(key.clone(), value);
-        all().filter(|it| **it == write).count()
-            == accesses[at..].iter().filter(|it| **it == write).count()
+        let is_own = |it: &Access<_, _>| matches!(it, Access::Write(written, _) if written == key);
+        !accesses[..at].iter().any(is_own)
+            && all().filter(|it| **it == write).count()
+                == accesses[at..].iter().filter(|it| **it == write).count()
     })
 }
 
@@ -75,9 +77,10 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknow
         }
         let (accesses, _) = micro_operations(&op, op.input())?;
         let (done, output) = op.output().map(|it| micro_operations(&op, it)).transpose()?.unzip();
-        // A crashed transaction may list its steps only at its end, too.
+        // A crashed transaction may list its steps only at its end, or only those it reached.
         let listed = || micro_operations(&op, op.complete?.value()).ok().map(|it| it.0);
-        if done.or_else(|| listed().filter(|it| !it.is_empty())).is_some_and(|it| it != accesses) {
+        let listed = || listed().filter(|steps| !accesses.starts_with(steps));
+        if done.or_else(listed).is_some_and(|steps| steps != accesses) {
             return Err(unsupported(&op, "several registers"));
         }
         let Some(group) = tie(&mut ties, &accesses) else { continue };

@@ -36,11 +36,6 @@ pub enum Variant {
     Durable,
 }
 
-impl Variant {
-    /// All variants.
-    pub const ALL: [Variant; 3] = [Variant::Plain, Variant::Strict, Variant::Durable];
-}
-
 impl fmt::Display for Variant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

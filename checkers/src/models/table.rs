@@ -115,17 +115,17 @@ models! {
 
     StrictSerializable "strict-serializable" ["strong-serializable" "PL-SS"] Transactions Anomalies
         > Serializable StrongSessionSerializable StrongSnapshotIsolation
-        ! G1 G1cRealtime G2Realtime CycleSerRealtime
+        ! G1 G1cRealtime G2Realtime
         = "transactions appear to run one after another, in an order that respects real time"
         @ "Herlihy and Wing 1990, section 3";
     StrongSessionSerializable "strong-session-serializable" Transactions Anomalies
         > Serializable StrongSessionSnapshotIsolation
-        ! G1Process G2Process CycleSerProcess
+        ! G1Process G2Process
         = "transactions appear to run one after another, in an order that respects each session"
         @ "Daudjee and Salem 2004";
     Serializable "serializable" ["conflict-serializable" "PL-3"] Transactions Anomalies
         > RepeatableRead UpdateSerializable SnapshotIsolation
-        ! G1 G2 CycleSer Internal
+        ! G1 G2 Internal
         = "transactions appear to run one after another, in some order"
         @ "Adya 1999, chapter 3, PL-3";
     UpdateSerializable "update-serializable" ["PL-3U"] Transactions Versions
@@ -136,26 +136,26 @@ models! {
         @ "Adya 1999, chapter 4, PL-3U";
     StrongSnapshotIsolation "strong-snapshot-isolation" Transactions Anomalies
         > StrongSessionSnapshotIsolation StrongReadCommitted
-        ! GNonadjacentRealtime G1Realtime Internal CycleSiRealtime
+        ! GNonadjacentRealtime G1Realtime Internal
         = "snapshot isolation, where each snapshot contains everything committed before it was \
            taken"
         @ "Daudjee and Salem 2006";
     StrongSessionSnapshotIsolation "strong-session-snapshot-isolation" Transactions Anomalies
         > SnapshotIsolation StrongSessionReadCommitted SessionCausal
-        ! GNonadjacentProcess G1Process Internal CycleSiProcess
+        ! GNonadjacentProcess G1Process Internal
         = "snapshot isolation, where each snapshot contains everything its own session has \
            committed"
         @ "Daudjee and Salem 2006";
     SnapshotIsolation "snapshot-isolation" ["PL-SI"] Transactions Anomalies
         > ForwardConsistentView MonotonicSnapshotRead MonotonicAtomicView
           ParallelSnapshotIsolation Prefix
-        ! GSI GNonadjacent G1 CycleSi Internal
+        ! GSI GNonadjacent G1 Internal
         = "reads come from one snapshot; if concurrent transactions write the same key, only one \
            commits"
         @ "Adya 1999, chapter 4, PL-SI; Cerone 2015, SI";
     RepeatableRead "repeatable-read" ["PL-2.99"] Transactions Anomalies
         > CursorStability MonotonicAtomicView
-        ! G1 G2Item CycleRr LostUpdate
+        ! G1 G2Item LostUpdate
         = "serializable, except for reads by predicate"
         @ "Adya 1999, chapter 3, PL-2.99";
     ForwardConsistentView "forward-consistent-view" ["PL-FCV"] Transactions Versions
@@ -214,33 +214,33 @@ models! {
         @ "Bailis 2013";
     StrongReadCommitted "strong-read-committed" ["strong-PL-2"] Transactions Anomalies
         > StrongReadUncommitted StrongSessionReadCommitted
-        ! G1cRealtime CycleRcRealtime
+        ! G1cRealtime
         = "read committed, with write and read dependencies that respect real time"
         @ "Elle";
     StrongSessionReadCommitted "strong-session-read-committed" ["strong-session-PL-2"]
         Transactions Anomalies
         > ReadCommitted StrongSessionReadUncommitted
-        ! G1cProcess CycleRcProcess
+        ! G1cProcess
         = "read committed, with write and read dependencies that respect each session"
         @ "Elle";
     ReadCommitted "read-committed" ["PL-2"] Transactions Anomalies
         > ReadUncommitted
-        ! G1 CycleRc PredicateReadMiss
+        ! G1 PredicateReadMiss
         = "only committed values are read, and there is no circular information flow"
         @ "Adya 1999, chapter 3, PL-2";
     StrongReadUncommitted "strong-read-uncommitted" ["strong-PL-1"] Transactions Anomalies
         > StrongSessionReadUncommitted
-        ! G0Realtime CycleRuRealtime
+        ! G0Realtime
         = "writes take effect in an order that respects real time"
         @ "Elle";
     StrongSessionReadUncommitted "strong-session-read-uncommitted" ["strong-session-PL-1"]
         Transactions Anomalies
         > ReadUncommitted
-        ! G0Process CycleRuProcess
+        ! G0Process
         = "writes take effect in an order that respects each session"
         @ "Elle";
     ReadUncommitted "read-uncommitted" ["PL-1"] Transactions Anomalies
-        ! G0 CycleRu CyclicVersions DuplicateElements GarbageRead
+        ! G0 CyclicVersions DuplicateElements GarbageRead
         = "the writes of different transactions are not interleaved"
         @ "Adya 1999, chapter 3, PL-1";
 

@@ -119,8 +119,8 @@ fn try_check(
     if table.is_empty() && !history.operations().is_empty() {
         return Err("The history contains no transactions.".into());
     }
-    let ranks = options.transaction_order.as_ref().map(|field| ranks(history, &table, field));
-    let ranks = ranks.transpose()?.unwrap_or_default();
+    let field = options.transaction_order.as_ref().filter(|_| workload == Workload::Register);
+    let ranks = field.map(|field| ranks(history, &table, field)).transpose()?.unwrap_or_default();
     let check = |table: &Table, options: &Options| {
         infer(table, workload, options, ranks.clone(), stop, |inference, edges| {
             conclude(table, options, workload, inference, edges, stop)

@@ -61,8 +61,6 @@ struct Budget<'a> {
 pub(super) struct FoundCycles {
     /// One cycle for each kind and component, sorted by kind and then by length.
     pub(super) cycles: Vec<Cycle>,
-    /// Kinds of cycles that certainly exist, although none could be constructed.
-    pub(super) unshown: KindSet,
     /// Kinds of cycles that may exist, hidden by shorter walks that are no cycles.
     pub(super) undecided: KindSet,
     /// Whether the budget ran out before a search was decided.
@@ -119,9 +117,6 @@ fn search_component(
                 }
                 // A walk need not be a simple cycle: it may use a `G1c` cycle as a detour to
                 // separate two `rw` edges. That cycle has already been reported.
-                None if !known.contains(Shape::G1c.kind(level, false)) => {
-                    found.unshown = found.unshown.with(shape.unshown(level, predicates));
-                }
                 None => {
                     let (this, wide) = (shape.kind(level, predicates), shape.kind(level, true));
                     found.undecided = found.undecided.with(this).with(wide);

@@ -89,19 +89,6 @@ kinds! {
     GNonadjacentRealtime "G-nonadjacent-realtime" "a cycle with anti-dependencies (rw) that are not adjacent, with real time, including predicates" [G2Realtime];
     G2ItemRealtime "G2-item-realtime" "a cycle with anti-dependencies (rw), with real time" [G2Realtime];
     G2Realtime "G2-realtime" "a cycle with anti-dependencies (rw), with real time, including predicates";
-    CycleRu "PL-1-cycle-exists" "a cycle that read uncommitted forbids, not shown within the budget";
-    CycleRc "PL-2-cycle-exists" "a cycle that read committed forbids, not shown within the budget";
-    CycleSi "PL-SI-cycle-exists" "a cycle that snapshot isolation forbids, not shown within the budget";
-    CycleRr "PL-2.99-cycle-exists" "a cycle that repeatable read forbids, not shown within the budget";
-    CycleSer "PL-3-cycle-exists" "a cycle that serializability forbids, not shown within the budget";
-    CycleRuProcess "strong-session-PL-1-cycle-exists" "a cycle that strong session read uncommitted forbids, not shown within the budget";
-    CycleRcProcess "strong-session-PL-2-cycle-exists" "a cycle that strong session read committed forbids, not shown within the budget";
-    CycleSiProcess "strong-session-snapshot-isolation-cycle-exists" "a cycle that strong session snapshot isolation forbids, not shown within the budget";
-    CycleSerProcess "strong-session-serializable-cycle-exists" "a cycle that strong session serializability forbids, not shown within the budget";
-    CycleRuRealtime "strong-PL-1-cycle-exists" "a cycle that strong read uncommitted forbids, not shown within the budget";
-    CycleRcRealtime "strong-PL-2-cycle-exists" "a cycle that strong read committed forbids, not shown within the budget";
-    CycleSiRealtime "strong-snapshot-isolation-cycle-exists" "a cycle that strong snapshot isolation forbids, not shown within the budget";
-    CycleSerRealtime "PL-SS-cycle-exists" "a cycle that strict serializability forbids, not shown within the budget";
 }
 
 /// For each kind, the set of all kinds that it implies, directly or indirectly.
@@ -189,12 +176,6 @@ impl KindSet {
     /// Iterates over the kinds in the order of [`AnomalyKind::ALL`].
     pub fn iter(self) -> impl Iterator<Item = AnomalyKind> {
         AnomalyKind::ALL.iter().copied().filter(move |kind| self.contains(*kind))
-    }
-
-    /// Adds all kinds that those in the set imply.
-    #[must_use]
-    pub fn closed(self) -> KindSet {
-        self.iter().fold(KindSet::EMPTY, |all, kind| all.or(kind.implies()))
     }
 }
 

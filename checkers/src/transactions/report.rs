@@ -72,7 +72,7 @@ pub(super) fn conclude(
     let data = edges.len();
     let found = search(table, inference.committed, edges, options, stop);
     let cycles: KindSet = found.cycles.iter().map(|cycle| cycle.kind).collect();
-    let kinds = inference.findings.kinds.or(cycles).or(found.unshown);
+    let kinds = inference.findings.kinds.or(cycles);
     Report { table, options, workload, inference, data, found, kinds, stop }.assemble()
 }
 
@@ -212,10 +212,6 @@ impl Report<'_, '_> {
         let cycles = self.found.cycles.iter().filter(breaks).enumerate();
         let cycles = cycles.take_while(|(at, _)| (*at as u64) < REPORTED_MAX || !self.stop.now());
         anomalies.extend(cycles.map(|(_, cycle)| self.cycle(cycle)));
-        for kind in self.found.unshown.and(forbidden).iter() {
-            let text = format!("There is {}.", kind.about());
-            anomalies.push(self.anomaly(kind, text, &[], Evidence::default()));
-        }
         anomalies
     }
 

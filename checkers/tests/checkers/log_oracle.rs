@@ -306,7 +306,16 @@ impl Oracle<'_> {
             let (ended, reached) = self.reached(*op, log);
             (ended, ended || reached.is_some(), *op)
         };
-        self.all().filter(from_start).max_by_key(rank)
+        // A reading without messages does not replace a complete one that was still in progress.
+        let is_slow = |op: usize, best: usize| {
+            let end = self.reading(best).into_iter().rfind(|op| self.sent(*op).is_empty());
+            matches!(self.reached(best, log), (true, Some(_)))
+                && self.reached(op, log).1.is_none()
+                && end > Some(op)
+        };
+        let better =
+            |best, op| if rank(&op) > rank(&best) && !is_slow(op, best) { op } else { best };
+        self.all().filter(from_start).reduce(better)
     }
 
     /// Returns whether a reading got a message.

@@ -99,7 +99,10 @@ impl<'a> Remaining<'a> {
     /// type is not enough: a read of an initial value looks the same. One operation may have both.
     pub(super) fn has(&self, history: &History, anomaly: &Anomaly) -> bool {
         let has_subject = |it: &Anomaly| it.evidence.subject == anomaly.evidence.subject;
+        // Only this checker lists an anomaly for each key that has one.
+        let has_key = |it: &Anomaly| it.evidence.key == anomaly.evidence.key;
         self.kinds.contains(&anomaly.kind)
+            && (anomaly.checker != linearizable::CHECKER || self.anomalies.iter().any(has_key))
             && (anomaly.kind != "garbage-read" || self.anomalies.iter().any(has_subject))
             && (self.blames(history, anomaly) || !UNCAUSED.contains(&anomaly.kind.as_str()))
     }

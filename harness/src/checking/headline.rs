@@ -17,7 +17,7 @@ const KINDS_MAX: usize = 3;
 /// Checkers that do not count their anomalies explain all of them, or at least this many.
 const EXPLAINED_MIN: usize = 4;
 
-/// Anomalies with a name in textbooks. Others keep the name that the checker gave them.
+/// Anomalies with a name in textbooks, or whose type is not a noun. Others are named by their type.
 const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("G-nonadjacent-item", "long fork"),
     ("G-single", "read skew"),
@@ -32,17 +32,24 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("G2-item", "write skew"),
     ("aborted-read", "aborted reads"),
     ("different-answers", "different answers to one request"),
+    ("diverged", "diverged replicas"),
+    ("duplicate", "duplicate messages"),
     ("duplicate-effect", "duplicate effects"),
+    ("duplicated", "duplicated items"),
     ("feed-skip", "skipped events"),
     ("internal", "internal inconsistency"),
+    ("lost", "lost items"),
     ("lost-element", "lost elements"),
     ("long-fork", "long fork"),
     ("lost-update", "lost updates"),
     ("metastable", "a metastable failure"),
     ("nonlinearizable", "answers that no order explains"),
     ("not-causal", "reads of overwritten values"),
+    ("reordered", "reordered items"),
     ("stale-read", "stale reads"),
     ("unavailable-after-heal", "nodes that did not recover"),
+    ("unexpected", "unexpected messages"),
+    ("unseen", "unseen messages"),
 ];
 
 /// Returns the sentence, such as `raft-kv violated serializability: write skew (135 times).`
@@ -286,18 +293,15 @@ struct Count {
 /// others report one of many cycles that share transactions. Anomalies in doubt do not count.
 fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
     let mut counts: Vec<(&str, Count)> = Vec::new();
-    let (doubted, certain): (Vec<_>, Vec<_>) =
-        verdict.anomalies.iter().partition(|anomaly| anomaly.evidence.doubted);
-    for Anomaly { kind, checker, .. } in certain.iter().copied() {
+    let all = || verdict.anomalies.iter();
+    for Anomaly { kind, checker, .. } in all().filter(|anomaly| !anomaly.evidence.doubted) {
         if counts.iter().any(|(known, _)| known == kind) {
             continue;
         }
         let found = verdict.figures().filter_map(|figures| figures.found.get(&**kind).copied());
-        let has_doubts = doubted.iter().any(|anomaly| anomaly.kind == *kind);
+        let has_doubts = all().any(|anomaly| anomaly.evidence.doubted && anomaly.kind == *kind);
         let found = found.max().filter(|_| !has_doubts).map(|found| found as usize);
-        // Two checkers may report the same anomaly.
-        let own = certain.iter().filter(|anomaly| anomaly.checker == *checker);
-        let shown = own.filter(|anomaly| anomaly.kind == *kind).count();
+        let shown = count_certain(all(), kind);
         let is_cycle = kind.starts_with('G') && !["G1a", "G1b"].contains(&kind.as_str());
         let is_complete = shown < EXPLAINED_MIN || checker == linearizable::CHECKER;
         let is_exact = !is_cycle && !has_doubts && (found.is_some() || is_complete);
@@ -306,10 +310,18 @@ fn counts(verdict: &Verdict) -> Vec<(&str, Count)> {
     counts
 }
 
+/// Counts the anomalies of one type that are not in doubt. Two checkers may report the same ones.
+fn count_certain<'a>(anomalies: impl Iterator<Item = &'a Anomaly>, kind: &str) -> usize {
+    let mut own = anomalies.filter(|it| it.kind == kind && !it.evidence.doubted).peekable();
+    let checker = own.peek().map(|first| &first.checker);
+    own.filter(|it| Some(&it.checker) == checker).count()
+}
+
 /// Counts the violations besides those that were already `shown`, such as `at least 12 violations`.
 /// Returns `None` if there are no others.
-pub fn count_more(verdict: &Verdict, shown: usize, noun: &str) -> Option<String> {
+pub fn count_more(verdict: &Verdict, shown: &[&Anomaly], noun: &str) -> Option<String> {
     let counts = counts(verdict);
+    let shown = counts.iter().map(|(kind, _)| count_certain(shown.iter().copied(), kind)).sum();
     let total: usize = counts.iter().map(|(_, count)| count.number).sum();
     let is_exact = counts.iter().all(|(_, count)| count.is_exact || count.number == 1);
     // This checker stops at the first violation of each key.

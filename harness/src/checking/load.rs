@@ -12,7 +12,7 @@ use flate2::bufread::MultiGzDecoder;
 use quorate_checkers::format::{self, Format};
 use quorate_checkers::history::jsonl::LINE_MAX;
 use quorate_checkers::history::{
-    EventType, History, HistoryError, OpView, ParsedHistory, ReadError, ReadErrorKind,
+    ASKS, EventType, History, HistoryError, OpView, ParsedHistory, ReadError, ReadErrorKind,
 };
 use quorate_checkers::invariants::feed;
 use quorate_checkers::value::Value;
@@ -446,9 +446,11 @@ fn read(path: &Path, format: Option<Format>, torn_allowed: bool) -> Result<Parse
     let mut loaded = if let Some(selection) = text.and_then(|text| grep::selection(&text)) {
         let mut source = Source::Stream(Replay::new(io::Cursor::new(selection.text)));
         let options = format::Options { has_gaps: selection.has_gaps, ..options };
-        let (mut loaded, _) = parse(&mut source, &origin, format, options)?;
+        let (mut loaded, format) = parse(&mut source, &origin, format, options)?;
         loaded.notes.push("the marks of grep were removed from the lines".to_owned());
-        if selection.has_gaps {
+        // These formats are not in the order of time, so even a missing end is a gap.
+        let is_unordered = matches!(format, Format::Awdit | Format::Intervals | Format::Plume);
+        if selection.has_gaps || is_unordered {
             loaded.history.set_excerpt();
         }
         loaded
@@ -534,7 +536,7 @@ fn without_argument(history: &History) -> Option<OpView<'_>> {
             "add" => op.output().is_some_and(|sum| !sum.is_null()),
             "acquire" | "release" => is_plain_lock,
             "poll" => !is_feed,
-            verb => matches!(verb, "read" | "dequeue" | "pop" | "peek" | "drain" | "generate"),
+            verb => ASKS.contains(&verb),
         };
         op.invoke.field("synthetic").is_some() && op.input().is_null() && !needs_none
     })

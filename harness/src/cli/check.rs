@@ -5,7 +5,7 @@ use super::run::pairs;
 use super::{Format, exit_code, usage_error};
 use crate::checking::load::{self, LoadedHistory};
 use crate::checking::{self, LATE, ModelOptions, Request};
-use crate::plan::duration;
+use crate::plan::{Plan, duration};
 use crate::report;
 use crate::report::dot;
 use crate::run::results::VerdictFile;
@@ -99,6 +99,22 @@ impl Args {
         }
         self.outputs().try_for_each(|path| load::protect(&self.history, path))
     }
+
+    /// Returns the models, anomalies, workload and options that replace the checks of a run.
+    fn requested(&self, plan: Option<&Plan>) -> Vec<String> {
+        let ModelOptions { models, anomalies, .. } = &self.model_options;
+        let workload = self.workload.iter().filter(|it| plan.is_some_and(|p| p.workload != **it));
+        let options = self.input.initial.iter().chain(&self.workload_options);
+        let variant = (self.variant != VariantName::Plain).then(|| "--variant".to_owned());
+        models
+            .iter()
+            .chain(anomalies)
+            .chain(workload)
+            .chain(options)
+            .cloned()
+            .chain(variant)
+            .collect()
+    }
 }
 
 /// The variants of linearizability.
@@ -165,10 +181,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             None => out::json(verdict)?,
         },
         Format::Text => {
-            let ModelOptions { models, anomalies, .. } = &args.model_options;
-            let is_other = |name: &&String| run.is_some_and(|(plan, _)| plan.workload != **name);
-            let named = models.iter().chain(anomalies).chain(args.workload.iter().filter(is_other));
-            summary::print(verdict, history, run, &named.cloned().collect::<Vec<_>>(), 1);
+            summary::print(verdict, history, run, &args.requested(run.map(|it| it.0)), 1);
             if args.staleness {
                 outln!("  staleness  {}", staleness(verdict));
             }

@@ -342,7 +342,10 @@ fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]
             outln!("    report  {}", report.display());
         }
         let minimal = failure.shrunk.as_ref().map(|_| failure.folder.join(file::MINIMAL_RUN));
-        outln!("    causes  {}", command::why(minimal.as_ref().unwrap_or(&failure.folder)));
+        outln!(
+            "    causes  {}",
+            command::about("why", minimal.as_ref().unwrap_or(&failure.folder))
+        );
     }
     print_coverage(tally, style);
 }

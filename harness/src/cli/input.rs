@@ -12,7 +12,7 @@ use quorate_targets::names::UnknownName;
 pub(super) struct Input {
     /// The value that every object had at first, as JSON: `0`, `"text"` [default: null]
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
-    initial: Option<String>,
+    pub(super) initial: Option<String>,
     /// The format of a history file [default: by its extension and its first bytes]
     #[arg(long, value_name = "FORMAT", value_parser = format_named)]
     pub(super) from: Option<Format>,

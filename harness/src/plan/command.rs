@@ -117,9 +117,9 @@ pub(crate) fn simulate(path: &std::path::Path) -> String {
     format!("quorate sim --plan {}", quote(&path.to_string_lossy()))
 }
 
-/// Returns the command line that explains the run in a folder.
-pub(crate) fn why(folder: &std::path::Path) -> String {
-    format!("quorate why {}", quote(&folder.to_string_lossy()))
+/// Returns the command line that applies a subcommand to the run in a folder.
+pub(crate) fn about(subcommand: &str, folder: &std::path::Path) -> String {
+    format!("quorate {subcommand} {}", quote(&folder.to_string_lossy()))
 }
 
 /// Quotes a word for a shell, if necessary.

@@ -34,14 +34,13 @@ pub(super) fn section(
     feeds: &[Feed<'_>],
 ) -> Markup {
     let anomalies = &sources.verdict.anomalies;
-    let count = |shown, noun| headline::count_more(sources.verdict, shown, noun);
     let numbered: Vec<(usize, &Anomaly)> = anomalies.iter().enumerate().collect();
     html! {
         @if !anomalies.is_empty() {
             section id="anomalies" aria-labelledby="anomalies-title" {
                 h2 id="anomalies-title" {
                     "What went wrong"
-                    span.of { (count(0, "violation").unwrap_or_default()) }
+                    span.of { (headline::count_more(sources.verdict, &[], "violation").unwrap_or_default()) }
                 }
                 @for kind in numbered.chunk_by(|(_, a), (_, b)| a.kind == b.kind) {
                     @let (open, more) = kind.split_at(kind.len().min(OPEN_MAX));
@@ -62,7 +61,7 @@ pub(super) fn section(
                         }
                     }
                 }
-                @if let Some(others) = count(anomalies.iter().filter(|it| !it.evidence.doubted).count(), "further violation") {
+                @if let Some(others) = headline::count_more(sources.verdict, &Vec::from_iter(anomalies), "further violation") {
                     p.quiet { "Counted, but not explained: " (others) "." }
                 }
             }

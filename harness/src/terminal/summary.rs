@@ -46,8 +46,7 @@ pub fn print(
     print_checkers(verdict, style);
     // The files of a run, and the commands that read them, are about its own checks.
     let own = run.filter(|_| requested.is_empty());
-    let place =
-        own.map_or("--format json".into(), |(_, it)| format!("quorate show {}", it.display()));
+    let place = own.map_or("--format json".into(), |(_, it)| command::about("show", it));
     print_anomalies(verdict, history, run.map(|(plan, _)| plan), shown, &place);
     for note in &verdict.notes {
         outln!();
@@ -59,7 +58,7 @@ pub fn print(
         if let Some((_, folder)) = own {
             outln!("  {}  {}", style.dim("report"), folder.join(file::REPORT).display());
             if plan.is_simulated() && verdict.valid == Valid::False {
-                outln!("  {}  {}", style.dim("causes"), command::why(folder));
+                outln!("  {}  {}", style.dim("causes"), command::about("why", folder));
             }
         }
         outln!();
@@ -263,22 +262,13 @@ fn print_anomalies(
     let is_death = |anomaly: &&Anomaly| anomaly.kind == NODE_DIED;
     // A crashed node often explains everything else.
     let death = others.iter().find(is_death).filter(|_| !first.iter().any(|a| is_death(&a)));
-    for anomaly in first.iter().chain(death) {
+    let shown: Vec<&Anomaly> = first.iter().chain(death).collect();
+    for anomaly in &shown {
         outln!("\n{}", describe_anomaly(anomaly, history, plan, Style::stdout()).join("\n"));
     }
-    let shown = first.len() + usize::from(death.is_some());
-    // As in the total, anomalies in doubt do not count, and two checkers may report the same.
-    let mut counts: BTreeMap<_, BTreeMap<_, usize>> = BTreeMap::new();
-    for it in first.iter().chain(death).filter(|it| !it.evidence.doubted) {
-        *counts.entry(&it.kind).or_default().entry(&it.checker).or_default() += 1;
-    }
-    let counted = counts.values().filter_map(|by_checker| by_checker.values().max()).sum();
-    if let Some(others) = headline::count_more(verdict, counted, "other violation") {
-        let hint = if shown < verdict.anomalies.len() {
-            format!("; see `{place}`")
-        } else {
-            String::new()
-        };
+    if let Some(others) = headline::count_more(verdict, &shown, "other violation") {
+        let has_more = shown.len() < verdict.anomalies.len();
+        let hint = if has_more { format!("; see `{place}`") } else { String::new() };
         outln!("\n  and {others}{hint}");
     }
 }

@@ -7,16 +7,13 @@
 //! The event is marked with the field `synthetic`.
 
 use super::{Draft, Notes, micro_ops};
-use crate::history::{EventType, Process, verb};
+use crate::history::{ASKS, EventType, Process, verb};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
 /// The operations whose result may be a sum, a token or a status, and not their argument.
 const ANSWERED: [&str; 8] =
     ["inc", "increment", "dec", "decrement", "acquire", "release", "lock", "unlock"];
-
-/// The verbs of the operations that have a result but no argument.
-const ASKING: [&str; 7] = ["read", "dequeue", "pop", "poll", "peek", "drain", "generate"];
 
 /// Adds an invocation for each completion that has none.
 pub(super) fn complete(drafts: Vec<Draft>, notes: &mut Notes) -> Vec<Draft> {
@@ -99,7 +96,7 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
         return Value::List(steps.iter().map(request).collect());
     }
     match (f, steps) {
-        _ if ASKING.contains(&verb(f, || value)) => Value::Null,
+        _ if ASKS.contains(&verb(f, || value)) => Value::Null,
         _ if has_argument == Some(false) && ANSWERED.contains(&f) => Value::Null,
         ("add" | "insert" | "remove" | "delete" | "contains", [item, Value::Bool(_)]) => {
             item.clone()

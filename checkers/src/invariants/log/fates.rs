@@ -101,8 +101,13 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
     for (number, reading) in readings.all.iter().enumerate() {
         let log = &mut logs[reading.key as usize];
         let rank = |it: &Reading| (it.ended, it.ended || it.reached.is_some(), it.begin);
-        let best = log.reading.map(|best| rank(&readings.all[best as usize]));
-        if best.is_none_or(|best| best < rank(reading)) {
+        // A client that got nothing while another read the log may only be slow.
+        let is_slow = |best: &Reading| {
+            let is_complete = best.ended && best.reached.is_some();
+            !has_waited && reading.reached.is_none() && is_complete && best.until > reading.begin
+        };
+        let best = log.reading.map(|best| &readings.all[best as usize]);
+        if best.is_none_or(|best| rank(best) < rank(reading) && !is_slow(best)) {
             log.reading = Some(number as u32);
         }
     }
@@ -307,6 +312,14 @@ fn find(
                 let origin = if message.is_initial { "there at first" } else { "acknowledged" };
                 let what = format!("Message {} was {origin}", describe(steps, number));
                 format!("{what}, but lost. Client {process} later read {} {how}.", key())
+            });
+            return true;
+        }
+        let is_gone = message.last_polled.is_some_and(|polled| polled.0 < reading.begin);
+        if is_covered && has_ended && !log.is_slow && is_gone {
+            findings.undecided(|| {
+                let what = describe(steps, number);
+                format!("a later consumer did not get {what}, but producers were still active")
             });
             return true;
         }

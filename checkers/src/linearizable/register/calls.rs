@@ -110,7 +110,7 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
         ("read" | "write", _) => None,
         (f, _) => {
             return Err(Unknown::Input(format!(
-                "a register does not support operation {f} (index {})",
+                "`{f}` at index {} is not an operation of a register",
                 op.invoke.index
             )));
         }

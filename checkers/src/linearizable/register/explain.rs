@@ -56,7 +56,8 @@ impl<'a> Explainer<'a, '_, '_> {
         let seen = swaps.filter_map(|call| self.witness(*call)).filter(|it| !calls.contains(it));
         for call in seen.collect::<BTreeSet<_>>() {
             let proof = "shows that a cas of unknown outcome took effect";
-            let _ = write!(explanation, " The {} {proof}.", self.words(call));
+            let words = self.words(call);
+            let _ = write!(explanation, " The {} {proof}.", words.trim_start_matches("the "));
             calls.push(call);
         }
         self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
@@ -251,10 +252,13 @@ impl<'a> Explainer<'a, '_, '_> {
         let has_cas = calls.iter().any(|call| matches!(self.action(*call), Action::Cas(..)));
         let has_one_value = |zone: &Zone| self.id(zone.begins) == self.id(zone.ends);
         let text = if old.ends == NONE {
-            let is_read = stale(old) && self.id(old.begins) == INITIAL;
+            let uses = match (stale(old), self.id(old.begins)) {
+                (true, INITIAL) => "returned",
+                (true, _) => "returned a value that compare-and-sets derived from",
+                (false, _) => "depends on",
+            };
             format!(
-                "{late} {} the initial value, although {} had completed before it began.",
-                if is_read { "returned" } else { "depends on" },
+                "{late} {uses} the initial value, although {} had completed before it began.",
                 self.words(new.ends)
             )
         } else if new.begins == new.ends && has_one_value(old) && !has_cas {

@@ -87,22 +87,6 @@ impl Shape {
         };
         by_level[level as usize]
     }
-
-    /// Returns the kind of anomaly if such a cycle is known to exist but was not constructed.
-    pub(super) fn unshown(self, level: Level, predicates: bool) -> Kind {
-        let by_level = match self {
-            Shape::G0 => [Kind::CycleRu, Kind::CycleRuProcess, Kind::CycleRuRealtime],
-            Shape::G1c => [Kind::CycleRc, Kind::CycleRcProcess, Kind::CycleRcRealtime],
-            Shape::Single | Shape::Nonadjacent => {
-                [Kind::CycleSi, Kind::CycleSiProcess, Kind::CycleSiRealtime]
-            }
-            Shape::G2 if predicates => {
-                [Kind::CycleSer, Kind::CycleSerProcess, Kind::CycleSerRealtime]
-            }
-            Shape::G2 => [Kind::CycleRr, Kind::CycleSerProcess, Kind::CycleSerRealtime],
-        };
-        by_level[level as usize]
-    }
 }
 
 /// Returns the kind of anomaly of a cycle with these edges.

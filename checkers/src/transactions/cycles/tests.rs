@@ -81,7 +81,9 @@ fn agrees_with_exhaustive_search() {
         let all = all_kinds(&pairs, count);
         let ours: KindSet = found.cycles.iter().map(|cycle| cycle.kind).collect();
         assert_eq!(ours.and(all), ours, "{pairs:?}: found what is not there");
-        assert_eq!(all.closed(), ours.closed(), "{pairs:?}: {all:?} {ours:?}");
+        let closed =
+            |kinds: KindSet| kinds.iter().flat_map(|it| it.implies().iter()).collect::<KindSet>();
+        assert_eq!(closed(all), closed(ours), "{pairs:?}: {all:?} {ours:?}");
         for cycle in &found.cycles {
             for (at, why) in cycle.dependencies.iter().enumerate() {
                 let next = cycle.txns[(at + 1) % cycle.txns.len()];
