@@ -146,7 +146,9 @@ fn registers(history: &History) -> Vec<ModelKind> {
     ];
     let fits = |(kind, initial): &(ModelKind, Value)| {
         let alike = |op: OpView<'_>| {
-            let value = if reads(&op) { op.output() } else { Some(op.input()) };
+            // A delete writes null, which also empties a text or a list.
+            let written = Some(op.input()).filter(|value| !value.is_null());
+            let value = if reads(&op) { op.output() } else { written };
             value.is_none_or(|value| value.kind() == initial.kind())
         };
         history.ops().all(alike)

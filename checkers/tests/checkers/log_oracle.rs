@@ -306,12 +306,12 @@ impl Oracle<'_> {
             let (ended, reached) = self.reached(*op, log);
             (ended, ended || reached.is_some(), *op)
         };
-        // A reading without messages does not replace a complete one that was still in progress.
+        // A reading without messages does not replace a complete one that still got some.
         let is_slow = |op: usize, best: usize| {
-            let end = self.reading(best).into_iter().rfind(|op| self.sent(*op).is_empty());
-            matches!(self.reached(best, log), (true, Some(_)))
+            let got = |at: &usize| self.polled(*at).iter().any(|message| message.0 == log);
+            self.reached(best, log).0
                 && self.reached(op, log).1.is_none()
-                && end > Some(op)
+                && self.reading(best).into_iter().rfind(got) > Some(op)
         };
         let better =
             |best, op| if rank(&op) > rank(&best) && !is_slow(op, best) { op } else { best };

@@ -38,8 +38,8 @@ const AMOUNTS: &str = "Operations lack their invocations, so their values may be
 const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
                         of the item that it added. Check the whole history, with invocations";
 const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
-                       not contain. Check the whole history, or say with --initial what the \
-                       database held (`null` for nothing)";
+                       not contain. Check the whole history. If no change is missing, say with \
+                       --initial what the database held (`null` for nothing)";
 const PAIRS: &str = "The history has gaps, and a completion has another value than its invocation, \
                      so it may be that of a later operation. Check the whole history";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
@@ -239,7 +239,7 @@ pub(super) fn of_excerpt(
             && op.output().is_none_or(Value::is_null)
             && matches!(best_event(&op).value().as_list(), Some([]))
     };
-    let is_garbage = |kind: &String| kind == "garbage-read";
+    let is_garbage = |kind: &String| matches!(kind.as_str(), "garbage-read" | "thin-air-read");
     // The checker of timestamps reports the same read again.
     let is_same = |kind: &String| is_garbage(kind) || kind == "stale-snapshot-read";
     let needs_write = found.iter().any(is_garbage) && certain.iter().all(is_same);

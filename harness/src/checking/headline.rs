@@ -7,7 +7,7 @@ use quorate_checkers::linearizable::Variant;
 use quorate_checkers::models::Family;
 use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
-use quorate_checkers::{availability, linearizable, metastable, protocol};
+use quorate_checkers::{availability, consistency, linearizable, metastable, protocol};
 use quorate_workloads::registry;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +48,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("reordered", "reordered items"),
     ("stale-read", "stale reads"),
     ("unavailable-after-heal", "nodes that did not recover"),
-    ("unexpected", "unexpected messages"),
+    ("unexpected", "unexpected items"),
     ("unseen", "unseen messages"),
 ];
 
@@ -324,8 +324,9 @@ pub fn count_more(verdict: &Verdict, shown: &[&Anomaly], noun: &str) -> Option<S
     let shown = counts.iter().map(|(kind, _)| count_certain(shown.iter().copied(), kind)).sum();
     let total: usize = counts.iter().map(|(_, count)| count.number).sum();
     let is_exact = counts.iter().all(|(_, count)| count.is_exact || count.number == 1);
-    // This checker stops at the first violation of each key.
-    let stops = verdict.anomalies.iter().any(|anomaly| anomaly.checker == linearizable::CHECKER);
+    // These checkers stop at the first violation of each key or model.
+    let stopping = [linearizable::CHECKER, consistency::CHECKER];
+    let stops = verdict.anomalies.iter().any(|it| stopping.contains(&it.checker.as_str()));
     let at_least = if is_exact && !stops { "" } else { "at least " };
     let more = total.checked_sub(shown).filter(|more| *more > 0)?;
     Some(format!("{at_least}{}", text::count(more, noun)))

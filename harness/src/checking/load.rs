@@ -448,9 +448,14 @@ fn read(path: &Path, format: Option<Format>, torn_allowed: bool) -> Result<Parse
         let options = format::Options { has_gaps: selection.has_gaps, ..options };
         let (mut loaded, format) = parse(&mut source, &origin, format, options)?;
         loaded.notes.push("the marks of grep were removed from the lines".to_owned());
-        // These formats are not in the order of time, so even a missing end is a gap.
-        let is_unordered = matches!(format, Format::Awdit | Format::Intervals | Format::Plume);
-        if selection.has_gaps || is_unordered {
+        if matches!(format, Format::Awdit | Format::Plume) {
+            return Err(usage_error(format!(
+                "{origin}: grep may have cut transactions, which have several lines in this \
+                 format; select from the output of `quorate show --format json` instead"
+            )));
+        }
+        // Intervals are not in the order of time, so even a missing end is a gap.
+        if selection.has_gaps || format == Format::Intervals {
             loaded.history.set_excerpt();
         }
         loaded

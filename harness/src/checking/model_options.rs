@@ -38,9 +38,12 @@ pub struct ModelOptions {
 impl ModelOptions {
     /// Checks whether the options name models and nothing else.
     pub(super) fn is_models_alone(&self) -> bool {
-        let rules = self.sequential_keys || self.linearizable_keys || self.wfr_keys;
-        let rules = rules || self.transaction_order.is_some();
-        !self.models.is_empty() && self.anomalies.is_empty() && !rules
+        !self.models.is_empty() && self.anomalies.is_empty() && !self.has_rules()
+    }
+
+    /// Checks whether the options assume anything about the order of versions.
+    pub(crate) fn has_rules(&self) -> bool {
+        self.key_rules() != KeyRules::default() || self.transaction_order.is_some()
     }
 
     /// Checks whether the options name a model or an anomaly.

@@ -104,16 +104,12 @@ impl Args {
     fn requested(&self, plan: Option<&Plan>) -> Vec<String> {
         let ModelOptions { models, anomalies, .. } = &self.model_options;
         let workload = self.workload.iter().filter(|it| plan.is_some_and(|p| p.workload != **it));
-        let options = self.input.initial.iter().chain(&self.workload_options);
-        let variant = (self.variant != VariantName::Plain).then(|| "--variant".to_owned());
-        models
-            .iter()
-            .chain(anomalies)
-            .chain(workload)
-            .chain(options)
-            .cloned()
-            .chain(variant)
-            .collect()
+        let has_options = self.input.initial.is_some()
+            || !self.workload_options.is_empty()
+            || self.variant != VariantName::Plain
+            || self.model_options.has_rules();
+        let named = models.iter().chain(anomalies).chain(workload).cloned();
+        named.chain(has_options.then(|| "other options".to_owned())).collect()
     }
 }
 

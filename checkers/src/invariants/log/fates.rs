@@ -101,10 +101,11 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
     for (number, reading) in readings.all.iter().enumerate() {
         let log = &mut logs[reading.key as usize];
         let rank = |it: &Reading| (it.ended, it.ended || it.reached.is_some(), it.begin);
-        // A client that got nothing while another read the log may only be slow.
+        // A client that got nothing while another still got messages may only be slow.
         let is_slow = |best: &Reading| {
-            let is_complete = best.ended && best.reached.is_some();
-            !has_waited && reading.reached.is_none() && is_complete && best.until > reading.begin
+            let got = best.reached.and(steps.history.op(best.last as usize).end());
+            let is_later = best.ended && got > Some(OpIndex(reading.begin));
+            !has_waited && reading.reached.is_none() && is_later
         };
         let best = log.reading.map(|best| &readings.all[best as usize]);
         if best.is_none_or(|best| rank(best) < rank(reading) && !is_slow(best)) {
