@@ -65,7 +65,9 @@ pub fn check(history: &History) -> CheckerReport {
         let reads = final_reads(&group, phase.over);
         let here: BTreeSet<&str> = reads.iter().map(|read| read.node).collect();
         let agree = reads.iter().all(|read| read.value == reads[0].value);
-        if !(is_final || agree && here == named) {
+        // An operation that failed may name no node, if only answers do.
+        let has_all = !here.is_empty() && named.iter().all(|it| it.is_empty() || here.contains(it));
+        if !(is_final || agree && has_all) {
             findings.undecided(|| undecided(group.key, why));
         } else if !reads.is_empty() {
             keys += 1;

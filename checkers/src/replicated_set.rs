@@ -175,6 +175,8 @@ impl<'a> Set<'a> {
             let number = set.number(value);
             set.elements[number].is_initial = true;
         }
+        let mut removes = group.ops().filter(|op| op.f().as_str() == "remove");
+        let echo = removes.all(|op| op.output().is_none_or(|result| result == op.input()));
         for op in group.ops() {
             match op.f().as_str() {
                 "add" | "broadcast" => {
@@ -189,7 +191,7 @@ impl<'a> Set<'a> {
                 }
                 "remove" => {
                     let number = set.number(op.input());
-                    set.elements[number].removed(op);
+                    set.elements[number].removed(op, echo);
                 }
                 _ => {}
             }

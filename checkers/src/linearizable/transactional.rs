@@ -30,9 +30,12 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     let worst = worst(reports, |report| &report.outcome);
     let mut report = worst.unwrap_or(decided(Algorithm::Search, None));
     // The type shows that operations before an excerpt, or other initial values, may explain it.
+    // The search blames the first operation to end, which may only have seen such a transaction.
     if let Some(anomaly) = &mut report.anomaly
         && let Some(op) = anomaly.ops.first().and_then(|at| context.history.op_at(*at))
-        && reads_thin_air(&op, &groups, &initial)
+        && (context.group.ops())
+            .filter(|other| !other.precedes(&op) && !op.precedes(other))
+            .any(|other| reads_thin_air(&other, &groups, &initial))
     {
         anomaly.kind = "thin-air-read".into();
     }

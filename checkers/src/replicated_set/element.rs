@@ -87,10 +87,10 @@ impl<'a> Element<'a> {
         }
     }
 
-    pub(super) fn removed(&mut self, op: OpView<'a>) {
+    /// Records a remove. Unless all removes `echo` their elements, 0 may be a count.
+    pub(super) fn removed(&mut self, op: OpView<'a>, echo: bool) {
         self.removes.take(&op);
-        let result = op.output().filter(|result| *result != op.input());
-        if is_acknowledged(&op) && result.and_then(Value::as_int) != Some(0) {
+        if is_acknowledged(&op) && (echo || op.output() != Some(&Value::Int(0))) {
             self.sure_remove = Some(op.invoke.index);
         }
     }

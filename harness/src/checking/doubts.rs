@@ -12,7 +12,9 @@ use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Boundary, Family, Model};
-use quorate_checkers::transactions::{Workload, best_event, is_transactional, request};
+use quorate_checkers::transactions::{
+    AnomalyKind, Workload, best_event, is_transactional, request,
+};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::cell::LazyCell;
@@ -163,12 +165,9 @@ pub(super) fn doubt(
             }
         }
     }
-    let lacks_causes = is_excerpt(history);
-    let mut doubted = BTreeSet::new();
-    for Anomaly { kind, evidence, .. } in &mut verdict.anomalies {
-        evidence.doubted |= lacks_causes && UNCAUSED.contains(&kind.as_str());
-        doubted.extend(evidence.doubted.then(|| kind.clone()));
-    }
+    let has_excused = excuse_missing_causes(history, verdict);
+    let doubted = verdict.anomalies.iter().filter(|anomaly| anomaly.evidence.doubted);
+    let doubted: BTreeSet<_> = doubted.map(|anomaly| anomaly.kind.clone()).collect();
     verdict.anomalies.sort_by_key(|anomaly| anomaly.evidence.doubted);
     verdict.notes.extend(doubted.iter().map(|kind| format!("an anomaly {kind} {PARTLY}")));
     if let Some(first) = verdict.anomalies.first().filter(|_| !doubted.is_empty()) {
@@ -178,7 +177,8 @@ pub(super) fn doubt(
     }
     for report in verdict.checkers.values_mut() {
         let mut violated = report.figures.boundary.weakest_violated.iter();
-        if violated.any(|model| verdict.models.get(model.name()) == Some(&Valid::Unknown)) {
+        let is_open = |model: &Model| verdict.models.get(model.name()) == Some(&Valid::Unknown);
+        if has_excused || violated.any(is_open) {
             report.figures.boundary = Boundary::default();
             report
                 .details
@@ -186,6 +186,45 @@ pub(super) fn doubt(
         }
     }
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
+}
+
+/// Marks the anomalies that a missing operation or step may have caused. Beside others, they rule
+/// out no model. Returns whether there are any.
+fn excuse_missing_causes(history: &History, verdict: &mut Verdict) -> bool {
+    let (lacks_causes, lacks_steps) = (is_excerpt(history), history.ops().any(lacks_steps));
+    let is_excused = |it: &Anomaly| {
+        lacks_causes && UNCAUSED.contains(&it.kind.as_str()) || lacks_steps && is_garbage(&it.kind)
+    };
+    verdict.anomalies.iter_mut().for_each(|it| it.evidence.doubted |= is_excused(it));
+    let (excused, others): (Vec<_>, Vec<_>) =
+        verdict.anomalies.iter().partition(|it| is_excused(it));
+    for model in Family::Transactions.models().filter(|_| !others.is_empty()) {
+        let rules_out = |it: &&Anomaly| violates(&it.kind, model);
+        if let Some(valid) = verdict.models.get_mut(model.name())
+            && excused.iter().any(rules_out)
+            && !others.iter().any(rules_out)
+        {
+            *valid = Valid::Unknown;
+        }
+    }
+    !excused.is_empty()
+}
+
+/// Checks whether an anomaly of this type rules out a model of transactions.
+pub(super) fn violates(kind: &str, model: Model) -> bool {
+    AnomalyKind::from_name(kind).is_some_and(|kind| model.contradicted_by().contains(kind))
+}
+
+/// Checks whether an operation is a transaction that does not say what it did.
+fn lacks_steps(op: OpView<'_>) -> bool {
+    op.f().as_str() == "txn"
+        && op.output().is_none_or(Value::is_null)
+        && matches!(best_event(&op).value().as_list(), Some([]))
+}
+
+/// Checks whether this type of anomaly is a read of a value that nobody wrote.
+fn is_garbage(kind: &str) -> bool {
+    matches!(kind, "garbage-read" | "thin-air-read")
 }
 
 /// Returns what to show instead of an effect without a cause, if a reading has another violation.
@@ -234,15 +273,9 @@ pub(super) fn of_excerpt(
     found: &[String],
     certain: &[String],
 ) -> Option<String> {
-    let lacks_steps = |op: OpView<'_>| {
-        op.f().as_str() == "txn"
-            && op.output().is_none_or(Value::is_null)
-            && matches!(best_event(&op).value().as_list(), Some([]))
-    };
-    let is_garbage = |kind: &String| matches!(kind.as_str(), "garbage-read" | "thin-air-read");
     // The checker of timestamps reports the same read again.
     let is_same = |kind: &String| is_garbage(kind) || kind == "stale-snapshot-read";
-    let needs_write = found.iter().any(is_garbage) && certain.iter().all(is_same);
+    let needs_write = found.iter().any(|kind| is_garbage(kind)) && certain.iter().all(is_same);
     // A delete leaves no value that would show it.
     let has_rows = LazyCell::new(|| Workload::guess(history) == Ok(Workload::ClosedPredicate));
     let may_explain = |op: OpView<'_>| needs_write || op.outcome != EventType::Fail && *has_rows;

@@ -79,7 +79,9 @@ pub(super) fn guess_objects(history: &History) -> Result<Request> {
     // Transactions can be called `read` and `write` too, as in `long-fork`.
     let is_wrong =
         objects.contains(&ModelKind::Register) && transactions::is_transactional(history);
-    if names.is_empty() || is_wrong || linearizable::has_rows(history) {
+    // Inserts alone would be a valid priority queue, whatever they are about, as in `g2`.
+    let only_inserts = history.ops().all(|op| op.verb() == "insert");
+    if names.is_empty() || is_wrong || only_inserts || linearizable::has_rows(history) {
         return Err(usage_error(format!(
             "cannot infer the object type from the operations ({}); set it with --model \
              (`quorate list models`) or --workload",

@@ -451,7 +451,7 @@ fn read(path: &Path, format: Option<Format>, torn_allowed: bool) -> Result<Parse
         if matches!(format, Format::Awdit | Format::Plume) {
             return Err(usage_error(format!(
                 "{origin}: grep may have cut transactions, which have several lines in this \
-                 format; select from the output of `quorate show --format json` instead"
+                 format; use `quorate show --format json` with options such as --process"
             )));
         }
         // Intervals are not in the order of time, so even a missing end is a gap.

@@ -326,7 +326,8 @@ pub fn draw_timeline(history: &History, events: &[OpIndex], style: Style) -> Vec
 pub fn operation_line(history: &History, index: OpIndex) -> String {
     let event = history.event(index);
     let node = event.node().map_or_else(String::new, |node| format!(" at {node}"));
-    let key = event.key().map_or_else(String::new, |key| format!(" {key}"));
+    let key = event.key().filter(|key| !key.is_null());
+    let key = key.map_or_else(String::new, |key| format!(" {key}"));
     let error = event.error().map_or_else(String::new, |error| format!("  {error}"));
     let client = match event.process() {
         Process::Client(number) => format!("client {number}"),

@@ -16,6 +16,8 @@ struct Log {
     /// The reading that decides: the latest that reached the end, or else the latest that
     /// returned anything.
     reading: Option<u32>,
+    /// The latest complete reading that got nothing, while the one that decides got messages.
+    empty: Option<Reading>,
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
     sent_until: Option<OpIndex>,
@@ -60,7 +62,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let reading = log.reading.map(|reading| &readings.all[reading as usize]);
         let missed_by = reading.filter(|_| !in_reading[number as usize]);
         let missing = match message.sends {
-            0 | 1 if missed_by.is_none() && message.reader.is_some() => 0,
+            0 | 1 if missed_by.or(log.empty.as_ref()).is_none() && message.reader.is_some() => 0,
             0 | 1 => {
                 let past = message.offset.and_then(|offset| readings.past(message.key, offset));
                 usize::from(!find(steps, number, log, missed_by, past, findings))
@@ -98,6 +100,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
 
 fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
     let mut logs = vec![Log::default(); steps.keys.len()];
+    let phase = final_phase::complete(steps.history).map_or(OpIndex::NEVER, |event| event.index);
     for (number, reading) in readings.all.iter().enumerate() {
         let log = &mut logs[reading.key as usize];
         let rank = |it: &Reading| (it.ended, it.ended || it.reached.is_some(), it.begin);
@@ -105,11 +108,13 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
         let is_slow = |best: &Reading| {
             let got = best.reached.and(steps.history.op(best.last as usize).end());
             let is_later = best.ended && got > Some(OpIndex(reading.begin));
-            !has_waited && reading.reached.is_none() && is_later
+            reading.reached.is_none() && is_later && OpIndex(reading.until) <= phase
         };
         let best = log.reading.map(|best| &readings.all[best as usize]);
-        if best.is_none_or(|best| rank(best) < rank(reading) && !is_slow(best)) {
-            log.reading = Some(number as u32);
+        match best {
+            Some(best) if rank(best) >= rank(reading) => {}
+            Some(best) if is_slow(best) => log.empty = Some(reading.clone()),
+            _ => (log.reading, log.empty) = (Some(number as u32), None),
         }
     }
     for step in &steps.sent {
@@ -285,24 +290,30 @@ fn find(
         return true;
     }
     let acknowledged = sent.filter(|op| op.outcome == EventType::Ok).and_then(|op| op.complete);
+    let is_due =
+        |it: &Reading| message.is_initial || acknowledged.is_some_and(|end| end.index.0 < it.begin);
+    // A message that came after the empty polls was only late.
+    let has_ended = |it: &Reading| it.ended && message.last_polled < Some(OpIndex(it.until));
+    let doubt =
+        || format!("a consumer did not get {}, but may have been slow", describe(steps, number));
+    if log.empty.as_ref().is_some_and(|empty| is_due(empty) && has_ended(empty)) {
+        findings.undecided(doubt);
+    }
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
         let log = &steps.keys[message.key as usize];
         let ops = sent.into_iter().chain([steps.history.op(by as usize)]);
         findings.add_about(kind, (Some(log), message.value), ops, explain);
     };
     let key = || name(&steps.keys[message.key as usize]);
-    if let Some(reading) = missed_by
-        && (message.is_initial || acknowledged.is_some_and(|end| end.index.0 < reading.begin))
-    {
+    if let Some(reading) = missed_by.filter(|reading| is_due(reading)) {
         let is_covered = message.offset.is_some() || reading.from <= 0;
         let at_most =
             message.offset.or(log.first_new.filter(|_| message.is_initial).map(|it| it - 1));
         let is_passed = at_most.is_some() && at_most < reading.reached;
-        // A message that came after the empty polls was only late.
-        let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
+        let has_ended = has_ended(reading) && !log.is_slow;
         let is_quiet = log.sent_until < Some(OpIndex(reading.begin))
             && !may_block(steps, log, reading, message);
-        if is_covered && (is_passed || has_ended && !log.is_slow && is_quiet) {
+        if is_covered && (is_passed || has_ended && is_quiet) {
             let (kind, how) = if is_passed {
                 ("lost-write", "from the beginning, and got later messages but not this one")
             } else {
@@ -317,11 +328,8 @@ fn find(
             return true;
         }
         let is_gone = message.last_polled.is_some_and(|polled| polled.0 < reading.begin);
-        if is_covered && has_ended && !log.is_slow && is_gone {
-            findings.undecided(|| {
-                let what = describe(steps, number);
-                format!("a later consumer did not get {what}, but producers were still active")
-            });
+        if is_covered && has_ended && is_gone {
+            findings.undecided(doubt);
             return true;
         }
     }

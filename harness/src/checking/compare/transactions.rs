@@ -5,9 +5,10 @@
 //! order of the transactions.
 
 use super::cell::{Cell, Results};
+use crate::checking::doubts::violates;
 use quorate_checkers::history::History;
 use quorate_checkers::models::{Boundary, Family, Model, deduce};
-use quorate_checkers::transactions::{self, AnomalyKind, IfOrderUnknown, Options, Workload};
+use quorate_checkers::transactions::{self, IfOrderUnknown, Options, Workload};
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid};
 
 /// Returns the cells for a history of transactions.
@@ -31,10 +32,6 @@ pub(super) fn check(history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Resu
     });
     let evidence = |model: &Model| Some((*model, smallest(&report, *model)?));
     (cells.collect(), boundary.weakest_violated.iter().filter_map(evidence).collect())
-}
-
-fn violates(kind: &str, model: Model) -> bool {
-    AnomalyKind::from_name(kind).is_some_and(|kind| model.contradicted_by().contains(kind))
 }
 
 /// Returns the anomaly with the fewest operations, which is the easiest to understand.
