@@ -204,7 +204,12 @@ pub fn read(
         }
         Format::Plume => return sessions::text::read_plume(input).map(whole).map_err(at_line),
         Format::Awdit => return sessions::text::read_awdit(input).map(whole).map_err(at_line),
-        Format::Cobra => return read_cobra([(0, origin.to_owned(), input)]),
+        Format::Cobra => {
+            // One log is only one session.
+            let mut parsed = read_cobra([(0, origin.to_owned(), input)])?;
+            parsed.history.set_excerpt();
+            return Ok(parsed);
+        }
         _ => {}
     }
     let mut bytes = Vec::new();

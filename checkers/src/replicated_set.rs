@@ -175,8 +175,10 @@ impl<'a> Set<'a> {
             let number = set.number(value);
             set.elements[number].is_initial = true;
         }
-        let mut removes = group.ops().filter(|op| op.f().as_str() == "remove");
-        let echo = removes.all(|op| op.output().is_none_or(|result| result == op.input()));
+        let has_count = |op: OpView<'_>| {
+            op.output().is_some_and(|result| result.as_int().is_some() && result != op.input())
+        };
+        let echo = !group.ops().any(has_count);
         for op in group.ops() {
             match op.f().as_str() {
                 "add" | "broadcast" => {

@@ -133,6 +133,8 @@ fn check_until(
         if let Some((assumed, verdict)) = with_likely_initial(history, request, stop) {
             return (Some(assumed), verdict);
         }
+    } else if !request.starts_empty {
+        doubts::doubt_other_models(history, &request.claims, &mut verdict);
     }
     if verdict.valid == Valid::True && history.ops().all(|op| op.outcome != EventType::Ok) {
         verdict.notes.push("no operation succeeded, so the verdict says little".to_owned());
@@ -187,7 +189,9 @@ fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a Str
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
 /// all indices: with one such initial value, and without these reads. Each has a note for the user.
 fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String)>)> {
-    let (earlier, value) = history.with_earlier_writes()?;
+    // A transaction without steps may have written these values at any time.
+    let has_steps = !history.ops().any(doubts::lacks_steps);
+    let (earlier, value) = history.with_earlier_writes().filter(|_| has_steps)?;
     let mut likely = Vec::new();
     // An unexpected item would otherwise be reported as an initial one that was lost.
     // The count or text of one key would be missed in every read of the others.

@@ -31,8 +31,8 @@ pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 use super::{Options, syntax};
 use crate::history::fields::{self, F, PROCESS, TYPE};
 use crate::history::{
-    Builder, EXCERPT, Event, EventType, INHERITED, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_TIME,
-    ParsedHistory, Process, REAL_TIME, ReadErrorKind, TIES, set_field,
+    Builder, EXCERPT, Event, EventType, INHERITED, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_PROCESS,
+    ORIGINAL_TIME, ParsedHistory, Process, REAL_TIME, ReadErrorKind, TIES, set_field,
 };
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -413,6 +413,7 @@ fn detach_unfinished(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
             && let Some(number) = fresh.next()
         {
             notes.count("had no completion and got a new process");
+            drafts[begin].keep(ORIGINAL_PROCESS, Value::integer(client.into()));
             drafts[begin].process = Some(Process::Client(number));
         }
     }

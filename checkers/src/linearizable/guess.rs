@@ -104,7 +104,7 @@ pub fn has_rows(history: &History) -> bool {
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
     history.ops().all(|op| op.verb() == "read" || inserts(op))
         && history.ops().any(|op| op.verb() == "read" && has_list(op))
-        && history.ops().any(|op| op.verb() == "write" && !op.input().is_null())
+        && history.ops().any(|op| op.verb() == "write")
 }
 
 /// Checks a history against each of these objects. The verdict is unknown unless all agree.

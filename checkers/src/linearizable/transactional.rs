@@ -30,34 +30,58 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     let worst = worst(reports, |report| &report.outcome);
     let mut report = worst.unwrap_or(decided(Algorithm::Search, None));
     // The type shows that operations before an excerpt, or other initial values, may explain it.
-    // The search blames the first operation to end, which may only have seen such a transaction.
     if let Some(anomaly) = &mut report.anomaly
         && let Some(op) = anomaly.ops.first().and_then(|at| context.history.op_at(*at))
-        && (context.group.ops())
-            .filter(|other| !other.precedes(&op) && !op.precedes(other))
-            .any(|other| reads_thin_air(&other, &groups, &initial))
+        && sources(context, op).iter().any(|op| reads_thin_air(op, &groups, &initial))
     {
         anomaly.kind = "thin-air-read".into();
     }
     Ok(report)
 }
 
-/// Checks whether a transaction read a value that only its own later steps write, if any.
-fn reads_thin_air(op: &OpView<'_>, groups: &[ModelCalls<Model>], initial: &Value) -> bool {
+/// Returns a transaction, and the concurrent ones whose writes it saw, directly or not. The search
+/// blames the first to end, which need not be the first to be wrong.
+fn sources<'a>(context: &KeyContext<'a, '_>, op: OpView<'a>) -> Vec<OpView<'a>> {
+    let is_open = |it: &OpView<'_>| !it.precedes(&op) && !op.precedes(it);
+    let (mut open, mut found): (Vec<_>, _) =
+        (context.group.ops().filter(is_open).collect(), vec![op]);
+    let mut next = 0;
+    while let Some(reader) = found.get(next) {
+        let seen = external_reads(reader);
+        let is_seen = |step: &Access<_, _>| seen.iter().any(|(write, _)| write == step);
+        found.extend(open.extract_if(.., |it| {
+            micro_operations(it, it.input()).is_ok_and(|(steps, _)| steps.iter().any(is_seen))
+        }));
+        next += 1;
+    }
+    found
+}
+
+/// Returns the write that each read of a transaction saw, unless it follows an own one, and how
+/// often the transaction itself makes that write.
+fn external_reads(op: &OpView<'_>) -> Vec<(Access<Value, Value>, usize)> {
     let Some(Ok((accesses, seen))) = op.output().map(|it| micro_operations(op, it)) else {
-        return false;
+        return Vec::new();
     };
-    let all = || groups.iter().flat_map(|group| &group.calls).flat_map(|call| &call.input);
     let reads = accesses.iter().enumerate().filter_map(|(at, access)| match access {
         Access::Read(key) => Some((at, key)),
         Access::Write(..) => None,
     });
-    reads.zip(seen).filter(|(_, value)| value != initial).any(|((at, key), value)| {
-        let write = Access::Write(key.clone(), value);
-        let is_own = |it: &Access<_, _>| matches!(it, Access::Write(written, _) if written == key);
-        !accesses[..at].iter().any(is_own)
-            && all().filter(|it| **it == write).count()
-                == accesses[at..].iter().filter(|it| **it == write).count()
+    let external = reads.zip(seen).filter(|((at, key), _)| {
+        !accesses[..*at].iter().any(|it| matches!(it, Access::Write(written, _) if written == *key))
+    });
+    let writes = external.map(|((_, key), value)| Access::Write(key.clone(), value));
+    writes
+        .map(|write| (write.clone(), accesses.iter().filter(|it| **it == write).count()))
+        .collect()
+}
+
+/// Checks whether a transaction read a value that only its own later steps write, if any.
+fn reads_thin_air(op: &OpView<'_>, groups: &[ModelCalls<Model>], initial: &Value) -> bool {
+    let all = || groups.iter().flat_map(|group| &group.calls).flat_map(|call| &call.input);
+    external_reads(op).iter().any(|(write, own)| {
+        !matches!(write, Access::Write(_, value) if value == initial)
+            && all().filter(|it| *it == write).count() == *own
     })
 }
 

@@ -20,7 +20,8 @@
 //! violates plain linearizability, and others can be undecided. The same holds if the process
 //! numbers contradict the number of clients.
 
-use crate::history::{EventType, History, ORIGINAL_INDEX, OpView, Process};
+use crate::history::{EventType, History, ORIGINAL_INDEX, ORIGINAL_PROCESS, OpView, Process};
+use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -192,7 +193,9 @@ fn first_events(history: &History) -> BTreeMap<u64, u32> {
     let mut first: BTreeMap<u64, u32> = BTreeMap::new();
     for op in history.ops() {
         let Process::Client(process) = op.process() else { continue };
-        first.entry(process).or_insert(op.invoke.index.0);
+        // A process that the reader of a file invented continues nobody.
+        let own = op.invoke.field(ORIGINAL_PROCESS).and_then(Value::as_int);
+        first.entry(own.map_or(process, i64::cast_unsigned)).or_insert(op.invoke.index.0);
     }
     first
 }

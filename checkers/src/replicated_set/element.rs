@@ -87,7 +87,7 @@ impl<'a> Element<'a> {
         }
     }
 
-    /// Records a remove. Unless all removes `echo` their elements, 0 may be a count.
+    /// Records a remove. The result 0 may be a count, unless all numbers `echo` their elements.
     pub(super) fn removed(&mut self, op: OpView<'a>, echo: bool) {
         self.removes.take(&op);
         if is_acknowledged(&op) && (echo || op.output() != Some(&Value::Int(0))) {

@@ -2,7 +2,7 @@
 
 use super::graph::Edges;
 use super::kind::{AnomalyKind, KindSet};
-use super::options::{IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
+use super::options::{IfOrderUnknown, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, STEPS_OTHERS, UnknownOrder, add_boundary, conclude};
 use super::shape::{initial_is_list, not_a_transaction, table_of};
@@ -106,8 +106,7 @@ fn try_check(
     stop: &Stop<'_>,
 ) -> Result<CheckerReport, String> {
     let real_time = options.real_time && history.has_real_time();
-    let keys = KeyRules { linearizable: options.keys.linearizable && real_time, ..options.keys };
-    let options = Options { keys, real_time, ..options.clone() };
+    let options = Options { keys: options.keys.given(real_time), real_time, ..options.clone() };
     let workload = options.workload.map_or_else(|| Workload::guess(history), Ok);
     let workload = workload.map_err(|error| format!("{error}."))?;
     if workload == Workload::ClosedPredicate && !history.initial().is_null() {
@@ -136,7 +135,8 @@ fn try_check(
     // Lists show their order without a rule, so a rule is a further claim. Linearizability is
     // local: it holds for all keys if the single micro-operations are strictly serializable.
     // Whether others may come between those of one transaction is up to the model.
-    let is_claimed = keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
+    let is_claimed =
+        options.keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
     if workload == Workload::Append && is_claimed && report.valid != Valid::False {
         let CheckerReport { valid, why, anomalies, .. } =
             check(&table.split_by_operation(), &Options::default());

@@ -96,7 +96,7 @@ pub fn dependencies(
     }
     fits(&table, workload).map_err(NoDependencies::Misfit)?;
     let real_time = history.has_real_time();
-    let keys = KeyRules { linearizable: keys.linearizable && real_time, ..keys };
+    let keys = keys.given(real_time);
     let (options, never) = (Options { keys, ..Options::default() }, Stop::when(&|| false));
     let keep = |inference: &Inference<'_>, edges| (edges, inference.committed.clone());
     let (mut edges, committed) = infer(&table, workload, &options, Vec::new(), &never, keep);

@@ -34,6 +34,15 @@ pub struct KeyRules {
     pub reads_before_writes: bool,
 }
 
+impl KeyRules {
+    /// Returns the rules that apply. Without real time, only the order of each session remains of
+    /// linearizability.
+    pub(super) fn given(self, real_time: bool) -> KeyRules {
+        let sequential = self.sequential || self.linearizable && !real_time;
+        KeyRules { sequential, linearizable: self.linearizable && real_time, ..self }
+    }
+}
+
 /// The guarantees to check, and limits on the search.
 #[derive(Clone, Debug)]
 pub struct Options {

@@ -299,7 +299,10 @@ fn add_initial_rows(
     op: &OpView<'_>,
     keys: &RowKeys<'_>,
 ) -> Result<(), Malformed> {
-    let event = op.complete.filter(|end| end.value().as_map().is_some()).unwrap_or(op.invoke);
+    // Any other map in the completion is an answer or an error.
+    let is_late = op.input().as_map().is_none_or(<[_]>::is_empty);
+    let event = op.complete.filter(|end| is_late && end.value().as_map().is_some());
+    let event = event.unwrap_or(op.invoke);
     let malformed = |expected| Malformed::new(event.index, "value", expected, event.value());
     let action = if op.outcome == EventType::Ok { Action::Init } else { Action::Write };
     for (key, value) in rows_of(table, event.value(), keys).map_err(malformed)? {

@@ -342,9 +342,10 @@ impl Oracle<'_> {
     /// Returns whether a reading missed an older message which a later poll returned.
     fn is_slow(&self, begin: usize) -> bool {
         let end = self.reading(begin).into_iter().rfind(|op| self.sent(*op).is_empty());
-        let mut later = (end.unwrap_or(begin)..self.ops.len()).flat_map(|op| self.polled(op));
-        later.any(|&(log, value, _)| {
-            self.deciding(log) == Some(begin)
+        let polls = |op| self.polled(op).iter().map(move |message| (op, message));
+        (begin..self.ops.len()).flat_map(polls).any(|(op, &(log, value, _))| {
+            (Some(op) >= end || self.reached(begin, log).1.is_none())
+                && self.deciding(log) == Some(begin)
                 && self.is_quiet(begin, log)
                 && !self.got(begin, value)
         })

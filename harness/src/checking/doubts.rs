@@ -175,17 +175,32 @@ pub(super) fn doubt(
         verdict.why = Some(remains.clone().unwrap_or_else(|| first.explanation.clone()));
         verdict.notes.extend(remains);
     }
+    forget_boundaries(verdict, has_excused);
+    of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
+}
+
+/// Withdraws what a verdict says about the models that nobody asked for, if the history may be
+/// read in another way.
+pub(super) fn doubt_other_models(history: &History, claims: &Claims, verdict: &mut Verdict) {
+    let has_violated = verdict.figures().any(|it| !it.boundary.weakest_violated.is_empty());
+    let is_unclear = || is_excerpt(history) || history.ops().any(lacks_steps);
+    if has_violated && (is_unclear() || !readings(history, claims).is_empty()) {
+        let violated = verdict.models.values_mut().filter(|valid| **valid == Valid::False);
+        violated.for_each(|valid| *valid = Valid::Unknown);
+        forget_boundaries(verdict, true);
+    }
+}
+
+/// Removes the lists of the weakest violated models: `all`, or those with an undecided one.
+fn forget_boundaries(verdict: &mut Verdict, all: bool) {
+    let is_open = |model: &Model| verdict.models.get(model.name()) == Some(&Valid::Unknown);
     for report in verdict.checkers.values_mut() {
-        let mut violated = report.figures.boundary.weakest_violated.iter();
-        let is_open = |model: &Model| verdict.models.get(model.name()) == Some(&Valid::Unknown);
-        if has_excused || violated.any(is_open) {
+        if all || report.figures.boundary.weakest_violated.iter().any(is_open) {
             report.figures.boundary = Boundary::default();
-            report
-                .details
-                .retain(|name, _| !["not", "also_not", "strongest"].contains(&name.as_str()));
+            let names = ["not", "also_not", "strongest"];
+            report.details.retain(|name, _| !names.contains(&name.as_str()));
         }
     }
-    of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
 }
 
 /// Marks the anomalies that a missing operation or step may have caused. Beside others, they rule
@@ -216,7 +231,7 @@ pub(super) fn violates(kind: &str, model: Model) -> bool {
 }
 
 /// Checks whether an operation is a transaction that does not say what it did.
-fn lacks_steps(op: OpView<'_>) -> bool {
+pub(super) fn lacks_steps(op: OpView<'_>) -> bool {
     op.f().as_str() == "txn"
         && op.output().is_none_or(Value::is_null)
         && matches!(best_event(&op).value().as_list(), Some([]))

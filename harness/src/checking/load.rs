@@ -200,7 +200,9 @@ fn read_folder(folder: &Path) -> Result<Option<ParsedHistory>> {
     if !logs.is_empty() {
         let logs = logs.into_iter().map(open_numbered).collect::<Result<Vec<_>>>()?;
         let mut read = format::read_cobra(logs).map_err(usage_error_from)?;
-        read.history.set_initial(Value::Null);
+        if !read.history.has_gaps() {
+            read.history.set_initial(Value::Null);
+        }
         return Ok(Some(read));
     }
     // A file that cannot be read is an error, because its writes would seem to come from nowhere.

@@ -4,7 +4,8 @@
 //! Records are big-endian: `S txn`, `W write-id key value`, `R writer write-id key value`,
 //! `C txn`, where each number has 64 bits. Cobra assigns a unique id to each write, and reads
 //! record the id of the write that they saw, so this id is used as the value. Some ids represent
-//! the initial value. A transaction without `C` at the end of its log has an unknown outcome.
+//! the initial value. A transaction without `C` at the end of its log has an unknown outcome,
+//! and may lack steps, so the history is then an excerpt.
 
 use super::{Bytes, ParseResult, Recording};
 use crate::history::{EventType, ParsedHistory, ReadError, ReadErrorKind};
@@ -23,9 +24,11 @@ pub fn read<R: Read>(
     logs: impl IntoIterator<Item = (u64, String, R)>,
 ) -> Result<ParsedHistory, ReadError> {
     let mut recording = Recording::new(false);
+    let mut is_cut = false;
     for (session, name, input) in logs {
         let mut bytes = Bytes { input: BufReader::new(input), at: 0 };
-        log(session, &mut bytes, &mut recording).map_err(|(_, fault)| fault.at(&name, 1))?;
+        is_cut |=
+            log(session, &mut bytes, &mut recording).map_err(|(_, fault)| fault.at(&name, 1))?;
     }
     // All deletes write the same id. Where a read found no value, it may have seen one of them.
     let ops = recording.txns.iter().flat_map(|txn| &txn.2);
@@ -38,10 +41,15 @@ pub fn read<R: Read>(
         deletes.for_each(|op| op.value = None);
         recording.notes.push("deletes became writes of `null`, which cannot be checked".into());
     }
-    recording.finish().map_err(|error| ReadErrorKind::History(error).at("", 1))
+    let mut parsed = recording.finish().map_err(|error| ReadErrorKind::History(error).at("", 1))?;
+    if is_cut {
+        parsed.history.set_excerpt();
+    }
+    Ok(parsed)
 }
 
-fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) -> ParseResult<()> {
+/// Reads one log. Returns whether it ends within a transaction.
+fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) -> ParseResult<bool> {
     let mut open: Option<i64> = None;
     while let Some(tag) = bytes.next()? {
         match (tag, open) {
@@ -83,7 +91,7 @@ fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) ->
     if open.is_some() {
         recording.end(session, EventType::Info);
     }
-    Ok(())
+    Ok(open.is_some())
 }
 
 fn number(bytes: &mut Bytes<impl Read>, what: &'static str) -> ParseResult<i64> {

@@ -31,7 +31,6 @@ type ByKey<T> = HashMap<u32, T, FxBuildHasher>;
 pub(super) type Span = (u32, u32);
 
 /// A process's reading of a log from its beginning.
-#[derive(Clone)]
 pub(super) struct Reading {
     pub(super) key: u32,
     /// The event that moved the process to the beginning.

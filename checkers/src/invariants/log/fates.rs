@@ -16,8 +16,8 @@ struct Log {
     /// The reading that decides: the latest that reached the end, or else the latest that
     /// returned anything.
     reading: Option<u32>,
-    /// The latest complete reading that got nothing, while the one that decides got messages.
-    empty: Option<Reading>,
+    /// The readings that reached the end after that one began.
+    ended: Vec<u32>,
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
     sent_until: Option<OpIndex>,
@@ -54,6 +54,11 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let number = number as u32;
         let log = &logs[message.key as usize];
         check_reader(steps, number, findings);
+        if log.ended.iter().any(|it| is_beyond(steps, message, &readings.all[*it as usize])) {
+            let what = || describe(steps, number);
+            findings
+                .undecided(|| format!("a consumer did not get {}, but may have been slow", what()));
+        }
         let new = log.first_new.unwrap_or(i64::MAX);
         if message.is_initial && message.only_offset() > Some(new) {
             let what = || describe(steps, number);
@@ -62,7 +67,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let reading = log.reading.map(|reading| &readings.all[reading as usize]);
         let missed_by = reading.filter(|_| !in_reading[number as usize]);
         let missing = match message.sends {
-            0 | 1 if missed_by.or(log.empty.as_ref()).is_none() && message.reader.is_some() => 0,
+            0 | 1 if missed_by.is_none() && message.reader.is_some() => 0,
             0 | 1 => {
                 let past = message.offset.and_then(|offset| readings.past(message.key, offset));
                 usize::from(!find(steps, number, log, missed_by, past, findings))
@@ -111,11 +116,14 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
             reading.reached.is_none() && is_later && OpIndex(reading.until) <= phase
         };
         let best = log.reading.map(|best| &readings.all[best as usize]);
-        match best {
-            Some(best) if rank(best) >= rank(reading) => {}
-            Some(best) if is_slow(best) => log.empty = Some(reading.clone()),
-            _ => (log.reading, log.empty) = (Some(number as u32), None),
+        if best.is_none_or(|best| rank(best) < rank(reading) && !is_slow(best)) {
+            log.reading = Some(number as u32);
         }
+    }
+    for (reading, number) in readings.all.iter().zip(0..).filter(|(it, _)| it.ended) {
+        let log = &mut logs[reading.key as usize];
+        let begin = log.reading.map(|best| readings.all[best as usize].begin);
+        log.ended.extend((Some(reading.until) > begin).then_some(number));
     }
     for step in &steps.sent {
         let message = &steps.messages[step.message as usize];
@@ -140,7 +148,23 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
     logs
 }
 
-/// Marks the logs of each reader that missed an older message which a later poll returned.
+/// Returns whether a reading had to get a message: it was there before the reading began.
+fn is_due(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
+    let sent = message.sender.map(|txn| steps.op(txn)).filter(|op| op.outcome == EventType::Ok);
+    message.is_initial || sent.is_some_and(|op| op.end() < Some(OpIndex(reading.begin)))
+}
+
+/// Returns whether a reading ended before a message that it had to get, which others got only
+/// earlier.
+fn is_beyond(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
+    (reading.reached.is_none() || message.offset > reading.reached)
+        && message.sends <= 1
+        && message.last_polled.is_some_and(|polled| polled.0 < reading.until)
+        && is_due(steps, message, reading)
+}
+
+/// Marks the logs of each reader that missed an older message which a later poll returned. If the
+/// reader got nothing of a log, polls during its reading count, too.
 fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: &mut [Log]) {
     let reading = |log: &Log| log.reading.map(|reading| &readings.all[reading as usize]);
     let mut slow = BTreeSet::new();
@@ -148,7 +172,8 @@ fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: 
         let log = &logs[message.key as usize];
         if let Some(reading) = reading(log)
             && log.sent_until < Some(OpIndex(reading.begin))
-            && message.last_polled > Some(OpIndex(reading.until))
+            && message.last_polled
+                > Some(OpIndex(reading.reached.map_or(reading.begin, |_| reading.until)))
         {
             slow.insert(reading.begin);
         }
@@ -289,31 +314,22 @@ fn find(
     if sent.is_none() && !message.is_initial {
         return true;
     }
-    let acknowledged = sent.filter(|op| op.outcome == EventType::Ok).and_then(|op| op.complete);
-    let is_due =
-        |it: &Reading| message.is_initial || acknowledged.is_some_and(|end| end.index.0 < it.begin);
-    // A message that came after the empty polls was only late.
-    let has_ended = |it: &Reading| it.ended && message.last_polled < Some(OpIndex(it.until));
-    let doubt =
-        || format!("a consumer did not get {}, but may have been slow", describe(steps, number));
-    if log.empty.as_ref().is_some_and(|empty| is_due(empty) && has_ended(empty)) {
-        findings.undecided(doubt);
-    }
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
         let log = &steps.keys[message.key as usize];
         let ops = sent.into_iter().chain([steps.history.op(by as usize)]);
         findings.add_about(kind, (Some(log), message.value), ops, explain);
     };
     let key = || name(&steps.keys[message.key as usize]);
-    if let Some(reading) = missed_by.filter(|reading| is_due(reading)) {
+    if let Some(reading) = missed_by.filter(|reading| is_due(steps, message, reading)) {
         let is_covered = message.offset.is_some() || reading.from <= 0;
         let at_most =
             message.offset.or(log.first_new.filter(|_| message.is_initial).map(|it| it - 1));
         let is_passed = at_most.is_some() && at_most < reading.reached;
-        let has_ended = has_ended(reading) && !log.is_slow;
+        // A message that came after the empty polls was only late.
+        let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
         let is_quiet = log.sent_until < Some(OpIndex(reading.begin))
             && !may_block(steps, log, reading, message);
-        if is_covered && (is_passed || has_ended && is_quiet) {
+        if is_covered && (is_passed || has_ended && !log.is_slow && is_quiet) {
             let (kind, how) = if is_passed {
                 ("lost-write", "from the beginning, and got later messages but not this one")
             } else {
@@ -325,11 +341,6 @@ fn find(
                 let what = format!("Message {} was {origin}", describe(steps, number));
                 format!("{what}, but lost. Client {process} later read {} {how}.", key())
             });
-            return true;
-        }
-        let is_gone = message.last_polled.is_some_and(|polled| polled.0 < reading.begin);
-        if is_covered && has_ended && is_gone {
-            findings.undecided(doubt);
             return true;
         }
     }
@@ -345,5 +356,5 @@ fn find(
         });
         return true;
     }
-    acknowledged.is_none()
+    sent.is_none_or(|op| op.outcome != EventType::Ok)
 }

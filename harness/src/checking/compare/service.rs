@@ -145,9 +145,9 @@ impl Service {
     pub fn describe_worst_node(&self) -> Option<String> {
         Some(match 100.0 * self.worst_node? {
             ..0.05 => "answered no requests during partitions".to_owned(),
-            99.95.. => "answered as many requests during partitions as otherwise".to_owned(),
+            99.95.. => "answered as reliably during partitions as otherwise".to_owned(),
             share => {
-                format!("answered {share:.1} % as many requests during partitions as otherwise")
+                format!("answered {share:.1} % as reliably during partitions as otherwise")
             }
         })
     }
