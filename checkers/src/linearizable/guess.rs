@@ -102,9 +102,11 @@ fn has_text(history: &History) -> bool {
 pub fn has_rows(history: &History) -> bool {
     let inserts = |op: OpView<'_>| op.verb() == "write" && op.input().as_list().is_none();
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
+    // If the initial list is declared, a write of null empties it.
+    let may_add = |op: OpView<'_>| !op.input().is_null() || history.initial().is_null();
     history.ops().all(|op| op.verb() == "read" || inserts(op))
         && history.ops().any(|op| op.verb() == "read" && has_list(op))
-        && history.ops().any(|op| op.verb() == "write")
+        && history.ops().any(|op| op.verb() == "write" && may_add(op))
 }
 
 /// Checks a history against each of these objects. The verdict is unknown unless all agree.

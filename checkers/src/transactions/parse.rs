@@ -299,9 +299,10 @@ fn add_initial_rows(
     op: &OpView<'_>,
     keys: &RowKeys<'_>,
 ) -> Result<(), Malformed> {
-    // Any other map in the completion is an answer or an error.
-    let is_late = op.input().as_map().is_none_or(<[_]>::is_empty);
-    let event = op.complete.filter(|end| is_late && end.value().as_map().is_some());
+    // A map without the first row of the invocation is an answer or an error.
+    let first = op.input().as_map().and_then(<[_]>::first);
+    let has_rows = |all: &[(Value, _)]| first.is_none_or(|it| all.iter().any(|row| row.0 == it.0));
+    let event = op.complete.filter(|end| end.value().as_map().is_some_and(has_rows));
     let event = event.unwrap_or(op.invoke);
     let malformed = |expected| Malformed::new(event.index, "value", expected, event.value());
     let action = if op.outcome == EventType::Ok { Action::Init } else { Action::Write };

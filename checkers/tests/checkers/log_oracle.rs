@@ -344,8 +344,8 @@ impl Oracle<'_> {
         let end = self.reading(begin).into_iter().rfind(|op| self.sent(*op).is_empty());
         let polls = |op| self.polled(op).iter().map(move |message| (op, message));
         (begin..self.ops.len()).flat_map(polls).any(|(op, &(log, value, _))| {
-            (Some(op) >= end || self.reached(begin, log).1.is_none())
-                && self.deciding(log) == Some(begin)
+            (self.reached(begin, log).1.is_none()
+                || Some(op) >= end && self.deciding(log) == Some(begin))
                 && self.is_quiet(begin, log)
                 && !self.got(begin, value)
         })

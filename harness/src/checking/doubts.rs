@@ -426,10 +426,14 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
             if BTreeSet::from_iter(values).len() < values.len() {
                 return true;
             }
+            let (writes, own) = (event.kind() == EventType::Invoke, Some(op.process()));
             for value in values {
-                if !seen.insert((op.key(), key, value)) && event.kind() == EventType::Invoke {
+                let entry = |client| (op.key(), key, value, client);
+                if writes && (seen.contains(&entry(None)) || seen.contains(&entry(own))) {
                     return true;
                 }
+                // Without real time, only a client's own reads precede its writes.
+                seen.insert(entry(own.filter(|_| !writes && !history.has_real_time())));
             }
         }
     }
@@ -481,17 +485,20 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
+    let reorder = |it: &History| it.with_ties_overlapping().or_else(|| it.in_order_of_times());
+    let mut reordered_refusals = Vec::new();
     for (reading, op) in history.with_refused_adds() {
         let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
         let why = format!(
             "The {f} at index {index} returned {result}, and the history may be right if such \
              results mean a refusal. Record a refusal as `fail`, or with the result false"
         );
+        reordered_refusals.extend(and_earlier(reorder(&reading), &why));
         all.extend(and_earlier(Some(reading), &why));
     }
     // Without arguments or keys, nothing is known to have happened.
     all.extend(shapes::unclear(history, is_monotonic).map(|why| (History::default(), why)));
-    all.extend(reordered.into_iter().chain(both));
+    all.extend(reordered.into_iter().chain(both).chain(reordered_refusals));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
     all.extend(initial_item(history, &claims.objects));
     if let Some(rest) = history.without_cut_line() {

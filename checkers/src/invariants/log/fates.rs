@@ -54,11 +54,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let number = number as u32;
         let log = &logs[message.key as usize];
         check_reader(steps, number, findings);
-        if log.ended.iter().any(|it| is_beyond(steps, message, &readings.all[*it as usize])) {
-            let what = || describe(steps, number);
-            findings
-                .undecided(|| format!("a consumer did not get {}, but may have been slow", what()));
-        }
+        check_ends(steps, number, readings, log, findings);
         let new = log.first_new.unwrap_or(i64::MAX);
         if message.is_initial && message.only_offset() > Some(new) {
             let what = || describe(steps, number);
@@ -154,13 +150,24 @@ fn is_due(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
     message.is_initial || sent.is_some_and(|op| op.end() < Some(OpIndex(reading.begin)))
 }
 
-/// Returns whether a reading ended before a message that it had to get, which others got only
-/// earlier.
-fn is_beyond(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
-    (reading.reached.is_none() || message.offset > reading.reached)
-        && message.sends <= 1
-        && message.last_polled.is_some_and(|polled| polled.0 < reading.until)
-        && is_due(steps, message, reading)
+/// Notes if a reading ended before a message that it had to get, which others got only earlier.
+fn check_ends(
+    steps: &Steps<'_>,
+    number: u32,
+    readings: &Readings,
+    log: &Log,
+    findings: &mut Findings,
+) {
+    let message = &steps.messages[number as usize];
+    let lacks = |reading: &Reading| {
+        (reading.reached.is_none() || message.offset > reading.reached)
+            && message.last_polled.is_some_and(|polled| polled.0 < reading.until)
+            && is_due(steps, message, reading)
+    };
+    if message.sends <= 1 && log.ended.iter().any(|it| lacks(&readings.all[*it as usize])) {
+        let what = || describe(steps, number);
+        findings.undecided(|| format!("a consumer did not get {}, but may have been slow", what()));
+    }
 }
 
 /// Marks the logs of each reader that missed an older message which a later poll returned. If the
@@ -168,14 +175,17 @@ fn is_beyond(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> boo
 fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: &mut [Log]) {
     let reading = |log: &Log| log.reading.map(|reading| &readings.all[reading as usize]);
     let mut slow = BTreeSet::new();
-    for (message, _) in steps.messages.iter().zip(in_reading).filter(|(_, got)| !**got) {
+    for (message, is_got) in steps.messages.iter().zip(in_reading) {
         let log = &logs[message.key as usize];
-        if let Some(reading) = reading(log)
-            && log.sent_until < Some(OpIndex(reading.begin))
-            && message.last_polled
-                > Some(OpIndex(reading.reached.map_or(reading.begin, |_| reading.until)))
-        {
-            slow.insert(reading.begin);
+        let ended = log.ended.iter().map(|number| &readings.all[*number as usize]);
+        let empty = ended.filter(|reading| reading.reached.is_none());
+        for reading in reading(log).filter(|_| !is_got).into_iter().chain(empty) {
+            let since = reading.reached.map_or(reading.begin, |_| reading.until);
+            if log.sent_until < Some(OpIndex(reading.begin))
+                && message.last_polled > Some(OpIndex(since))
+            {
+                slow.insert(reading.begin);
+            }
         }
     }
     for log in logs {

@@ -148,7 +148,13 @@ fn a_slow_poll_may_return_a_message_after_the_empty_polls() {
     ];
     let (polls, late) = ([begin, empty].repeat(3), [r#"8 ok poll - [["poll",{"a":[[0,1]]}]]"#]);
     assert_eq!(check(&history(&[&start[..], &polls[..], &late[..]].concat())).valid, Valid::True);
-    assert_eq!(kinds(&check(&history(&[&start[..], &late[..], &polls[..]].concat()))), ["unseen"]);
+    // The log still delivered the message after the reading had begun.
+    assert_eq!(
+        check(&history(&[&start[..], &late[..], &polls[..]].concat())).valid,
+        Valid::Unknown
+    );
+    let early = [&start[..2], &start[4..], &late[..], &start[2..4], &polls[..]].concat();
+    assert_eq!(kinds(&check(&history(&early))), ["unseen"]);
 }
 
 #[test]
