@@ -31,6 +31,8 @@ impl<'a> Reader<'a> {
 
     /// Reads an integer in this range; returns `default` if the option is missing.
     pub fn number(&mut self, name: &'static str, default: u64, range: RangeInclusive<u64>) -> u64 {
+        // A database may narrow the range of an option of its protocol.
+        self.known.retain(|known| *known != name);
         self.known.push(name);
         let Some(text) = self.given.get(name) else { return default };
         text.parse().ok().filter(|number| range.contains(number)).unwrap_or_else(|| {

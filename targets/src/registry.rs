@@ -396,6 +396,8 @@ mod tests {
             ("paxos-kv", "election-timeout-ms=5000", true),
             ("paxos-kv", "election-timeout-ms=12000", false),
             ("shards", "patience-ms=10000", false),
+            ("shards", "commit=spanner heartbeat-ms=2000 election-timeout-ms=5000", true),
+            ("shards", "commit=spanner heartbeat-ms=4000 election-timeout-ms=5000", false),
             ("eventual", "handoff-ms=100000", false),
             ("eventual", "gossip-ms=20000", false),
             ("eventual", "timeout-ms=200000 patience-ms=100000", false),

@@ -223,15 +223,9 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
     // What the first event says about the whole history also holds if another becomes the first.
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
     declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
-    if drafts.is_sorted_by(|a, b| a.index < b.index) {
-        // If completions leave no indices for their invocations, added ones fill no gap.
-        let ends = drafts.iter().filter(|it| matches!(it.kind, EventType::Ok | EventType::Fail));
-        let skips = !drafts.iter().filter_map(|it| it.index).is_sorted_by(|a, b| a + 1 == *b);
-        if skips && ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n)) {
-            set_field(&mut declared, EXCERPT, Some(true.into()));
-        }
-    } else {
-        let is_excerpt = skips_indices(drafts);
+    let mut is_excerpt = false;
+    if !drafts.is_sorted_by(|a, b| a.index < b.index) {
+        is_excerpt = skips_indices(drafts);
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
@@ -239,14 +233,21 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
-        // If the indices rise now, the first and the last show what is missing.
-        if is_excerpt && !drafts.iter().filter_map(|draft| draft.index).is_sorted_by(|a, b| a < b) {
-            set_field(&mut declared, EXCERPT, Some(true.into()));
-        }
         if has_unordered_parts(drafts) {
             notes.add("the file consists of parts without times, so their order is unknown");
             set_field(&mut declared, REAL_TIME, Some(false.into()));
         }
+    }
+    // If the indices rise, the first and the last show what is missing. But if completions leave
+    // no indices for their invocations, added ones fill no gap.
+    let indices = || drafts.iter().filter_map(|draft| draft.index);
+    if indices().is_sorted_by(|a, b| a < b) {
+        let ends = drafts.iter().filter(|it| matches!(it.kind, EventType::Ok | EventType::Fail));
+        is_excerpt = !indices().is_sorted_by(|a, b| a + 1 == *b)
+            && ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n));
+    }
+    if is_excerpt {
+        set_field(&mut declared, EXCERPT, Some(true.into()));
     }
     declared
 }

@@ -184,7 +184,8 @@ pub(super) fn explain(
     match fate.fate {
         Fate::Missing => format!(
             "{value} was added to {set}, but only some nodes have it. {added}. It is in {present}, \
-             but not in {absent}."
+             but not in {}.",
+            if absent == present { "those of other clients" } else { &absent }
         ),
         Fate::Lost => format!(
             "{value} was added to {set}, but it is gone. {added}, and is missing from {absent}."

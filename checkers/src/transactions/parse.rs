@@ -299,9 +299,12 @@ fn add_initial_rows(
     op: &OpView<'_>,
     keys: &RowKeys<'_>,
 ) -> Result<(), Malformed> {
-    // A map without the first row of the invocation is an answer or an error.
-    let first = op.input().as_map().and_then(<[_]>::first);
-    let has_rows = |all: &[(Value, _)]| first.is_none_or(|it| all.iter().any(|row| row.0 == it.0));
+    // A map that changes or lacks rows of the invocation is an answer or an error.
+    let has_rows = |all: &[(Value, Value)]| {
+        let all: BTreeMap<_, _> = all.iter().map(|(key, value)| (key, value)).collect();
+        let mut invoked = op.input().as_map().unwrap_or_default().iter();
+        invoked.all(|(key, value)| all.get(key).is_some_and(|it| value.is_null() || *it == value))
+    };
     let event = op.complete.filter(|end| end.value().as_map().is_some_and(has_rows));
     let event = event.unwrap_or(op.invoke);
     let malformed = |expected| Malformed::new(event.index, "value", expected, event.value());

@@ -42,6 +42,8 @@ pub(super) struct Reading {
     /// The position in the history of the last operation that returned messages of the log, or of
     /// the operation that began the reading if none did.
     pub(super) last: u32,
+    /// Whether it got no message of the log.
+    pub(super) is_empty: bool,
     /// Whether it reached the end of the log.
     pub(super) ended: bool,
     /// The event that began its last empty poll, if it reached the end.
@@ -187,8 +189,9 @@ impl<'a> Consumers<'_, 'a> {
             if self.offsets.between(key, i64::MIN, from).is_none() {
                 client.readings.insert(key, self.readings.all.len() as u32);
                 let begin = op.invoke.index.0;
-                let (reached, last, ended, until) = (None, by, false, begin);
-                self.readings.all.push(Reading { key, begin, from, reached, last, ended, until });
+                let (reached, last, is_empty, ended, until) = (None, by, true, false, begin);
+                let reading = Reading { key, begin, from, reached, last, is_empty, ended, until };
+                self.readings.all.push(reading);
             }
         };
         let keys = op.input();
@@ -216,6 +219,7 @@ impl<'a> Consumers<'_, 'a> {
                 self.readings.of_step[first + at] = *reading;
                 let reading = &mut self.readings.all[*reading as usize];
                 (reading.reached, reading.last) = (reading.reached.max(offset), by);
+                reading.is_empty = false;
             }
             let Some(offset) = offset else {
                 let (value, log) = (message.value, &self.steps.keys[key as usize]);

@@ -107,9 +107,9 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
         let rank = |it: &Reading| (it.ended, it.ended || it.reached.is_some(), it.begin);
         // A client that got nothing while another still got messages may only be slow.
         let is_slow = |best: &Reading| {
-            let got = best.reached.and(steps.history.op(best.last as usize).end());
+            let got = steps.history.op(best.last as usize).end().filter(|_| !best.is_empty);
             let is_later = best.ended && got > Some(OpIndex(reading.begin));
-            reading.reached.is_none() && is_later && OpIndex(reading.until) <= phase
+            reading.is_empty && is_later && OpIndex(reading.until) <= phase
         };
         let best = log.reading.map(|best| &readings.all[best as usize]);
         if best.is_none_or(|best| rank(best) < rank(reading) && !is_slow(best)) {
@@ -160,7 +160,7 @@ fn check_ends(
 ) {
     let message = &steps.messages[number as usize];
     let lacks = |reading: &Reading| {
-        (reading.reached.is_none() || message.offset > reading.reached)
+        (reading.is_empty || message.offset > reading.reached)
             && message.last_polled.is_some_and(|polled| polled.0 < reading.until)
             && is_due(steps, message, reading)
     };
@@ -174,20 +174,19 @@ fn check_ends(
 /// reader got nothing of a log, polls during its reading count, too.
 fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: &mut [Log]) {
     let reading = |log: &Log| log.reading.map(|reading| &readings.all[reading as usize]);
-    let mut slow = BTreeSet::new();
+    let (mut slow, mut last_polled) = (BTreeSet::new(), vec![None; logs.len()]);
+    let is_quiet = |it: &Reading| logs[it.key as usize].sent_until < Some(OpIndex(it.begin));
     for (message, is_got) in steps.messages.iter().zip(in_reading) {
-        let log = &logs[message.key as usize];
-        let ended = log.ended.iter().map(|number| &readings.all[*number as usize]);
-        let empty = ended.filter(|reading| reading.reached.is_none());
-        for reading in reading(log).filter(|_| !is_got).into_iter().chain(empty) {
-            let since = reading.reached.map_or(reading.begin, |_| reading.until);
-            if log.sent_until < Some(OpIndex(reading.begin))
-                && message.last_polled > Some(OpIndex(since))
-            {
-                slow.insert(reading.begin);
-            }
-        }
+        let key = message.key as usize;
+        last_polled[key] = last_polled[key].max(message.last_polled);
+        let is_late = |it: &&Reading| !is_got && message.last_polled > Some(OpIndex(it.until));
+        slow.extend(
+            reading(&logs[key]).filter(is_late).filter(|it| is_quiet(it)).map(|it| it.begin),
+        );
     }
+    let empty = readings.all.iter().filter(|it| it.is_empty && is_quiet(it));
+    let overtaken = empty.filter(|it| last_polled[it.key as usize] > Some(OpIndex(it.begin)));
+    slow.extend(overtaken.map(|it| it.begin));
     for log in logs {
         log.is_slow = reading(log).is_some_and(|reading| slow.contains(&reading.begin));
     }

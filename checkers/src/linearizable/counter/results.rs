@@ -40,8 +40,8 @@ pub(super) fn check(
     let reachable = first_sums(calls, constants, is_exact);
     // Beside sums, even a result that is always 0 or 1 may be one.
     let least = if sums.is_empty() { 2 } else { 0 };
-    adds.retain(|(_, _, result, meaning)| match meaning {
-        Returns::Amounts => !is_observed,
+    adds.retain(|(at, _, result, meaning)| match meaning {
+        Returns::Amounts => !is_observed || !sums.is_empty() && op(*at).input().is_null(),
         Returns::Constant => {
             !is_observed || result.unsigned_abs() >= least && reachable.contains(&(*result).into())
         }

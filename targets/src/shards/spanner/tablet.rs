@@ -46,6 +46,8 @@ impl Rules {
         options.choice("commit", &[("spanner", ())]);
         let is_strict =
             options.choice("isolation", &[("serializable", false), ("strict-serializable", true)]);
+        // A follower learns of commits from heartbeats, and a read waits only 2.5 s for them.
+        options.number("heartbeat-ms", 50, 1..=2_000);
         let unsynced = Duration::from_millis(options.number("unsynced-ms", 0, 0..=20_000));
         let mut number = |name, default, range| options.number(name, default, range).cast_signed();
         let uncertainty = number("uncertainty-ms", 7, 0..=250) * MS;
