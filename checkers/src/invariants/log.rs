@@ -35,8 +35,9 @@
 //! database stores records of its own, so only known offsets count as skipped. A log counts as
 //! read to its end after three polls in a row that return nothing, but a message that a later poll
 //! returns was only late. Then the others may be late too, unless a final phase waited for them.
-//! The reading that began last decides. If another one ends without a message, or if a consumer
-//! gets nothing while others get messages, the verdict is unknown.
+//! Of the readings that reach the end, the last to begin decides, unless it got nothing before a
+//! final phase while another still got messages. If an overlapping reading lacks a message that was
+//! polled only earlier, the verdict is unknown.
 //! Messages that a subscriber skips or gets again between two operations are not reported, because
 //! the database may reassign its keys. In an excerpt, any client may be a subscriber until its
 //! first `assign`. The initial value lists the messages that each log had at first, in any order.

@@ -296,6 +296,14 @@ impl Oracle<'_> {
         (empty, message.filter_map(|message| message.2).max())
     }
 
+    /// Returns whether no transaction after an assignment got a message of a log.
+    fn is_empty(&self, begin: usize, log: u8) -> bool {
+        let mine = |op: &usize| self.ops[*op].process == self.ops[begin].process;
+        let is_txn = |op: &usize| matches!(self.ops[*op].act, Action::Txn(..));
+        let rest = (begin + 1..self.ops.len()).filter(mine).take_while(is_txn);
+        rest.flat_map(|op| self.polled(op)).all(|message| message.0 != log)
+    }
+
     /// Returns the assignment that begins the reading which decides about a log.
     fn deciding(&self, log: u8) -> Option<usize> {
         let from_start = |op: &usize| match &self.ops[*op].act {
@@ -310,7 +318,7 @@ impl Oracle<'_> {
         let is_slow = |op: usize, best: usize| {
             let got = |at: &usize| self.polled(*at).iter().any(|message| message.0 == log);
             self.reached(best, log).0
-                && self.reached(op, log).1.is_none()
+                && self.is_empty(op, log)
                 && self.reading(best).into_iter().rfind(got) > Some(op)
         };
         let better =
@@ -344,8 +352,7 @@ impl Oracle<'_> {
         let end = self.reading(begin).into_iter().rfind(|op| self.sent(*op).is_empty());
         let polls = |op| self.polled(op).iter().map(move |message| (op, message));
         (begin..self.ops.len()).flat_map(polls).any(|(op, &(log, value, _))| {
-            (self.reached(begin, log).1.is_none()
-                || Some(op) >= end && self.deciding(log) == Some(begin))
+            (self.is_empty(begin, log) || Some(op) >= end && self.deciding(log) == Some(begin))
                 && self.is_quiet(begin, log)
                 && !self.got(begin, value)
         })

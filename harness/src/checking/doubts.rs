@@ -4,17 +4,18 @@
 //! events with equal times. A violation counts only if it remains in every reading. In an excerpt,
 //! a value may also come from an operation that began before it and took effect at any later time.
 
+mod models;
 mod shapes;
+
+pub(super) use models::{doubt_other_models, violates};
 
 use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
 use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
-use quorate_checkers::models::{Boundary, Family, Model};
-use quorate_checkers::transactions::{
-    AnomalyKind, Workload, best_event, is_transactional, request,
-};
+use quorate_checkers::models::{Family, Model};
+use quorate_checkers::transactions::{Workload, best_event, is_transactional, request};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::cell::LazyCell;
@@ -165,7 +166,7 @@ pub(super) fn doubt(
             }
         }
     }
-    let has_excused = excuse_missing_causes(history, verdict);
+    let has_excused = models::excuse_missing_causes(history, verdict);
     let doubted = verdict.anomalies.iter().filter(|anomaly| anomaly.evidence.doubted);
     let doubted: BTreeSet<_> = doubted.map(|anomaly| anomaly.kind.clone()).collect();
     verdict.anomalies.sort_by_key(|anomaly| anomaly.evidence.doubted);
@@ -175,59 +176,8 @@ pub(super) fn doubt(
         verdict.why = Some(remains.clone().unwrap_or_else(|| first.explanation.clone()));
         verdict.notes.extend(remains);
     }
-    forget_boundaries(verdict, has_excused);
+    models::forget_boundaries(verdict, has_excused);
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
-}
-
-/// Withdraws what a verdict says about the models that nobody asked for, if the history may be
-/// read in another way.
-pub(super) fn doubt_other_models(history: &History, claims: &Claims, verdict: &mut Verdict) {
-    let has_violated = verdict.figures().any(|it| !it.boundary.weakest_violated.is_empty());
-    let is_unclear = || is_excerpt(history) || history.ops().any(lacks_steps);
-    if has_violated && (is_unclear() || !readings(history, claims).is_empty()) {
-        let violated = verdict.models.values_mut().filter(|valid| **valid == Valid::False);
-        violated.for_each(|valid| *valid = Valid::Unknown);
-        forget_boundaries(verdict, true);
-    }
-}
-
-/// Removes the lists of the weakest violated models: `all`, or those with an undecided one.
-fn forget_boundaries(verdict: &mut Verdict, all: bool) {
-    let is_open = |model: &Model| verdict.models.get(model.name()) == Some(&Valid::Unknown);
-    for report in verdict.checkers.values_mut() {
-        if all || report.figures.boundary.weakest_violated.iter().any(is_open) {
-            report.figures.boundary = Boundary::default();
-            let names = ["not", "also_not", "strongest"];
-            report.details.retain(|name, _| !names.contains(&name.as_str()));
-        }
-    }
-}
-
-/// Marks the anomalies that a missing operation or step may have caused. Beside others, they rule
-/// out no model. Returns whether there are any.
-fn excuse_missing_causes(history: &History, verdict: &mut Verdict) -> bool {
-    let (lacks_causes, lacks_steps) = (is_excerpt(history), history.ops().any(lacks_steps));
-    let is_excused = |it: &Anomaly| {
-        lacks_causes && UNCAUSED.contains(&it.kind.as_str()) || lacks_steps && is_garbage(&it.kind)
-    };
-    verdict.anomalies.iter_mut().for_each(|it| it.evidence.doubted |= is_excused(it));
-    let (excused, others): (Vec<_>, Vec<_>) =
-        verdict.anomalies.iter().partition(|it| is_excused(it));
-    for model in Family::Transactions.models().filter(|_| !others.is_empty()) {
-        let rules_out = |it: &&Anomaly| violates(&it.kind, model);
-        if let Some(valid) = verdict.models.get_mut(model.name())
-            && excused.iter().any(rules_out)
-            && !others.iter().any(rules_out)
-        {
-            *valid = Valid::Unknown;
-        }
-    }
-    !excused.is_empty()
-}
-
-/// Checks whether an anomaly of this type rules out a model of transactions.
-pub(super) fn violates(kind: &str, model: Model) -> bool {
-    AnomalyKind::from_name(kind).is_some_and(|kind| model.contradicted_by().contains(kind))
 }
 
 /// Checks whether an operation is a transaction that does not say what it did.

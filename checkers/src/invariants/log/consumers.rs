@@ -42,7 +42,7 @@ pub(super) struct Reading {
     /// The position in the history of the last operation that returned messages of the log, or of
     /// the operation that began the reading if none did.
     pub(super) last: u32,
-    /// Whether it got no message of the log.
+    /// Whether it got no message of the log, not even in an operation that failed.
     pub(super) is_empty: bool,
     /// Whether it reached the end of the log.
     pub(super) ended: bool,
@@ -213,13 +213,13 @@ impl<'a> Consumers<'_, 'a> {
         for (at, step) in polled.iter().enumerate() {
             let message = &self.steps.messages[step.message as usize];
             let (key, offset) = (message.key, step.offset.or(message.only_offset()));
-            if op.outcome == EventType::Ok
-                && let Some(reading) = client.readings.get(&key)
-            {
-                self.readings.of_step[first + at] = *reading;
-                let reading = &mut self.readings.all[*reading as usize];
-                (reading.reached, reading.last) = (reading.reached.max(offset), by);
+            if let Some(number) = client.readings.get(&key) {
+                let reading = &mut self.readings.all[*number as usize];
                 reading.is_empty = false;
+                if op.outcome == EventType::Ok {
+                    self.readings.of_step[first + at] = *number;
+                    (reading.reached, reading.last) = (reading.reached.max(offset), by);
+                }
             }
             let Some(offset) = offset else {
                 let (value, log) = (message.value, &self.steps.keys[key as usize]);

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Default)]
 struct Log {
     /// The reading that decides: the latest that reached the end, or else the latest that
-    /// returned anything.
+    /// returned anything. Before a final phase, an empty one gives way to one that gets messages.
     reading: Option<u32>,
     /// The readings that reached the end after that one began.
     ended: Vec<u32>,
@@ -87,15 +87,14 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             missing > 0 && reading.is_some_and(|it| it.ended && may_block(steps, log, it, message));
     }
     findings.detail("never-polled", unread);
+    let why = match (is_open, logs.iter().any(|log| log.is_slow)) {
+        (true, _) => "but a crashed transaction may still have blocked them",
+        (_, true) => "but those that read the logs afterwards may have been slow",
+        _ => "and none of them read the logs from beginning to end afterwards",
+    };
     if unread > 0 {
-        findings.undecided(|| {
-            let why = if is_open {
-                "but a crashed transaction may still have blocked them"
-            } else {
-                "and none of them read the logs from beginning to end afterwards"
-            };
-            format!("consumers never polled {}, {why}", counted(unread, "acknowledged message"))
-        });
+        let unread = counted(unread, "acknowledged message");
+        findings.undecided(|| format!("consumers never polled {unread}, {why}"));
     }
 }
 
@@ -365,5 +364,5 @@ fn find(
         });
         return true;
     }
-    sent.is_none_or(|op| op.outcome != EventType::Ok)
+    sent.map_or(!(log.is_slow && missed_by.is_some()), |op| op.outcome != EventType::Ok)
 }
