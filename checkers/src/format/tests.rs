@@ -167,13 +167,33 @@ fn errors_name_the_line_and_the_problem() {
 }
 
 #[test]
-fn torn_tail_is_omitted_on_request() {
+fn torn_tail_of_json_lines_is_omitted_on_request() {
     let options = Options { allow_torn_tail: true, ..Options::default() };
-    let text = "{\"type\":\"invoke\",\"f\":\"r\",\"process\":0,\"time\":0}\n{\"type\":\"o";
-    read(text.as_bytes(), "h", Format::Jsonl, Options::default()).unwrap_err();
-    let loaded = read(text.as_bytes(), "h", Format::Jsonl, options).unwrap();
-    assert_eq!(loaded.history.events().len(), 1);
-    assert!(loaded.notes.iter().any(|note| note.contains("cut off")), "{:?}", loaded.notes);
+    for (format, good, torn) in [
+        (Format::Edn, "{:type :invoke, :f :read, :process 0}\n", "{:type :ok, :f"),
+        (Format::ElleJson, "{\"type\":\"invoke\",\"f\":\"r\",\"process\":0}\n", "{\"type\":\"o"),
+        (
+            Format::JepsenLog,
+            "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n",
+            "INFO  jepsen.util - 0\t:o",
+        ),
+        (
+            Format::Jsonl,
+            "{\"type\":\"invoke\",\"f\":\"r\",\"process\":0,\"time\":0}\n",
+            "{\"type\":\"o",
+        ),
+    ] {
+        let text = format!("{good}{torn}");
+        read(text.as_bytes(), "h", format, Options::default()).unwrap_err();
+        let loaded = read(text.as_bytes(), "h", format, options);
+        assert_eq!(loaded.is_ok(), format == Format::Jsonl, "{format}");
+        if let Ok(loaded) = loaded {
+            assert_eq!(loaded.history.events().len(), 1, "{format}");
+            assert!(loaded.notes.iter().any(|note| note.contains("cut off")), "{:?}", loaded.notes);
+        }
+        let broken = format!("{good}{torn}\n{good}");
+        read(broken.as_bytes(), "h", format, options).unwrap_err();
+    }
 }
 
 #[test]

@@ -164,8 +164,10 @@ fn check_ends(
             && is_due(steps, message, reading)
     };
     if message.sends <= 1 && log.ended.iter().any(|it| lacks(&readings.all[*it as usize])) {
-        let what = || describe(steps, number);
-        findings.undecided(|| format!("a consumer did not get {}, but may have been slow", what()));
+        findings.undecided(|| {
+            let what = describe(steps, number);
+            format!("a consumer did not get message {what}, but may have been slow")
+        });
     }
 }
 
