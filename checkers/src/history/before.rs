@@ -33,7 +33,7 @@ impl History {
     }
 
     /// Returns whether the history shows the beginning of a run, when all objects are empty.
-    pub(crate) fn is_run(&self) -> bool {
+    pub fn is_run(&self) -> bool {
         self.nemesis().any(|event| event.f().as_str() == MAIN_PHASE)
     }
 

@@ -17,7 +17,6 @@ pub(crate) const EXCERPT: &str = "excerpt";
 const FROM_START: &str = "from-start";
 /// The field of any event that had another index in its file, or in a longer history.
 pub(crate) const ORIGINAL_INDEX: &str = "original-index";
-
 /// The field with the process that an invocation had in its file, if the reader gave it another.
 pub(crate) const ORIGINAL_PROCESS: &str = "original-process";
 /// The field of any event whose recorded time did not fit its place in the file.

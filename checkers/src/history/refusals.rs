@@ -1,4 +1,5 @@
-//! Results of adds that may mean that the add was refused, although it was recorded as `ok`.
+//! Results that may mean something else: statuses of adds that were refused although they were
+//! recorded as `ok`, and default values that stand for a missing key.
 
 use super::{ADDS, EventType, History, OpView};
 use crate::linearizable::{Returns, returns, success};
@@ -29,6 +30,27 @@ impl History {
             Some((self.with_events(events.into_iter()), refused.next()?.0))
         };
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
+    }
+
+    /// Returns this history with deletes that write 0 or `""`, and that value, if reads of deleted
+    /// keys return it and no read returns `null`. All events keep their indices.
+    pub fn with_defaults_after_deletes(&self) -> Option<(History, &Value)> {
+        let deletes = || self.ops().filter(|op| op.verb() == "write" && op.input().is_null());
+        let keys: BTreeSet<_> = deletes().map(|op| op.key()).collect();
+        let reads = self.ops().filter(|op| !keys.is_empty() && op.verb() == "read");
+        let mut found = reads.filter_map(|op| Some((op.key(), op.output()?)));
+        let is_default = |it: &Value| *it == Value::Int(0) || it.as_str() == Some("");
+        let (_, default) = found.clone().find(|(key, it)| is_default(it) && keys.contains(key))?;
+        found.all(|(_, it)| !it.is_null()).then_some(())?;
+        let mut events = self.events().to_vec();
+        for op in deletes() {
+            let event = &mut events[op.invoke.index.0 as usize];
+            event.value = default.clone();
+            for index in op.end().into_iter().chain([op.invoke.index]) {
+                events[index.0 as usize].f = "write".into();
+            }
+        }
+        Some((self.with_events(events.into_iter()), default))
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.

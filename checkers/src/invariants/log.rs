@@ -33,11 +33,10 @@
 //! A message counts as committed if its send was acknowledged, or if the outcome is unknown but a
 //! poll returned something that the same operation sent. Offsets may have gaps, where the
 //! database stores records of its own, so only known offsets count as skipped. A log counts as
-//! read to its end after three polls in a row that return nothing, but a message that a later poll
-//! returns was only late. Then the others may be late too, unless a final phase waited for them.
-//! Of the readings that reach the end, the last to begin decides, unless it got nothing before a
-//! final phase while another still got messages. If an overlapping reading lacks a message that was
-//! polled only earlier, the verdict is unknown.
+//! read to its end after three polls in a row that return nothing, and the last such reading
+//! decides. But a message that a later poll returns was only late. Before a final phase, the
+//! consumer may also have been slow if it got nothing of a log that had messages, or lacks one that
+//! a poll returned meanwhile. Its empty polls then make the verdict unknown, but not invalid.
 //! Messages that a subscriber skips or gets again between two operations are not reported, because
 //! the database may reassign its keys. In an excerpt, any client may be a subscriber until its
 //! first `assign`. The initial value lists the messages that each log had at first, in any order.

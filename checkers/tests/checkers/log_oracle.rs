@@ -312,18 +312,9 @@ impl Oracle<'_> {
         };
         let rank = |op: &usize| {
             let (ended, reached) = self.reached(*op, log);
-            (ended, ended || reached.is_some(), *op)
+            (ended && !self.is_empty(*op, log), ended || reached.is_some())
         };
-        // A reading without messages does not replace a complete one that still got some.
-        let is_slow = |op: usize, best: usize| {
-            let got = |at: &usize| self.polled(*at).iter().any(|message| message.0 == log);
-            self.reached(best, log).0
-                && self.is_empty(op, log)
-                && self.reading(best).into_iter().rfind(got) > Some(op)
-        };
-        let better =
-            |best, op| if rank(&op) > rank(&best) && !is_slow(op, best) { op } else { best };
-        self.all().filter(from_start).reduce(better)
+        self.all().filter(from_start).max_by_key(rank)
     }
 
     /// Returns whether a reading got a message.
@@ -347,14 +338,14 @@ impl Oracle<'_> {
         crashed.any(|op| !self.sent(op).iter().any(is_seen))
     }
 
-    /// Returns whether a reading missed an older message which a later poll returned.
+    /// Returns whether a reading ended before an acknowledged message, and either got nothing of its
+    /// log or was overtaken by a poll that returned it.
     fn is_slow(&self, begin: usize) -> bool {
-        let end = self.reading(begin).into_iter().rfind(|op| self.sent(*op).is_empty());
-        let polls = |op| self.polled(op).iter().map(move |message| (op, message));
-        (begin..self.ops.len()).flat_map(polls).any(|(op, &(log, value, _))| {
-            (self.is_empty(begin, log) || Some(op) >= end && self.deciding(log) == Some(begin))
-                && self.is_quiet(begin, log)
-                && !self.got(begin, value)
+        let acknowledged = (0..begin).filter(|op| self.ops[*op].outcome == "ok");
+        acknowledged.flat_map(|op| self.sent(op)).any(|&(log, value, _)| {
+            let mut later = (begin..self.ops.len()).flat_map(|op| self.polled(op));
+            self.is_empty(begin, log)
+                || self.offset(value) > self.reached(begin, log).1 && later.any(|it| it.1 == value)
         })
     }
 

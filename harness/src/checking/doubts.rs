@@ -413,9 +413,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     // These checkers allow any initial value anyway.
     let needs_beginning = ![&MONOTONIC, &BANK, &G2].iter().any(|it| claims.guarantees.contains(it));
     let earlier = |history: &History| needs_beginning.then(|| earlier_writes(history)).flatten();
-    let reordered = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
-    let reordered = reordered.or_else(|| Some((history.in_order_of_times()?, TIMES.to_owned())));
-    let after_writes = earlier(history);
+    let (reordered, after_writes) = (reorder(history), earlier(history));
     let both = reordered.as_ref().and_then(|(reordered, of_order)| {
         let (both, why) = earlier(reordered)?;
         let added = |reading: &History| -> Vec<_> {
@@ -435,20 +433,29 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
-    let reorder = |it: &History| it.with_ties_overlapping().or_else(|| it.in_order_of_times());
-    let mut reordered_refusals = Vec::new();
-    for (reading, op) in history.with_refused_adds() {
+    let refused = history.with_refused_adds().into_iter().map(|(reading, op)| {
         let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
         let why = format!(
             "The {f} at index {index} returned {result}, and the history may be right if such \
              results mean a refusal. Record a refusal as `fail`, or with the result false"
         );
-        reordered_refusals.extend(and_earlier(reorder(&reading), &why));
+        (reading, why)
+    });
+    let deleted = history.with_defaults_after_deletes().map(|(reading, default)| {
+        let why = format!(
+            "The history may be right if a read of a deleted key returns {default}. Record such \
+             a read with the result null"
+        );
+        (reading, why)
+    });
+    let mut reordered_results = Vec::new();
+    for (reading, why) in refused.chain(deleted) {
+        reordered_results.extend(and_earlier(reorder(&reading).map(|it| it.0), &why));
         all.extend(and_earlier(Some(reading), &why));
     }
     // Without arguments or keys, nothing is known to have happened.
     all.extend(shapes::unclear(history, is_monotonic).map(|why| (History::default(), why)));
-    all.extend(reordered.into_iter().chain(both).chain(reordered_refusals));
+    all.extend(reordered.into_iter().chain(both).chain(reordered_results));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
     all.extend(initial_item(history, &claims.objects));
     if let Some(rest) = history.without_cut_line() {
@@ -456,6 +463,12 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         all.extend([(rest, CUT.to_owned())].into_iter().chain(others));
     }
     all
+}
+
+/// Returns the history in another order that its times allow, with the reason.
+pub(super) fn reorder(history: &History) -> Option<(History, String)> {
+    let tied = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
+    tied.or_else(|| Some((history.in_order_of_times()?, TIMES.to_owned())))
 }
 
 /// Returns the history of sets or lists with its initial number as their only item.

@@ -43,10 +43,13 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("long-fork", "long fork"),
     ("lost-update", "lost updates"),
     ("metastable", "a metastable failure"),
+    ("missing-element", "missing elements"),
     ("nonlinearizable", "answers that no order explains"),
     ("not-causal", "reads of overwritten values"),
     ("reordered", "reordered items"),
+    ("resurrected-element", "resurrected elements"),
     ("stale-read", "stale reads"),
+    ("thin-air-read", "reads of values that nobody wrote"),
     ("unavailable-after-heal", "nodes that did not recover"),
     ("unexpected", "unexpected items"),
     ("unseen", "unseen messages"),
@@ -140,16 +143,13 @@ pub fn answer(verdict: &Verdict, requested: &[String]) -> Option<String> {
     }
 }
 
-/// Returns the models that the history is known to satisfy. If the checker reports the strongest
-/// ones, models that these imply are omitted.
+/// Returns the models that the history is known to satisfy, without the isolation levels that
+/// others of them imply.
 fn strongest(verdict: &Verdict) -> Vec<String> {
-    let kept = |name: &str| verdict.models.get(name) == Some(&Valid::True);
-    let reported = verdict.figures().flat_map(|figures| &figures.boundary.strongest);
-    let reported: Vec<&str> =
-        reported.map(|model| model.name()).filter(|name| kept(name)).collect();
-    let all = verdict.models.keys().map(String::as_str).filter(|name| kept(name));
-    let names = if reported.is_empty() { all.collect() } else { reported };
-    names.into_iter().map(text::label).collect()
+    let kept = || verdict.models.iter().filter(|(_, it)| **it == Valid::True).map(|(name, _)| name);
+    let level = |name: &String| Family::Transactions.find(name);
+    let is_implied = |weak| kept().filter_map(level).any(|it| it != weak && it.implies(weak));
+    kept().filter(|name| !level(name).is_some_and(is_implied)).map(|it| text::label(it)).collect()
 }
 
 /// Returns `is serializable`, or `satisfies read-committed`, because not every model is named by

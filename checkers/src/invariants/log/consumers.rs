@@ -31,6 +31,7 @@ type ByKey<T> = HashMap<u32, T, FxBuildHasher>;
 pub(super) type Span = (u32, u32);
 
 /// A process's reading of a log from its beginning.
+#[derive(Default)]
 pub(super) struct Reading {
     pub(super) key: u32,
     /// The event that moved the process to the beginning.
@@ -48,6 +49,16 @@ pub(super) struct Reading {
     pub(super) ended: bool,
     /// The event that began its last empty poll, if it reached the end.
     pub(super) until: u32,
+    /// Whether that poll belongs to a final phase, which waits for slow consumers.
+    pub(super) is_final: bool,
+}
+
+impl Reading {
+    /// Returns whether its consumer may not yet have reached the log. The first polls of a Kafka
+    /// consumer are empty while it connects.
+    pub(super) fn is_cold(&self) -> bool {
+        self.is_empty && !self.is_final
+    }
 }
 
 /// All readings, and the reading to which each step of [`Steps::polled`] belongs.
@@ -144,8 +155,11 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
         }
     }
     clients.into_values().for_each(|mut client| consumers.end_readings(&mut client));
-    if final_phase::unfinished(steps.history).is_some() {
-        consumers.readings.all.iter_mut().for_each(|reading| reading.ended = false);
+    let is_finished = final_phase::unfinished(steps.history).is_none();
+    let phase = final_phase::complete(steps.history);
+    for reading in &mut consumers.readings.all {
+        reading.ended &= is_finished;
+        reading.is_final = phase.is_some_and(|phase| phase.index.0 < reading.until);
     }
     let mut most: Option<(u32, (i64, Span))> = None;
     for ((key, _), reached) in &mut consumers.readings.reached {
@@ -189,8 +203,8 @@ impl<'a> Consumers<'_, 'a> {
             if self.offsets.between(key, i64::MIN, from).is_none() {
                 client.readings.insert(key, self.readings.all.len() as u32);
                 let begin = op.invoke.index.0;
-                let (reached, last, is_empty, ended, until) = (None, by, true, false, begin);
-                let reading = Reading { key, begin, from, reached, last, is_empty, ended, until };
+                let reading =
+                    Reading { key, begin, from, last: by, is_empty: true, ..Reading::default() };
                 self.readings.all.push(reading);
             }
         };

@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The known facts about a log.
 #[derive(Clone, Default)]
 struct Log {
-    /// The reading that decides: the latest that reached the end, or else the latest that
-    /// returned anything. Before a final phase, an empty one gives way to one that gets messages.
+    /// The reading that decides: the latest that reached the end and is not cold, or else the
+    /// latest that returned anything or ended.
     reading: Option<u32>,
-    /// The readings that reached the end after that one began.
+    /// The readings that ended after that one began, or whose consumers decide about other logs.
     ended: Vec<u32>,
     /// The last event of an operation that sent messages. While a transaction is open, consumers
     /// may not get what follows it in the log.
@@ -25,14 +25,13 @@ struct Log {
     open_from: Option<OpIndex>,
     /// The lowest offset of a new message. The initial ones come before it.
     first_new: Option<i64>,
-    /// Whether the empty polls of the reading came before the end: its process was only slow.
+    /// Whether the empty polls of the reading may have come before the end.
     is_slow: bool,
 }
 
 /// Checks every message.
 pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findings) {
-    let has_waited = final_phase::complete(steps.history).is_some();
-    let mut logs = logs(steps, readings, has_waited);
+    let mut logs = logs(steps, readings);
     let mut in_reading = vec![false; steps.messages.len()];
     for (step, reading) in steps.polled.iter().zip(&readings.of_step) {
         let message = &steps.messages[step.message as usize];
@@ -46,15 +45,12 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             });
         }
     }
-    if !has_waited {
-        mark_slow(steps, readings, &in_reading, &mut logs);
-    }
+    let is_slow = check_ends(steps, readings, &mut logs, findings);
     let (mut unread, mut is_open, mut copies) = (0, false, copies(steps, readings, &logs));
     for (number, message) in steps.messages.iter().enumerate() {
         let number = number as u32;
         let log = &logs[message.key as usize];
         check_reader(steps, number, findings);
-        check_ends(steps, number, readings, log, findings);
         let new = log.first_new.unwrap_or(i64::MAX);
         if message.is_initial && message.only_offset() > Some(new) {
             let what = || describe(steps, number);
@@ -87,7 +83,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             missing > 0 && reading.is_some_and(|it| it.ended && may_block(steps, log, it, message));
     }
     findings.detail("never-polled", unread);
-    let why = match (is_open, logs.iter().any(|log| log.is_slow)) {
+    let why = match (is_open, is_slow) {
         (true, _) => "but a crashed transaction may still have blocked them",
         (_, true) => "but those that read the logs afterwards may have been slow",
         _ => "and none of them read the logs from beginning to end afterwards",
@@ -98,28 +94,23 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     }
 }
 
-fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
+fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
     let mut logs = vec![Log::default(); steps.keys.len()];
-    let phase = final_phase::complete(steps.history).map_or(OpIndex::NEVER, |event| event.index);
-    for (number, reading) in readings.all.iter().enumerate() {
+    let rank = |it: &Reading| (it.ended && !it.is_cold(), it.ended || it.reached.is_some());
+    for (reading, number) in readings.all.iter().zip(0..) {
         let log = &mut logs[reading.key as usize];
-        let rank = |it: &Reading| (it.ended, it.ended || it.reached.is_some(), it.begin);
-        // A client that got nothing while another still got messages may only be slow.
-        let is_slow = |best: &Reading| {
-            let got = steps.history.op(best.last as usize).end().filter(|_| !best.is_empty);
-            let is_later = best.ended && got > Some(OpIndex(reading.begin));
-            reading.is_empty && is_later && OpIndex(reading.until) <= phase
-        };
-        let best = log.reading.map(|best| &readings.all[best as usize]);
-        if best.is_none_or(|best| rank(best) < rank(reading) && !is_slow(best)) {
-            log.reading = Some(number as u32);
+        if log.reading.is_none_or(|best| rank(&readings.all[best as usize]) <= rank(reading)) {
+            log.reading = Some(number);
         }
     }
+    let begin = |log: &Log| log.reading.map(|best| readings.all[best as usize].begin);
+    let deciding: BTreeSet<_> = logs.iter().filter_map(begin).collect();
     for (reading, number) in readings.all.iter().zip(0..).filter(|(it, _)| it.ended) {
         let log = &mut logs[reading.key as usize];
-        let begin = log.reading.map(|best| readings.all[best as usize].begin);
-        log.ended.extend((Some(reading.until) > begin).then_some(number));
+        let counts = Some(reading.until) > begin(log) || deciding.contains(&reading.begin);
+        log.ended.extend(counts.then_some(number));
     }
+    let has_waited = final_phase::complete(steps.history).is_some();
     for step in &steps.sent {
         let message = &steps.messages[step.message as usize];
         let log = &mut logs[message.key as usize];
@@ -146,51 +137,40 @@ fn logs(steps: &Steps<'_>, readings: &Readings, has_waited: bool) -> Vec<Log> {
 /// Returns whether a reading had to get a message: it was there before the reading began.
 fn is_due(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
     let sent = message.sender.map(|txn| steps.op(txn)).filter(|op| op.outcome == EventType::Ok);
-    message.is_initial || sent.is_some_and(|op| op.end() < Some(OpIndex(reading.begin)))
+    (message.is_initial || sent.is_some_and(|op| op.end() < Some(OpIndex(reading.begin))))
+        && (message.offset.is_some() || reading.from <= 0)
 }
 
-/// Notes if a reading ended before a message that it had to get, which others got only earlier.
+/// Finds the readings that ended before a message that they had to get. Unless a final phase had
+/// waited, the consumer may have been slow if it got nothing of that log, or if a poll returned the
+/// message after the reading began. Marks the logs of such consumers, and returns whether any exist.
 fn check_ends(
     steps: &Steps<'_>,
-    number: u32,
     readings: &Readings,
-    log: &Log,
+    logs: &mut [Log],
     findings: &mut Findings,
-) {
-    let message = &steps.messages[number as usize];
-    let lacks = |reading: &Reading| {
-        (reading.is_empty || message.offset > reading.reached)
-            && message.last_polled.is_some_and(|polled| polled.0 < reading.until)
-            && is_due(steps, message, reading)
-    };
-    if message.sends <= 1 && log.ended.iter().any(|it| lacks(&readings.all[*it as usize])) {
-        findings.undecided(|| {
-            let what = describe(steps, number);
-            format!("a consumer did not get message {what}, but may have been slow")
-        });
+) -> bool {
+    let mut slow = BTreeSet::new();
+    for (message, number) in steps.messages.iter().zip(0..) {
+        let ended = logs[message.key as usize].ended.iter().map(|it| &readings.all[*it as usize]);
+        let lacks = |it: &&Reading| it.is_empty || message.only_offset() > it.reached;
+        for reading in ended.filter(lacks).filter(|it| is_due(steps, message, it)) {
+            let was_there = message.last_polled > Some(OpIndex(reading.begin));
+            slow.extend(
+                (reading.is_cold() || was_there && !reading.is_final).then_some(reading.begin),
+            );
+            if message.last_polled.is_some_and(|polled| polled.0 < reading.until) {
+                findings.undecided(|| {
+                    let what = describe(steps, number);
+                    format!("a consumer did not get message {what}, but may have been slow")
+                });
+            }
+        }
     }
-}
-
-/// Marks the logs of each reader that missed an older message which a later poll returned. If the
-/// reader got nothing of a log, polls during its reading count, too.
-fn mark_slow(steps: &Steps<'_>, readings: &Readings, in_reading: &[bool], logs: &mut [Log]) {
-    let reading = |log: &Log| log.reading.map(|reading| &readings.all[reading as usize]);
-    let (mut slow, mut last_polled) = (BTreeSet::new(), vec![None; logs.len()]);
-    let is_quiet = |it: &Reading| logs[it.key as usize].sent_until < Some(OpIndex(it.begin));
-    for (message, is_got) in steps.messages.iter().zip(in_reading) {
-        let key = message.key as usize;
-        last_polled[key] = last_polled[key].max(message.last_polled);
-        let is_late = |it: &&Reading| !is_got && message.last_polled > Some(OpIndex(it.until));
-        slow.extend(
-            reading(&logs[key]).filter(is_late).filter(|it| is_quiet(it)).map(|it| it.begin),
-        );
-    }
-    let empty = readings.all.iter().filter(|it| it.is_empty && is_quiet(it));
-    let overtaken = empty.filter(|it| last_polled[it.key as usize] > Some(OpIndex(it.begin)));
-    slow.extend(overtaken.map(|it| it.begin));
     for log in logs {
-        log.is_slow = reading(log).is_some_and(|reading| slow.contains(&reading.begin));
+        log.is_slow = log.reading.is_some_and(|it| slow.contains(&readings.all[it as usize].begin));
     }
+    !slow.is_empty()
 }
 
 /// The messages with one value, which several operations sent.
@@ -331,7 +311,6 @@ fn find(
     };
     let key = || name(&steps.keys[message.key as usize]);
     if let Some(reading) = missed_by.filter(|reading| is_due(steps, message, reading)) {
-        let is_covered = message.offset.is_some() || reading.from <= 0;
         let at_most =
             message.offset.or(log.first_new.filter(|_| message.is_initial).map(|it| it - 1));
         let is_passed = at_most.is_some() && at_most < reading.reached;
@@ -339,7 +318,7 @@ fn find(
         let has_ended = reading.ended && message.last_polled < Some(OpIndex(reading.until));
         let is_quiet = log.sent_until < Some(OpIndex(reading.begin))
             && !may_block(steps, log, reading, message);
-        if is_covered && (is_passed || has_ended && !log.is_slow && is_quiet) {
+        if is_passed || has_ended && !log.is_slow && is_quiet {
             let (kind, how) = if is_passed {
                 ("lost-write", "from the beginning, and got later messages but not this one")
             } else {

@@ -166,7 +166,7 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
     match op.complete.filter(|end| end.kind() == EventType::Ok) {
         Some(end) if !end.value().is_null() && end.value() != op.input() => Err(format!(
             "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
-             unclear which of the two happened",
+             unclear which of the two happened; record the argument or null as its result",
             op.f(),
             op.invoke.index,
             op.input(),

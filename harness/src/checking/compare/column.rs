@@ -274,10 +274,10 @@ fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -
 
 /// Checks whether the history is a run with all of its events, in the order of their recording.
 fn is_intact_run(history: &History) -> bool {
-    history.nemesis().any(|event| event.f().as_str() == final_phase::MAIN_PHASE)
+    history.is_run()
         && !history.has_gaps()
         && history.ops().all(|op| op.invoke.field("synthetic").is_none())
-        && history.with_ties_overlapping().or_else(|| history.in_order_of_times()).is_none()
+        && doubts::reorder(history).is_none()
 }
 
 fn undecide(cells: &mut BTreeMap<Model, Cell>, models: Vec<Model>, why: String) {
