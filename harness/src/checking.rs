@@ -49,6 +49,10 @@ pub const NO_OPERATIONS: &str = "the history has no operations";
 /// Why a history without any success is neither valid nor invalid.
 const NO_SUCCESS: &str = "no operation succeeded, so the history shows nothing";
 
+/// Why transactions that succeeded without results are neither valid nor invalid.
+const NO_RESULTS: &str =
+    "no read has a result; record the steps with their results as the `value` of each completion";
+
 /// The name in verdicts of the check for missing operations.
 const HISTORY: &str = "history";
 
@@ -188,7 +192,13 @@ fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a Str
 
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
 /// all indices: with one such initial value, and without these reads. Each has a note for the user.
+/// A value that may stand for a missing key is the initial one, and is replaced by `null`.
 fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String)>)> {
+    if let Some((assumed, default)) = history.with_default_as_null() {
+        let note = format!("assumed that {default} stands for a missing key, like null");
+        let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);
+        return Some((earlier, vec![(assumed, note)]));
+    }
     // A transaction without steps may have written these values at any time.
     let has_steps = !history.ops().any(doubts::lacks_steps);
     let (earlier, value) = history.with_earlier_writes().filter(|_| has_steps)?;
@@ -216,7 +226,7 @@ fn run_checkers(history: &History, request: &Request, stop: &(dyn Fn() -> bool +
         let of_run = Claims { expected_events, min_success_share, ..Claims::default() };
         (run(&of_run), Some(NO_OPERATIONS))
     } else {
-        (run(&request.claims), lacks_answers(history).then_some(NO_SUCCESS))
+        (run(&request.claims), missing_answers(history))
     };
     reports.extend(why.map(|why| (HISTORY.into(), CheckerReport::unknown(why.into()))));
     Verdict::merge(reports)
@@ -231,14 +241,19 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
     history.operations().is_empty() && (history.events().is_empty() || !objects)
 }
 
-/// Checks whether nothing succeeded although the history asks something.
+/// Returns why the history has no answers although it asks something.
 ///
 /// If all single operations were refused, nothing happened, which is linearizable, as in Knossos.
-fn lacks_answers(history: &History) -> bool {
+fn missing_answers(history: &History) -> Option<&'static str> {
     let asks = |op: OpView<'_>| op.input().is_null() || op.verb() == "read";
     let has = |outcome| history.ops().any(|op| op.outcome == outcome);
-    !has(EventType::Ok)
-        && (history.names().contains("txn") || history.ops().any(asks) && has(EventType::Info))
+    if !has(EventType::Ok) {
+        let has_asked = history.ops().any(asks) && has(EventType::Info);
+        return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);
+    }
+    let done = || history.ops().filter_map(|op| Some((op, op.output()?)));
+    let reads = |(op, _): (OpView<'_>, _)| doubts::accesses(&op, op.input()).any(|it| it.0 == "r");
+    (done().all(|(_, result)| result.is_null()) && done().any(reads)).then_some(NO_RESULTS)
 }
 
 /// Checkers that apply to runs only: whether the run tested anything, and why it stopped.

@@ -118,6 +118,7 @@ impl History {
     /// Returns the operations except for an `init` of Jepsen that failed or has no value,
     /// and for others among transactions, which no violation is based on.
     /// Each has a flag: whether it timed out with results that count, because its writes were read.
+    /// For rows, all such results count.
     fn accessing_ops(&self) -> impl Iterator<Item = (OpView<'_>, bool)> {
         let has_transactions = is_transactional(self);
         let committed = LazyCell::new(move || committed_invocations(self));
@@ -128,7 +129,7 @@ impl History {
         });
         ops.map(move |op| {
             let is_open = op.outcome == EventType::Info && best_event(&op).value() != op.input();
-            (op, is_open && committed.contains(&op.invoke.index))
+            (op, is_open && committed.as_ref().is_none_or(|it| it.contains(&op.invoke.index)))
         })
     }
 

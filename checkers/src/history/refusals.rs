@@ -1,8 +1,8 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
 //! recorded as `ok`, and default values that stand for a missing key.
 
-use super::{ADDS, EventType, History, OpView};
-use crate::linearizable::{Returns, returns, success};
+use super::{ADDS, Event, EventType, History, OpView};
+use crate::linearizable::{Returns, refusal, returns, success};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,25 +32,50 @@ impl History {
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
-    /// Returns this history with deletes that write 0 or `""`, and that value, if reads of deleted
-    /// keys return it and no read returns `null`. All events keep their indices.
-    pub fn with_defaults_after_deletes(&self) -> Option<(History, &Value)> {
-        let deletes = || self.ops().filter(|op| op.verb() == "write" && op.input().is_null());
-        let keys: BTreeSet<_> = deletes().map(|op| op.key()).collect();
-        let reads = self.ops().filter(|op| !keys.is_empty() && op.verb() == "read");
-        let mut found = reads.filter_map(|op| Some((op.key(), op.output()?)));
-        let is_default = |it: &Value| *it == Value::Int(0) || it.as_str() == Some("");
-        let (_, default) = found.clone().find(|(key, it)| is_default(it) && keys.contains(key))?;
-        found.all(|(_, it)| !it.is_null()).then_some(())?;
+    /// Returns this history with `null` in place of 0 or `""`, and that value, if it was found in a
+    /// key that is deleted and no read returned `null`. All events keep their indices.
+    pub fn with_default_as_null(&self) -> Option<(History, &Value)> {
+        let is_delete =
+            |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && op.written().is_null();
+        let keys: BTreeSet<_> = self.ops().filter(is_delete).map(|op| op.key()).collect();
+        let of_deleted = self.ops().filter(|op| keys.contains(&op.key()));
+        let mut found = of_deleted.filter_map(|op| match op.verb() {
+            "cas" if op.outcome == EventType::Fail => op.complete.and_then(refusal)?,
+            "cas" => op.output().and(op.input().as_list()?.first()),
+            verb => op.output().filter(|_| verb == "read"),
+        });
+        let default = found.find(|it| **it == Value::Int(0) || it.as_str() == Some(""))?;
+        if self.ops().any(|op| op.verb() == "read" && op.output() == Some(&Value::Null)) {
+            return None;
+        }
+        let clear = |value: &mut Value| {
+            if value == default {
+                *value = Value::Null;
+            }
+        };
         let mut events = self.events().to_vec();
-        for op in deletes() {
-            let event = &mut events[op.invoke.index.0 as usize];
-            event.value = default.clone();
+        for op in self.ops() {
             for index in op.end().into_iter().chain([op.invoke.index]) {
-                events[index.0 as usize].f = "write".into();
+                let Event { value, error, .. } = &mut events[index.0 as usize];
+                match op.verb() {
+                    "read" | "write" => clear(value),
+                    // The error may name the value that a refused `cas` found.
+                    "cas" => {
+                        for pair in [value].into_iter().chain(error) {
+                            if let Value::List(pair) = pair {
+                                pair.iter_mut().for_each(clear);
+                            }
+                        }
+                    }
+                    _ => {}
+                }
             }
         }
-        Some((self.with_events(events.into_iter()), default))
+        let mut history = self.with_events(events.into_iter());
+        if self.initial() == default {
+            history.set_initial(Value::Null);
+        }
+        Some((history, default))
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.

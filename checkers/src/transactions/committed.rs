@@ -68,11 +68,12 @@ impl Committed {
     }
 }
 
-/// Returns the invocations of the transactions on registers or lists that count as committed.
-pub(crate) fn committed_invocations(history: &History) -> BTreeSet<OpIndex> {
-    let Ok(table) = Table::from_history(history) else { return BTreeSet::new() };
+/// Returns the invocations of the transactions on registers or lists that count as committed, or
+/// `None` if there are other objects.
+pub(crate) fn committed_invocations(history: &History) -> Option<BTreeSet<OpIndex>> {
+    let table = Table::from_history(history).ok()?;
     let all = Committed::of(&table, &Accesses::of(&table), &mut Scratch::new(table.values()));
-    table.txns().iter().zip(all.0).filter_map(|(txn, yes)| txn.invoke.filter(|_| yes)).collect()
+    Some(table.txns().iter().zip(all.0).filter_map(|(it, yes)| it.invoke.filter(|_| yes)).collect())
 }
 
 /// Returns the values that transactions of unknown outcome wrote to a key, each with its writer and

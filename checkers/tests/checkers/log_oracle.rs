@@ -338,15 +338,19 @@ impl Oracle<'_> {
         crashed.any(|op| !self.sent(op).iter().any(is_seen))
     }
 
-    /// Returns whether a reading ended before an acknowledged message, and either got nothing of its
-    /// log or was overtaken by a poll that returned it.
+    /// Returns whether a reading got nothing of a log with acknowledged messages, or lacks an older
+    /// message that a later poll returned.
     fn is_slow(&self, begin: usize) -> bool {
-        let acknowledged = (0..begin).filter(|op| self.ops[*op].outcome == "ok");
-        acknowledged.flat_map(|op| self.sent(op)).any(|&(log, value, _)| {
-            let mut later = (begin..self.ops.len()).flat_map(|op| self.polled(op));
-            self.is_empty(begin, log)
-                || self.offset(value) > self.reached(begin, log).1 && later.any(|it| it.1 == value)
-        })
+        let is_due =
+            |value| self.sender(value).is_some_and(|op| op < begin && self.ops[op].outcome == "ok");
+        let mut sent = (0..begin).flat_map(|op| self.sent(op));
+        let mut later = (begin..self.ops.len()).flat_map(|op| self.polled(op));
+        sent.any(|&(log, value, _)| is_due(value) && self.is_empty(begin, log))
+            || later.any(|&(log, value, _)| {
+                let is_beyond = self.offset(value) > self.reached(begin, log).1;
+                (is_beyond || self.deciding(log) == Some(begin) && !self.got(begin, value))
+                    && (is_due(value) || self.is_quiet(begin, log))
+            })
     }
 
     /// Returns the type of anomaly if a message was missed that had to be delivered.

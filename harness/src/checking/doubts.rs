@@ -441,10 +441,10 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         );
         (reading, why)
     });
-    let deleted = history.with_defaults_after_deletes().map(|(reading, default)| {
+    let deleted = history.with_default_as_null().map(|(reading, default)| {
         let why = format!(
-            "The history may be right if a read of a deleted key returns {default}. Record such \
-             a read with the result null"
+            "The history may be right if {default} stands for a missing key. Record a missing \
+             key as null"
         );
         (reading, why)
     });

@@ -45,7 +45,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
             });
         }
     }
-    let is_slow = check_ends(steps, readings, &mut logs, findings);
+    let is_slow = check_ends(steps, readings, &in_reading, &mut logs, findings);
     let (mut unread, mut is_open, mut copies) = (0, false, copies(steps, readings, &logs));
     for (number, message) in steps.messages.iter().enumerate() {
         let number = number as u32;
@@ -141,25 +141,30 @@ fn is_due(steps: &Steps<'_>, message: &Message<'_>, reading: &Reading) -> bool {
         && (message.offset.is_some() || reading.from <= 0)
 }
 
-/// Finds the readings that ended before a message that they had to get. Unless a final phase had
-/// waited, the consumer may have been slow if it got nothing of that log, or if a poll returned the
-/// message after the reading began. Marks the logs of such consumers, and returns whether any exist.
+/// Finds the readings that ended before a message that was there. Unless a final phase had waited,
+/// the consumer may have been slow if it got nothing of that log, or if a poll returned the message
+/// after the reading began. Marks the logs of such consumers, and returns whether there are any.
 fn check_ends(
     steps: &Steps<'_>,
     readings: &Readings,
+    in_reading: &[bool],
     logs: &mut [Log],
     findings: &mut Findings,
 ) -> bool {
     let mut slow = BTreeSet::new();
-    for (message, number) in steps.messages.iter().zip(0..) {
-        let ended = logs[message.key as usize].ended.iter().map(|it| &readings.all[*it as usize]);
-        let lacks = |it: &&Reading| it.is_empty || message.only_offset() > it.reached;
-        for reading in ended.filter(lacks).filter(|it| is_due(steps, message, it)) {
-            let was_there = message.last_polled > Some(OpIndex(reading.begin));
+    for ((message, is_got), number) in steps.messages.iter().zip(in_reading).zip(0..) {
+        let log = &logs[message.key as usize];
+        for (at, reading) in log.ended.iter().map(|at| (*at, &readings.all[*at as usize])) {
+            let is_beyond = reading.is_empty || message.only_offset() > reading.reached;
+            let (begin, is_due) = (Some(OpIndex(reading.begin)), is_due(steps, message, reading));
+            let is_missed = is_beyond || log.reading == Some(at) && !is_got;
+            let is_late =
+                is_missed && message.last_polled > begin && (is_due || log.sent_until < begin);
             slow.extend(
-                (reading.is_cold() || was_there && !reading.is_final).then_some(reading.begin),
+                (is_late && !reading.is_final || is_due && reading.is_cold())
+                    .then_some(reading.begin),
             );
-            if message.last_polled.is_some_and(|polled| polled.0 < reading.until) {
+            if is_beyond && is_due && message.last_polled.is_some_and(|it| it.0 < reading.until) {
                 findings.undecided(|| {
                     let what = describe(steps, number);
                     format!("a consumer did not get message {what}, but may have been slow")
@@ -204,7 +209,7 @@ fn copies(steps: &Steps<'_>, readings: &Readings, logs: &[Log]) -> BTreeMap<u32,
     for step in steps.polled.iter().filter(is_copied) {
         all.entry(step.message).or_default().shown.push(*step);
         let log = &logs[steps.messages[step.message as usize].key as usize];
-        let last = log.reading.map(|it| &readings.all[it as usize]).filter(|it| it.ended);
+        let last = log.ended.last().map(|it| &readings.all[*it as usize]);
         if steps.op(step.txn).end() > last.map(|it| OpIndex(it.begin)) {
             all.entry(step.message).or_default().polled.insert(step.offset);
         }

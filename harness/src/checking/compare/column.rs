@@ -81,7 +81,11 @@ impl Column {
         add_doubts(history, &mut cells, &mut anomalies, &options, check);
         // Staleness is the distance from linearizability, so the same doubts apply to it.
         let is_decided = cells.get(&Model::Linearizable).is_some_and(|it| match it.valid {
-            Valid::False => is_intact_run(history) || history.with_earlier_writes().is_none(),
+            Valid::False => {
+                is_intact_run(history)
+                    || history.with_earlier_writes().is_none()
+                        && history.with_default_as_null().is_none()
+            }
             valid => valid == Valid::True,
         });
         let staleness = (family == Some(Family::Registers) && is_decided).then(|| {
@@ -194,7 +198,7 @@ fn add_doubts(
     options: &linearizable::Options<'_>,
     check: impl Fn(&History) -> Results,
 ) {
-    let silent = || checking::lacks_answers(history).then(|| checking::NO_SUCCESS.to_owned());
+    let silent = || checking::missing_answers(history).map(str::to_owned);
     if let Some(why) = final_phase::unfinished(history).or_else(silent) {
         undecide(cells, models(cells, Valid::True), why);
     }
