@@ -55,7 +55,9 @@ pub fn check(history: &History, least: f64) -> CheckerReport {
         details.insert("messages_per_operation".into(), per_operation(&messages, count));
         details.insert("messages".into(), messages);
     }
-    let is_fair = !history.nemesis().any(final_phase::was_killed);
+    // The rest of a main phase that was cut short could have raised the share, but not to 100 %.
+    let is_whole = begin.is_some() || least >= 1.0 || final_phase::disturbance(history).is_none();
+    let is_fair = is_whole && !history.nemesis().any(final_phase::was_killed);
     let anomaly = (share < least && is_fair).then(|| unavailable(&failed, count, least));
     let (valid, why) = match &anomaly {
         Some(anomaly) => (Valid::False, Some(anomaly.explanation.clone())),

@@ -45,8 +45,8 @@ mod verdicts;
 mod version_order;
 pub mod weak;
 
+pub(crate) use check::committed_invocations;
 pub use check::{check, check_causal_lists, check_until};
-pub(crate) use committed::committed_invocations;
 pub(crate) use cycles::cycles_of_reads;
 pub use dependencies::{DEPENDENCIES_MAX, Dependency, NoDependencies, dependencies};
 pub use graph::DependencyKind;

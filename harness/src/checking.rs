@@ -39,7 +39,8 @@ pub use model_options::{ModelOptions, models};
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::linearizable;
-use quorate_checkers::transactions::is_transactional;
+use quorate_checkers::transactions::{self, is_transactional};
+use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid, Verdict};
 use std::time::{Duration, Instant};
 
@@ -192,10 +193,12 @@ fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a Str
 
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
 /// all indices: with one such initial value, and without these reads. Each has a note for the user.
-/// A value that may stand for a missing key is the initial one, and is replaced by `null`.
+/// A value that nobody writes and that may stand for a missing key is replaced by `null`.
 fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String)>)> {
-    if let Some((assumed, default)) = history.with_default_as_null() {
-        let note = format!("assumed that {default} stands for a missing key, like null");
+    let is_unwritten =
+        |(_, default): &(_, &Value)| history.ops().all(|op| op.written() != *default);
+    if let Some((assumed, default)) = history.with_default_as_null().filter(is_unwritten) {
+        let note = format!("assumed that {default} stands for a missing key, and called it null");
         let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);
         return Some((earlier, vec![(assumed, note)]));
     }
@@ -246,14 +249,20 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
 /// If all single operations were refused, nothing happened, which is linearizable, as in Knossos.
 fn missing_answers(history: &History) -> Option<&'static str> {
     let asks = |op: OpView<'_>| op.input().is_null() || op.verb() == "read";
-    let has = |outcome| history.ops().any(|op| op.outcome == outcome);
-    if !has(EventType::Ok) {
-        let has_asked = history.ops().any(asks) && has(EventType::Info);
+    let having =
+        |outcome| history.ops().filter(move |op| op.outcome == outcome && op.verb() != "init");
+    if having(EventType::Ok).next().is_none() {
+        let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();
         return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);
     }
-    let done = || history.ops().filter_map(|op| Some((op, op.output()?)));
-    let reads = |(op, _): (OpView<'_>, _)| doubts::accesses(&op, op.input()).any(|it| it.0 == "r");
-    (done().all(|(_, result)| result.is_null()) && done().any(reads)).then_some(NO_RESULTS)
+    let is_read = |step: &Value| matches!(step.as_list(), Some([f, ..]) if matches!(f.as_str(), Some("r" | "rp")));
+    let may_read = |op: &OpView<'_>| {
+        doubts::lacks_steps(*op)
+            || transactions::request(op).as_list().unwrap_or_default().iter().any(is_read)
+    };
+    let mut readers = having(EventType::Ok).filter(may_read).peekable();
+    (readers.peek().is_some() && readers.all(|op| op.output() == Some(&Value::Null)))
+        .then_some(NO_RESULTS)
 }
 
 /// Checkers that apply to runs only: whether the run tested anything, and why it stopped.

@@ -13,6 +13,8 @@ use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
 use crate::transactions::{best_event, committed_invocations, is_transaction, is_transactional};
 use crate::value::Value;
+use hashbrown::HashSet;
+use rustc_hash::FxBuildHasher;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -118,7 +120,6 @@ impl History {
     /// Returns the operations except for an `init` of Jepsen that failed or has no value,
     /// and for others among transactions, which no violation is based on.
     /// Each has a flag: whether it timed out with results that count, because its writes were read.
-    /// For rows, all such results count.
     fn accessing_ops(&self) -> impl Iterator<Item = (OpView<'_>, bool)> {
         let has_transactions = is_transactional(self);
         let committed = LazyCell::new(move || committed_invocations(self));
@@ -129,13 +130,13 @@ impl History {
         });
         ops.map(move |op| {
             let is_open = op.outcome == EventType::Info && best_event(&op).value() != op.input();
-            (op, is_open && committed.as_ref().is_none_or(|it| it.contains(&op.invoke.index)))
+            (op, is_open && committed.contains(&op.invoke.index))
         })
     }
 
     /// Returns the elements that each list had at first, or `None` if there are other objects.
     fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
-        let (mut appended, mut reads) = (BTreeSet::new(), Vec::new());
+        let (mut appended, mut reads) = (HashSet::with_hasher(FxBuildHasher), Vec::new());
         for (op, is_seen) in self.accessing_ops() {
             for (name, key, value) in steps(&op, is_seen)? {
                 match (name, value.as_items()) {

@@ -66,7 +66,8 @@ impl History {
     pub fn first_of_selection(&self, first: EventView<'_>, count: usize, whole_key: bool) -> Event {
         // Without real time, the first events may have read what the last ones wrote.
         let lacks_end = !self.has_real_time() && count < self.rows.len();
-        let (count, yes) = (Value::from(count), Value::Bool(true));
+        let (is_all, count, yes) =
+            (count == self.rows.len(), Value::from(count), Value::Bool(true));
         let is_whole = whole_key && !self.lacks_beginning() && !self.has_gaps();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
         let declarations = [
@@ -77,7 +78,10 @@ impl History {
             (FROM_START, from_start.then_some(&count)),
         ];
         let mut extra = first.extra().to_vec();
-        extra.retain(|(name, _)| name.as_str() != FROM_START);
+        // An initial value states that no write is missing.
+        extra.retain(|(name, _)| {
+            name.as_str() != FROM_START && (is_all || name.as_str() != INITIAL)
+        });
         for (field, value) in declarations {
             let value = value.filter(|_| extra.iter().all(|(name, _)| name.as_str() != field));
             extra.extend(value.map(|value| (Name::from(field), value.clone())));
@@ -258,6 +262,19 @@ impl History {
 #[cfg(test)]
 mod tests {
     use crate::format::{Format, Options, read};
+
+    #[test]
+    fn a_selection_without_some_writes_declares_no_initial_value() {
+        let text = "{:process 0 :type :invoke :f :read} {:process 1 :type :invoke :f :write}";
+        let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default());
+        let mut history = loaded.unwrap().history;
+        history.set_initial(0_i64.into());
+        let declares = |count| {
+            let first = history.first_of_selection(history.op(0).invoke, count, false);
+            first.extra.iter().flatten().any(|(name, _)| name.as_str() == "initial")
+        };
+        assert_eq!([declares(1), declares(2)], [false, true]);
+    }
 
     #[test]
     fn in_the_order_of_times_an_end_does_not_precede_a_beginning_at_the_same_time() {

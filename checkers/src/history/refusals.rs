@@ -32,22 +32,33 @@ impl History {
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
-    /// Returns this history with `null` in place of 0 or `""`, and that value, if it was found in a
-    /// key that is deleted and no read returned `null`. All events keep their indices.
-    pub fn with_default_as_null(&self) -> Option<(History, &Value)> {
-        let is_delete =
-            |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && op.written().is_null();
-        let keys: BTreeSet<_> = self.ops().filter(is_delete).map(|op| op.key()).collect();
-        let of_deleted = self.ops().filter(|op| keys.contains(&op.key()));
-        let mut found = of_deleted.filter_map(|op| match op.verb() {
+    /// Returns 0 or `""` if it may have been found in a deleted key, and no read returned `null`.
+    fn default_value(&self) -> Option<&Value> {
+        let mut deleted = BTreeMap::new();
+        for op in
+            self.ops().filter(|op| op.written().is_null() && matches!(op.verb(), "write" | "cas"))
+        {
+            deleted.entry(op.key()).or_insert(op.invoke.time());
+        }
+        let may_follow = |op: &OpView<'_>| {
+            let end = op.output().and(op.complete).filter(|_| self.has_real_time());
+            deleted.get(&op.key()).is_some_and(|at| end.is_none_or(|end| *at <= end.time()))
+        };
+        let mut found = self.ops().filter(may_follow).filter_map(|op| match op.verb() {
             "cas" if op.outcome == EventType::Fail => op.complete.and_then(refusal)?,
-            "cas" => op.output().and(op.input().as_list()?.first()),
+            "cas" => op.input().as_list()?.first(),
             verb => op.output().filter(|_| verb == "read"),
         });
-        let default = found.find(|it| **it == Value::Int(0) || it.as_str() == Some(""))?;
-        if self.ops().any(|op| op.verb() == "read" && op.output() == Some(&Value::Null)) {
-            return None;
-        }
+        let finds_null = |op: OpView<'_>| op.verb() == "read" && op.output() == Some(&Value::Null);
+        let default = found.find(|it| **it == Value::Int(0) || it.as_str() == Some(""));
+        default.filter(|_| !self.ops().any(finds_null))
+    }
+
+    /// Returns this history with `null` in place of a value that may stand for a missing key, and
+    /// that value. All events keep their indices.
+    pub fn with_default_as_null(&self) -> Option<(History, &Value)> {
+        let default = self.default_value()?;
+        let is_missing = |value: &Value| value.is_null() || value == default;
         let clear = |value: &mut Value| {
             if value == default {
                 *value = Value::Null;
@@ -55,11 +66,19 @@ impl History {
         };
         let mut events = self.events().to_vec();
         for op in self.ops() {
+            // A refused `cas` may have told the two values apart.
+            let old = op.input().as_list().and_then(<[Value]>::first);
+            let is_void = old.is_some_and(is_missing)
+                && op.complete.and_then(refusal).is_some_and(|seen| seen.is_none_or(is_missing));
             for index in op.end().into_iter().chain([op.invoke.index]) {
-                let Event { value, error, .. } = &mut events[index.0 as usize];
+                let Event { f, value, error, .. } = &mut events[index.0 as usize];
+                error.take_if(|_| is_void);
+                // Without its value, an `init` would be no write.
+                if f.as_str() == "init" && op.verb() == "write" {
+                    *f = "write".into();
+                }
                 match op.verb() {
                     "read" | "write" => clear(value),
-                    // The error may name the value that a refused `cas` found.
                     "cas" => {
                         for pair in [value].into_iter().chain(error) {
                             if let Value::List(pair) = pair {

@@ -1,10 +1,13 @@
 //! The entry points that check the transactions of a history.
 
+use super::access::Accesses;
+use super::committed::Committed;
 use super::graph::Edges;
 use super::kind::{AnomalyKind, KindSet};
 use super::options::{IfOrderUnknown, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, STEPS_OTHERS, UnknownOrder, add_boundary, conclude};
+use super::scratch::Scratch;
 use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::{LATE, Stop};
 use super::table::{Outcome, Table};
@@ -14,6 +17,7 @@ use crate::models::{Family, Model};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
@@ -286,6 +290,19 @@ fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options)
         None => false,
     };
     !forbidden.contains(G1a) && report.anomalies.iter().all(needs_writers)
+}
+
+/// Returns the invocations of the transactions that count as committed.
+pub(crate) fn committed_invocations(history: &History) -> BTreeSet<OpIndex> {
+    let workload = Workload::guess(history).unwrap_or(Workload::Register);
+    let Ok(table) = Table::of_workload(history, workload) else { return BTreeSet::new() };
+    let all = if workload == Workload::ClosedPredicate {
+        closed_predicate::infer(&table, &Options::default(), &Stop::when(&|| false)).committed
+    } else {
+        Committed::of(&table, &Accesses::of(&table), &mut Scratch::new(table.values()))
+    };
+    let txns = table.txns().iter().zip(0..).filter(|(_, txn)| all.contains(*txn));
+    txns.filter_map(|(txn, _)| txn.invoke).collect()
 }
 
 /// Checks lists for causal consistency: first which elements each read returned, then their order.

@@ -8,8 +8,7 @@
 use super::access::{Access, Accesses};
 use super::scratch::{NONE, Scratch};
 use super::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
-use crate::history::{History, OpIndex};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The set of transactions that count as committed.
 #[derive(Clone, Debug)]
@@ -66,14 +65,6 @@ impl Committed {
     pub(super) fn contains(&self, txn: u32) -> bool {
         self.0[txn as usize]
     }
-}
-
-/// Returns the invocations of the transactions on registers or lists that count as committed, or
-/// `None` if there are other objects.
-pub(crate) fn committed_invocations(history: &History) -> Option<BTreeSet<OpIndex>> {
-    let table = Table::from_history(history).ok()?;
-    let all = Committed::of(&table, &Accesses::of(&table), &mut Scratch::new(table.values()));
-    Some(table.txns().iter().zip(all.0).filter_map(|(it, yes)| it.invoke.filter(|_| yes)).collect())
 }
 
 /// Returns the values that transactions of unknown outcome wrote to a key, each with its writer and

@@ -10,13 +10,16 @@ fn disturbances_are_not_held_against_the_nodes() {
     let failed = r#"{"process":0,"type":"fail","f":"add"}"#;
     let killed =
         r#"{"process":"nemesis","type":"info","f":"node-died","value":{"reason":"SIGKILL"}}"#;
-    for (lines, valid) in [
-        (&[open][..], Valid::True),
-        (&[open, failed], Valid::False),
-        (&[open, killed, failed], Valid::Unknown),
+    let interrupted = r#"{"process":"nemesis","type":"info","f":"interrupted"}"#;
+    for (lines, least, valid) in [
+        (&[open][..], 1.0, Valid::True),
+        (&[open, failed], 0.9, Valid::False),
+        (&[open, killed, failed], 1.0, Valid::Unknown),
+        (&[open, failed, interrupted], 0.9, Valid::Unknown),
+        (&[open, failed, interrupted], 1.0, Valid::False),
     ] {
         let text = lines.join("\n").replace(r#""process""#, r#""time":0,"process""#);
         let history = jsonl::read(text.as_bytes(), "test").unwrap();
-        assert_eq!(check(&history, 1.0).valid, valid, "{lines:?}");
+        assert_eq!(check(&history, least).valid, valid, "{lines:?}");
     }
 }

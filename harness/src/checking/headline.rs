@@ -45,7 +45,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("metastable", "a metastable failure"),
     ("missing-element", "missing elements"),
     ("nonlinearizable", "answers that no order explains"),
-    ("not-causal", "reads of overwritten values"),
+    ("not-causal", "reads that contradict their causal past"),
     ("reordered", "reordered items"),
     ("resurrected-element", "resurrected elements"),
     ("stale-read", "stale reads"),

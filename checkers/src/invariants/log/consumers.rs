@@ -5,7 +5,7 @@ use super::super::Findings;
 use super::offsets::Offsets;
 use super::steps::{Message, Steps};
 use super::{TRANSACTIONS, describe, name};
-use crate::final_phase::{self, has_flag};
+use crate::final_phase::{self, FINAL_PHASE, has_flag};
 use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
 use hashbrown::HashMap;
@@ -49,7 +49,7 @@ pub(super) struct Reading {
     pub(super) ended: bool,
     /// The event that began its last empty poll, if it reached the end.
     pub(super) until: u32,
-    /// Whether that poll belongs to a final phase, which waits for slow consumers.
+    /// Whether that poll belongs to the final phase of a run, which waits for slow consumers.
     pub(super) is_final: bool,
 }
 
@@ -156,7 +156,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     }
     clients.into_values().for_each(|mut client| consumers.end_readings(&mut client));
     let is_finished = final_phase::unfinished(steps.history).is_none();
-    let phase = final_phase::complete(steps.history);
+    let phase = final_phase::complete(steps.history).filter(|it| it.f().as_str() == FINAL_PHASE);
     for reading in &mut consumers.readings.all {
         reading.ended &= is_finished;
         reading.is_final = phase.is_some_and(|phase| phase.index.0 < reading.until);

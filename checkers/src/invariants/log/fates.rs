@@ -117,7 +117,7 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         let new = message.only_sender().and(message.offset);
         log.first_new = log.first_new.into_iter().chain(new).min();
         let (op, sent) = (steps.op(step.txn), steps.sent_by(step.txn));
-        log.sent_until = log.sent_until.max(Some(op.end().unwrap_or(OpIndex::NEVER)));
+        log.sent_until = log.sent_until.max(op.end().or(Some(op.invoke.index)));
         // A final phase waits until the database has ended such transactions.
         if !has_waited
             && op.outcome == EventType::Info
@@ -350,5 +350,6 @@ fn find(
         });
         return true;
     }
-    sent.map_or(!(log.is_slow && missed_by.is_some()), |op| op.outcome != EventType::Ok)
+    let lacks_initial = missed_by.is_some_and(|it| it.ended && is_due(steps, message, it));
+    sent.map_or(!lacks_initial, |op| op.outcome != EventType::Ok)
 }
