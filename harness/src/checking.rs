@@ -141,7 +141,9 @@ fn check_until(
     } else if !request.starts_empty {
         doubts::doubt_other_models(history, &request.claims, &mut verdict);
     }
-    if verdict.valid == Valid::True && history.ops().all(|op| op.outcome != EventType::Ok) {
+    if verdict.valid == Valid::True
+        && history.ops().all(|op| op.outcome != EventType::Ok || is_setup(&op))
+    {
         verdict.notes.push("no operation succeeded, so the verdict says little".to_owned());
     }
     (None, verdict)
@@ -193,11 +195,9 @@ fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a Str
 
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
 /// all indices: with one such initial value, and without these reads. Each has a note for the user.
-/// A value that nobody writes and that may stand for a missing key is replaced by `null`.
+/// A value that may stand for a missing key is replaced by `null`.
 fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String)>)> {
-    let is_unwritten =
-        |(_, default): &(_, &Value)| history.ops().all(|op| op.written() != *default);
-    if let Some((assumed, default)) = history.with_default_as_null().filter(is_unwritten) {
+    if let Some((assumed, default)) = history.with_default_as_null() {
         let note = format!("assumed that {default} stands for a missing key, and called it null");
         let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);
         return Some((earlier, vec![(assumed, note)]));
@@ -249,8 +249,7 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
 /// If all single operations were refused, nothing happened, which is linearizable, as in Knossos.
 fn missing_answers(history: &History) -> Option<&'static str> {
     let asks = |op: OpView<'_>| op.input().is_null() || op.verb() == "read";
-    let having =
-        |outcome| history.ops().filter(move |op| op.outcome == outcome && op.verb() != "init");
+    let having = |outcome| history.ops().filter(move |op| op.outcome == outcome && !is_setup(op));
     if having(EventType::Ok).next().is_none() {
         let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();
         return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);
@@ -263,6 +262,11 @@ fn missing_answers(history: &History) -> Option<&'static str> {
     let mut readers = having(EventType::Ok).filter(may_read).peekable();
     (readers.peek().is_some() && readers.all(|op| op.output() == Some(&Value::Null)))
         .then_some(NO_RESULTS)
+}
+
+/// Checks whether an operation only prepares others. Clients of logs may do that without a server.
+fn is_setup(op: &OpView<'_>) -> bool {
+    matches!(op.verb(), "init" | "assign" | "subscribe")
 }
 
 /// Checkers that apply to runs only: whether the run tested anything, and why it stopped.

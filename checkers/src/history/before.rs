@@ -11,7 +11,9 @@ use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
 use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
-use crate::transactions::{best_event, committed_invocations, is_transaction, is_transactional};
+use crate::transactions::{
+    Predicate, best_event, committed_invocations, is_transaction, is_transactional,
+};
 use crate::value::Value;
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
@@ -166,8 +168,16 @@ impl History {
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
+        let mut scans = Vec::new();
         for (op, is_seen) in self.accessing_ops() {
             collect(&op, is_seen, has_lists, &mut accesses)?;
+            let steps = op.output().and_then(Value::as_list).unwrap_or_default();
+            scans.extend(steps.iter().filter_map(|step| match step.as_list()? {
+                [f, predicate, rows] if f.as_str() == Some("rp") => {
+                    Some((op.invoke.index, Predicate::of(predicate)?, rows.as_map()?))
+                }
+                _ => None,
+            }));
         }
         // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
         let keys = accesses.iter().filter_map(|access| access.object.1);
@@ -178,10 +188,10 @@ impl History {
         }
         accesses.sort_by_key(|access| access.object);
         let registers = || accesses.chunk_by(|a, b| a.object == b.object);
-        let first = registers().flat_map(|accesses| old_values(accesses, &BTreeSet::new()));
+        let first = registers().flat_map(|accesses| old_values(accesses, &BTreeSet::new(), &scans));
         let known: BTreeSet<_> = first.cloned().collect();
         let values = registers().flat_map(|accesses| {
-            let old = old_values(accesses, &known);
+            let old = old_values(accesses, &known, &scans);
             old.into_iter().map(|value| (accesses[0].object, value.clone()))
         });
         Some(values.collect())
@@ -234,7 +244,11 @@ fn completion(invoke: Event) -> Event {
 /// Returns the values that the first reads of a register may have got from before the history, and
 /// the usual initial values that stale reads and crashed compare-and-sets may have got: zero, the
 /// empty text, and those that are `known` from other registers.
-fn old_values<'a>(accesses: &[Access<'a>], known: &BTreeSet<Value>) -> Vec<&'a Value> {
+fn old_values<'a>(
+    accesses: &[Access<'a>],
+    known: &BTreeSet<Value>,
+    scans: &[Scan<'_>],
+) -> Vec<&'a Value> {
     let (writes, tries): (Vec<_>, Vec<_>) = accesses.iter().partition(|access| access.writes);
     let reads: Vec<&Access<'a>> = tries.iter().copied().filter(|read| read.end.is_some()).collect();
     let first_end = writes.iter().filter_map(|write| write.end).min();
@@ -255,8 +269,19 @@ fn old_values<'a>(accesses: &[Access<'a>], known: &BTreeSet<Value>) -> Vec<&'a V
     let repeats = writes.iter().any(|write| write.end.is_some() && !written.insert(write.value));
     if reads.iter().all(|read| !read.value.is_null()) {
         if values.is_empty() {
+            let text = |key: &Value| key.as_str().map_or_else(|| key.to_string(), str::to_owned);
+            let is_row =
+                |(key, _): &(Value, Value)| Some(text(key)) == accesses[0].object.1.map(text);
+            // A row that an early scan missed did not have that value at first.
+            let is_missed = |value: &Value| {
+                let mut early =
+                    scans.iter().take_while(|it| first_end.is_none_or(|end| it.0 < end));
+                early.any(|(_, predicate, rows)| {
+                    predicate.matches(value) && !rows.iter().any(is_row)
+                })
+            };
             let found = first().map(|read| read.value);
-            values.extend(found.filter(|value| repeats || known.contains(*value)));
+            values.extend(found.filter(|it| (repeats || known.contains(*it)) && !is_missed(it)));
         }
         let is_usual = |value: &Value| {
             known.contains(value) || *value == Value::Int(0) || value.as_str() == Some("")
@@ -271,6 +296,9 @@ fn old_values<'a>(accesses: &[Access<'a>], known: &BTreeSet<Value>) -> Vec<&'a V
 
 /// The key of an operation, and the object that it accesses within a transaction.
 type Object<'a> = (Option<&'a Value>, Option<&'a Value>);
+
+/// A read by predicate: its beginning, the predicate, and the rows that it found.
+type Scan<'a> = (OpIndex, Predicate, &'a [(Value, Value)]);
 
 /// A successful read, the read of a crashed `cas`, or a write with any outcome.
 struct Access<'a> {
@@ -288,7 +316,8 @@ fn steps<'a>(op: &OpView<'a>, is_seen: bool) -> Option<Vec<(&'a str, &'a Value, 
     for (at, step) in best_event(op).value().as_list()?.iter().enumerate() {
         let [name, key, rest @ ..] = step.as_list()? else { return None };
         let (name, value) = (name.as_str()?, rest.first().unwrap_or(&Value::Null));
-        let is_result = is_seen && !value.is_null() && op.input().as_list()?.get(at) != Some(step);
+        let invoked = op.input().as_list().and_then(|steps| steps.get(at));
+        let is_result = is_seen && !value.is_null() && invoked != Some(step);
         if has_results || is_result || !matches!(name, "r" | "read" | "rp") {
             steps.push((name, key, value));
         }

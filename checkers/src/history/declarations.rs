@@ -61,13 +61,15 @@ impl History {
         history
     }
 
-    /// Returns the first of `count` selected events, with the declarations that hold for the
-    /// selection. Only a `whole_key` keeps its beginning, and only if each operation has a key.
-    pub fn first_of_selection(&self, first: EventView<'_>, count: usize, whole_key: bool) -> Event {
-        // Without real time, the first events may have read what the last ones wrote.
-        let lacks_end = !self.has_real_time() && count < self.rows.len();
-        let (is_all, count, yes) =
-            (count == self.rows.len(), Value::from(count), Value::Bool(true));
+    /// Returns the first of the selected events, with the declarations that hold for the selection.
+    /// Only a `whole_key` keeps its beginning, and only if each operation has a key.
+    pub fn first_of_selection(&self, events: &[EventView<'_>], whole_key: bool) -> Option<Event> {
+        let (first, last) = (events.first()?, events.last()?);
+        let (count, yes) = (Value::from(events.len()), Value::Bool(true));
+        // Without a certain order, the first events may have read what the last ones wrote.
+        let is_ordered = self.has_real_time() && self.declared(TIES) != Some(&yes);
+        let lacks_end = !is_ordered && events.len() < self.rows.len();
+        let is_prefix = !lacks_end && last.index.0 as usize + 1 == events.len();
         let is_whole = whole_key && !self.lacks_beginning() && !self.has_gaps();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
         let declarations = [
@@ -80,13 +82,13 @@ impl History {
         let mut extra = first.extra().to_vec();
         // An initial value states that no write is missing.
         extra.retain(|(name, _)| {
-            name.as_str() != FROM_START && (is_all || name.as_str() != INITIAL)
+            name.as_str() != FROM_START && (is_prefix || name.as_str() != INITIAL)
         });
         for (field, value) in declarations {
             let value = value.filter(|_| extra.iter().all(|(name, _)| name.as_str() != field));
             extra.extend(value.map(|value| (Name::from(field), value.clone())));
         }
-        Event { extra: Some(extra.into()), ..first.to_event() }
+        Some(Event { extra: Some(extra.into()), ..first.to_event() })
     }
 
     /// Returns whether the indices show that events are missing, such as those of other clients,
@@ -265,15 +267,16 @@ mod tests {
 
     #[test]
     fn a_selection_without_some_writes_declares_no_initial_value() {
-        let text = "{:process 0 :type :invoke :f :read} {:process 1 :type :invoke :f :write}";
-        let loaded = read(text.as_bytes(), "test", Format::Edn, Options::default());
+        let text = "0 :invoke :read nil\n1 :invoke :write 1\n0 :ok :read 1";
+        let loaded = read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
         let mut history = loaded.unwrap().history;
         history.set_initial(0_i64.into());
-        let declares = |count| {
-            let first = history.first_of_selection(history.op(0).invoke, count, false);
+        let declares = |events: [usize; 2]| {
+            let events = events.map(|at| history.events().iter().nth(at).unwrap());
+            let first = history.first_of_selection(&events, false).unwrap();
             first.extra.iter().flatten().any(|(name, _)| name.as_str() == "initial")
         };
-        assert_eq!([declares(1), declares(2)], [false, true]);
+        assert_eq!([[0, 1], [0, 2]].map(declares), [true, false]);
     }
 
     #[test]

@@ -104,10 +104,12 @@ impl<'a> Remaining<'a> {
         let has_subject = |it: &Anomaly| it.evidence.subject == anomaly.evidence.subject;
         // Only this checker lists an anomaly for each key that has one.
         let has_key = |it: &Anomaly| it.evidence.key == anomaly.evidence.key;
+        let may_be_old =
+            UNCAUSED.contains(&anomaly.kind.as_str()) || anomaly.kind == "nonlinearizable";
         self.kinds.contains(&anomaly.kind)
             && (anomaly.checker != linearizable::CHECKER || self.anomalies.iter().any(has_key))
             && (anomaly.kind != "garbage-read" || self.anomalies.iter().any(has_subject))
-            && (self.blames(history, anomaly) || !UNCAUSED.contains(&anomaly.kind.as_str()))
+            && (self.blames(history, anomaly) || !may_be_old)
     }
 
     fn blames(&self, history: &History, anomaly: &Anomaly) -> bool {

@@ -181,8 +181,11 @@ fn despite_first_reads(
 ) -> Option<History> {
     let applies = !request.starts_empty && request.claims.guarantees.is_empty();
     let marked = applies.then(|| linearizable::original(history))?;
-    let (earlier, is_cut) = (marked.with_earlier_writes(), is_excerpt(history));
-    let earlier = earlier.as_ref().map(|(it, _)| it).or(is_cut.then_some(&marked))?;
+    let before = |it: &History| {
+        it.with_earlier_writes().map(|it| it.0).or_else(|| it.with_earlier_attempts())
+    };
+    let (earlier, is_cut) = (before(&marked), is_excerpt(history));
+    let earlier = earlier.as_ref().or(is_cut.then_some(&marked))?;
     let mut certain = run_checkers(earlier, request, stop);
     certain.anomaly_types.retain(|kind| !is_cut || !UNCAUSED.contains(&kind.as_str()));
     let remaining = Remaining::of(earlier, &certain);
@@ -190,8 +193,8 @@ fn despite_first_reads(
     let proven = certain.anomalies.iter().filter(|it| remaining.has(earlier, it));
     let culprits: Vec<_> = proven.map(|it| origins(earlier.ops_at(&it.ops))).collect();
     let fails = |part: &History| {
-        let earlier = part.with_earlier_writes();
-        let reading = earlier.as_ref().map_or(part, |(earlier, _)| earlier);
+        let earlier = before(part);
+        let reading = earlier.as_ref().unwrap_or(part);
         let smaller = run_checkers(reading, request, stop);
         let (kept, mut found) = (origins(part.ops()), smaller.anomalies.iter());
         // Without their writes, innocent operations show the same type of anomaly.

@@ -130,13 +130,12 @@ fn key<'a>(history: &'a History, event: EventView<'a>) -> Option<&'a Value> {
 fn print_events(args: &Args, history: &History, events: &[EventView<'_>]) -> Result<()> {
     let (format, picture) = (args.format, args.around.is_some());
     let whole_key = !picture && [&args.process, &args.f, &args.kind] == [&None; 3];
-    for (at, event) in events.iter().enumerate() {
+    let mut first = history.first_of_selection(events, whole_key);
+    for event in events {
         match format {
             Format::Json => {
                 let mut line = Vec::new();
-                let first =
-                    (at == 0).then(|| history.first_of_selection(*event, events.len(), whole_key));
-                let mut shown = first.unwrap_or_else(|| event.to_event());
+                let mut shown = first.take().unwrap_or_else(|| event.to_event());
                 shown.key = key(history, *event).or(event.key()).cloned();
                 jsonl::write(&mut line, [shown])?;
                 out::json_line(&String::from_utf8_lossy(&line));

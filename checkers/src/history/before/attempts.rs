@@ -42,8 +42,8 @@ impl History {
     }
 }
 
-/// Returns an acquire for each lock that was released before any acquire had ended, and an add for
-/// each element that was found before any add of it had ended.
+/// Returns an acquire for each holder who released a lock before it had acquired it, and an add for
+/// each element that was found before any add of it had ended. Unnamed holders count as one.
 fn attempts<'a>(
     ops: impl Iterator<Item = OpView<'a>>,
     unused: impl Iterator<Item = Process>,
@@ -55,25 +55,29 @@ fn attempts<'a>(
         let (element, needs) = match (op.verb(), success(&op)) {
             // An invocation that the reader added may repeat this result.
             ("acquire" | "release", _) if *end.value() == Value::Bool(false) => continue,
-            (f @ ("acquire" | "release"), None | Some(true)) => (None, f == "release"),
+            (f @ ("acquire" | "release"), None | Some(true)) => {
+                let is_named = !op.input().is_null() && !has_flag(op.invoke, "synthetic");
+                (is_named.then_some(op.input()), f == "release")
+            }
             ("add" | "insert", is_new) => (Some(op.input()), is_new == Some(false)),
             ("contains" | "remove" | "delete", Some(true)) => (Some(op.input()), true),
             _ => continue,
         };
         let object = (op.key(), element);
+        let is_first = |it| ends.get(&it).is_none_or(|first| op.invoke.index < *first);
         if !needs {
             let first = ends.entry(object).or_insert(end.index);
             *first = end.index.min(*first);
-        } else if ends.get(&object).is_none_or(|first| op.invoke.index < *first) {
+        } else if is_first(object) && is_first((op.key(), None)) {
             needed.entry(object).or_insert(op);
         }
     }
     let attempt = |(((key, element), op), process): ((Object<'a>, OpView<'a>), Process)| {
-        let (f, value) = match (element, op.input(), op.process()) {
-            (Some(element), ..) => ("add", element.clone()),
+        let f = if op.verb() == "release" { "acquire" } else { "add" };
+        let value = match (element, op.process()) {
             // The value names the holder in place of the process.
-            (None, Value::Null, Process::Client(holder)) => ("acquire", holder.into()),
-            (None, holder, _) => ("acquire", holder.clone()),
+            (None, Process::Client(holder)) => holder.into(),
+            _ => op.input().clone(),
         };
         Event { key: key.cloned(), ..Event::new(process, EventType::Invoke, f.into(), value) }
     };

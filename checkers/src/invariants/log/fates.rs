@@ -5,7 +5,6 @@ use super::super::Findings;
 use super::consumers::{Reading, Readings, Span};
 use super::steps::{Message, Step, Steps};
 use super::{describe, name};
-use crate::final_phase;
 use crate::history::{EventType, OpIndex, OpView};
 use crate::linearizable::describe::counted;
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,7 +109,6 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         let counts = Some(reading.until) > begin(log) || deciding.contains(&reading.begin);
         log.ended.extend(counts.then_some(number));
     }
-    let has_waited = final_phase::complete(steps.history).is_some();
     for step in &steps.sent {
         let message = &steps.messages[step.message as usize];
         let log = &mut logs[message.key as usize];
@@ -118,15 +116,15 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         log.first_new = log.first_new.into_iter().chain(new).min();
         let (op, sent) = (steps.op(step.txn), steps.sent_by(step.txn));
         log.sent_until = log.sent_until.max(op.end().or(Some(op.invoke.index)));
+        let reading = log.reading.map(|it| &readings.all[it as usize]);
         // A final phase waits until the database has ended such transactions.
-        if !has_waited
+        if reading.is_none_or(|it| !it.is_final)
             && op.outcome == EventType::Info
             && (op.f().as_str() == "txn" || sent.len() > 1)
         {
             let messages = sent.iter().map(|step| &steps.messages[step.message as usize]);
             let seen = messages.filter(|it| it.sends == 1).filter_map(|it| it.first_polled).min();
-            let until = log.reading.map(|it| OpIndex(readings.all[it as usize].until));
-            if seen.is_none() || seen >= until {
+            if seen.is_none() || seen >= reading.map(|it| OpIndex(it.until)) {
                 log.open_from = log.open_from.into_iter().chain([op.invoke.index]).min();
             }
         }
