@@ -163,7 +163,10 @@ fn with_likely_initial(
     request: &Request,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<(History, Verdict)> {
-    let (earlier, likely) = (!request.starts_empty).then(|| likely_beginnings(history))??;
+    let (earlier, mut likely) = (!request.starts_empty).then(|| likely_beginnings(history))??;
+    // Staleness also counts the reads of initial values.
+    let failures = |it: &History| it.ops().filter(|op| op.outcome == EventType::Fail).count();
+    likely.retain(|(it, _)| !request.claims.staleness || failures(it) == failures(history));
     let certain = run_checkers(&earlier, request, stop);
     let remaining = doubts::Remaining::of(&earlier, &certain);
     // With an initial value, an excerpt would count as complete, and its missing writes as faults.
@@ -209,13 +212,15 @@ fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String
     // An unexpected item would otherwise be reported as an initial one that was lost.
     // The count or text of one key would be missed in every read of the others.
     let accumulates = |op: OpView<'_>| op.key().is_some() && matches!(op.verb(), "add" | "append");
-    if value.as_items().is_none() && !history.ops().any(accumulates) {
+    let rest = history.without_first_reads();
+    let is_shared = rest.is_none() || history.has_one_earlier_value();
+    if is_shared && value.as_items().is_none() && !history.ops().any(accumulates) {
         let mut assumed = history.clone();
         assumed.set_initial(value.clone());
         likely.push((assumed, format!("assumed --initial {value}, as the first reads suggest")));
     }
     let note = format!("ignored the reads of values that may be initial ones, such as {value}");
-    likely.extend(history.without_first_reads().map(|rest| (rest, note)));
+    likely.extend(rest.map(|rest| (rest, note)));
     (!likely.is_empty()).then_some((earlier, likely))
 }
 
@@ -248,7 +253,8 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
 ///
 /// If all single operations were refused, nothing happened, which is linearizable, as in Knossos.
 fn missing_answers(history: &History) -> Option<&'static str> {
-    let asks = |op: OpView<'_>| op.input().is_null() || op.verb() == "read";
+    let asks =
+        |op: OpView<'_>| op.input().is_null() || matches!(op.verb(), "read" | "poll" | "contains");
     let having = |outcome| history.ops().filter(move |op| op.outcome == outcome && !is_setup(op));
     if having(EventType::Ok).next().is_none() {
         let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();

@@ -19,6 +19,7 @@ use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 impl History {
     /// Returns whether the history seems to be an excerpt, and does not say what its objects held:
@@ -174,7 +175,7 @@ impl History {
             let steps = op.output().and_then(Value::as_list).unwrap_or_default();
             scans.extend(steps.iter().filter_map(|step| match step.as_list()? {
                 [f, predicate, rows] if f.as_str() == Some("rp") => {
-                    Some((op.invoke.index, Predicate::of(predicate)?, rows.as_map()?))
+                    Some((op.invoke.index..op.end()?, Predicate::of(predicate)?, rows.as_map()?))
                 }
                 _ => None,
             }));
@@ -272,12 +273,15 @@ fn old_values<'a>(
             let text = |key: &Value| key.as_str().map_or_else(|| key.to_string(), str::to_owned);
             let is_row =
                 |(key, _): &(Value, Value)| Some(text(key)) == accesses[0].object.1.map(text);
-            // A row that an early scan missed did not have that value at first.
+            // A row did not have a value at first if a scan missed it, and no write explains that.
             let is_missed = |value: &Value| {
                 let mut early =
-                    scans.iter().take_while(|it| first_end.is_none_or(|end| it.0 < end));
-                early.any(|(_, predicate, rows)| {
-                    predicate.matches(value) && !rows.iter().any(is_row)
+                    scans.iter().take_while(|it| first_end.is_none_or(|end| it.0.start < end));
+                early.any(|(span, predicate, rows)| {
+                    let shows = |it: &Value| !it.is_null() && predicate.matches(it);
+                    shows(value)
+                        && !rows.iter().any(is_row)
+                        && writes.iter().all(|write| write.begin > span.end || shows(write.value))
                 })
             };
             let found = first().map(|read| read.value);
@@ -297,8 +301,8 @@ fn old_values<'a>(
 /// The key of an operation, and the object that it accesses within a transaction.
 type Object<'a> = (Option<&'a Value>, Option<&'a Value>);
 
-/// A read by predicate: its beginning, the predicate, and the rows that it found.
-type Scan<'a> = (OpIndex, Predicate, &'a [(Value, Value)]);
+/// A read by predicate: its events, the predicate, and the rows that it found.
+type Scan<'a> = (Range<OpIndex>, Predicate, &'a [(Value, Value)]);
 
 /// A successful read, the read of a crashed `cas`, or a write with any outcome.
 struct Access<'a> {

@@ -66,10 +66,12 @@ impl History {
     pub fn first_of_selection(&self, events: &[EventView<'_>], whole_key: bool) -> Option<Event> {
         let (first, last) = (events.first()?, events.last()?);
         let (count, yes) = (Value::from(events.len()), Value::Bool(true));
+        let is_part = events.len() < self.rows.len();
         // Without a certain order, the first events may have read what the last ones wrote.
-        let is_ordered = self.has_real_time() && self.declared(TIES) != Some(&yes);
-        let lacks_end = !is_ordered && events.len() < self.rows.len();
-        let is_prefix = !lacks_end && last.index.0 as usize + 1 == events.len();
+        let is_open = is_part && (!self.has_real_time() || self.declared(TIES) == Some(&yes));
+        let is_prefix = !is_open && last.index.0 as usize + 1 == events.len();
+        // The indices of a prefix do not show that anything is missing.
+        let lacks_end = is_open || is_part && first.index.0 <= 1;
         let is_whole = whole_key && !self.lacks_beginning() && !self.has_gaps();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
         let declarations = [

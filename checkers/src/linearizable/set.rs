@@ -61,9 +61,11 @@ fn check_with(
         elements[number].push(&context.group, at as u32, call);
     }
     // The search also finds the evidence for an element that is already known to be invalid.
-    let open = elements.into_iter().filter(|element| used_once(&element.calls) != Some(true));
+    elements.retain(|element| used_once(&element.calls) != Some(true));
+    // In this order, assumed initial elements do not change which of the others is blamed.
+    elements.sort_by_key(|element| element.calls.last().map(|call| call.invoke));
     let state = |present: &bool| if *present { "in the set" } else { "not in the set" }.into();
-    let reports = open.map(|element| element.search(context, &Membership, state));
+    let reports = elements.into_iter().map(|element| element.search(context, &Membership, state));
     Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Intervals, None)))
 }
 

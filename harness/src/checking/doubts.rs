@@ -79,12 +79,12 @@ pub(super) const UNCAUSED: [&str; 17] = [
 const OF_LAST_READS: [&str; 4] =
     ["diverged", "lost-element", "missing-element", "unavailable-after-heal"];
 
-/// The violations that remain in a reading. Operations are known by their keys and values, because
+/// The violations that remain in a reading. Operations are known by their contents, because
 /// readings change indices, times and clients.
 pub(super) struct Remaining<'a> {
     kinds: &'a [String],
     anomalies: &'a [Anomaly],
-    ops: BTreeSet<(Option<&'a Value>, &'a Value, Option<&'a Value>)>,
+    ops: BTreeSet<(&'a str, Option<&'a Value>, &'a Value, Option<&'a Value>)>,
 }
 
 impl<'a> Remaining<'a> {
@@ -94,7 +94,7 @@ impl<'a> Remaining<'a> {
 
     fn new(reading: &'a History, kinds: &'a [String], anomalies: &'a [Anomaly]) -> Remaining<'a> {
         let ops = anomalies.iter().flat_map(|anomaly| reading.ops_at(&anomaly.ops));
-        let ops = ops.map(|op| (op.key(), op.input(), op.output())).collect();
+        let ops = ops.map(|op| (op.verb(), op.key(), op.input(), op.output())).collect();
         Remaining { kinds, anomalies, ops }
     }
 
@@ -114,7 +114,7 @@ impl<'a> Remaining<'a> {
 
     fn blames(&self, history: &History, anomaly: &Anomaly) -> bool {
         let ops = history.ops_at(&anomaly.ops);
-        ops.iter().any(|op| self.ops.contains(&(op.key(), op.input(), op.output())))
+        ops.iter().any(|op| self.ops.contains(&(op.verb(), op.key(), op.input(), op.output())))
     }
 }
 

@@ -224,7 +224,7 @@ impl<'a> Steps<'a> {
                     self.polls_crashed |= op.outcome == EventType::Info;
                 }
                 ([f, polled], _) if f.as_str() == Some("poll") => {
-                    for (key, messages) in polled.as_map()? {
+                    for (key, messages) in polled.as_map()?.iter().filter(|(_, it)| !it.is_null()) {
                         self.poll(op, key, messages.as_list()?)?;
                     }
                 }
