@@ -198,10 +198,10 @@ fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a Str
 
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
 /// all indices: with one such initial value, and without these reads. Each has a note for the user.
-/// A value that may stand for a missing key is replaced by `null`.
+/// A value that may mean a missing key is replaced by `null`.
 fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String)>)> {
     if let Some((assumed, default)) = history.with_default_as_null() {
-        let note = format!("assumed that {default} stands for a missing key, and called it null");
+        let note = format!("assumed that {default} means a missing key, and called it null");
         let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);
         return Some((earlier, vec![(assumed, note)]));
     }

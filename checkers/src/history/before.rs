@@ -115,8 +115,11 @@ impl History {
         }
         let History { assumes_refusals, may_be_cut, .. } = *self;
         *self = History { assumes_refusals, may_be_cut, ..self.with_events(events.into_iter()) };
-        if is_initial && self.declared(super::INITIAL).is_none() && !self.has_gaps() {
-            self.set_initial(value);
+        if is_initial && self.declared(super::INITIAL).is_none() {
+            self.declare(super::INITIAL, Some(value));
+            if !self.has_gaps() {
+                self.set_from_start();
+            }
         }
     }
 
@@ -182,10 +185,10 @@ impl History {
         }
         // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
         let keys = accesses.iter().filter_map(|access| access.object.1);
-        let numbers: BTreeMap<_, _> = keys.filter_map(|key| Some((key.as_int()?, key))).collect();
+        let others: BTreeSet<_> = keys.filter(|key| key.as_str().is_none()).collect();
         for key in accesses.iter_mut().filter_map(|access| access.object.1.as_mut()) {
-            let number = key.as_str().and_then(|text| numbers.get(&text.parse::<i64>().ok()?));
-            *key = number.copied().unwrap_or(key);
+            let text = key.as_str().filter(|_| !others.is_empty());
+            *key = text.and_then(|it| others.get(&Value::from_json(it)?).copied()).unwrap_or(key);
         }
         accesses.sort_by_key(|access| access.object);
         let registers = || accesses.chunk_by(|a, b| a.object == b.object);
@@ -270,9 +273,10 @@ fn old_values<'a>(
     let repeats = writes.iter().any(|write| write.end.is_some() && !written.insert(write.value));
     if reads.iter().all(|read| !read.value.is_null()) {
         if values.is_empty() {
-            let text = |key: &Value| key.as_str().map_or_else(|| key.to_string(), str::to_owned);
-            let is_row =
-                |(key, _): &(Value, Value)| Some(text(key)) == accesses[0].object.1.map(text);
+            let is_key = |key: &Value| accesses[0].object.1 == Some(key);
+            let is_row = |(key, _): &(Value, Value)| {
+                is_key(key) || key.as_str().and_then(Value::from_json).is_some_and(|it| is_key(&it))
+            };
             // A row did not have a value at first if a scan missed it, and no write explains that.
             let is_missed = |value: &Value| {
                 let mut early =

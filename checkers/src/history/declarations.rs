@@ -143,7 +143,7 @@ impl History {
     }
 
     /// Sets or removes such a field.
-    fn declare(&mut self, field: &str, value: Option<Value>) {
+    pub(super) fn declare(&mut self, field: &str, value: Option<Value>) {
         let Some(first) = self.rows.first_mut() else { return };
         let mut extra = self.tables.extra(first.body).to_vec();
         set_field(&mut extra, field, value);

@@ -1,5 +1,5 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
-//! recorded as `ok`, and default values that stand for a missing key.
+//! recorded as `ok`, and default values that mean a missing key.
 
 use super::{ADDS, Event, EventType, History, OpView};
 use crate::linearizable::{Returns, refusal, returns, success};
@@ -54,7 +54,7 @@ impl History {
         default.filter(|_| !self.ops().any(finds_null))
     }
 
-    /// Returns this history with `null` in place of a value that may stand for a missing key, and
+    /// Returns this history with `null` in place of a value that may mean a missing key, and
     /// that value. All events keep their indices.
     pub fn with_default_as_null(&self) -> Option<(History, &Value)> {
         let default = self.default_value()?;
@@ -66,7 +66,7 @@ impl History {
         };
         let mut events = self.events().to_vec();
         for op in self.ops() {
-            // A refused `cas` may have told the two values apart.
+            // A refused `cas` may have distinguished the two values.
             let old = op.input().as_list().and_then(<[Value]>::first);
             let is_void = old.is_some_and(is_missing)
                 && op.complete.and_then(refusal).is_some_and(|seen| seen.is_none_or(is_missing));

@@ -374,10 +374,10 @@ impl Oracle<'_> {
                 return Some("unseen");
             }
         }
-        let crashed = self
-            .ops
-            .iter()
-            .any(|op| op.outcome == "info" && matches!(op.act, Action::Txn(_, None)));
+        let crashed = self.ops.iter().filter(|op| op.outcome == "info").any(|op| match &op.act {
+            Action::Txn(sent, Some(polled)) => sent.is_empty() && polled.is_empty(),
+            act => matches!(act, Action::Txn(..)),
+        });
         let polled = self.all().flat_map(|op| self.polled(op)).filter(|message| message.0 == log);
         let polled_to = polled.filter_map(|message| message.2).max();
         let passed = offset.is_some() && offset < polled_to && !crashed;

@@ -10,7 +10,7 @@ mod shapes;
 pub(super) use models::{doubt_other_models, violates};
 
 use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
-use quorate_checkers::final_phase::{FINAL_PHASE, RUN_ENDED};
+use quorate_checkers::final_phase::{self, FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -276,8 +276,8 @@ pub(super) fn of_excerpt(
     if has(FINAL_PHASE) && !has(RUN_ENDED) {
         return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
     }
-    // The gaps may contain the last reads of the final phase.
-    let lacks_reads = history.has_gaps() && has(FINAL_PHASE);
+    // The last reads may be in the gaps, or after the end.
+    let lacks_reads = history.has_gaps() || final_phase::begin(history).is_none();
     let is_uncaused = |kind: &String| {
         UNCAUSED.contains(&kind.as_str()) || lacks_reads && OF_LAST_READS.contains(&kind.as_str())
     };
@@ -445,7 +445,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     });
     let deleted = history.with_default_as_null().map(|(reading, default)| {
         let why = format!(
-            "The history may be right if {default} stands for a missing key. Record a missing \
+            "The history may be right if {default} means a missing key. Record a missing \
              key as null"
         );
         (reading, why)

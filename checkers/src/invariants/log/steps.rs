@@ -220,13 +220,16 @@ impl<'a> Steps<'a> {
                 ([f, key, sent], [_, _, value]) if f.as_str() == Some("send") => {
                     self.send(op, key, sent, value)?;
                 }
-                ([f] | [f, Value::Null], _) if f.as_str() == Some("poll") => {
-                    self.polls_crashed |= op.outcome == EventType::Info;
-                }
-                ([f, polled], _) if f.as_str() == Some("poll") => {
-                    for (key, messages) in polled.as_map()?.iter().filter(|(_, it)| !it.is_null()) {
+                ([f, result @ ..], _) if f.as_str() == Some("poll") && result.len() < 2 => {
+                    let (before, result) =
+                        (self.polled.len(), result.first().filter(|it| !it.is_null()));
+                    let logs = result.map_or(Some(&[][..]), Value::as_map)?;
+                    for (key, messages) in logs.iter().filter(|(_, it)| !it.is_null()) {
                         self.poll(op, key, messages.as_list()?)?;
                     }
+                    // An empty result of a poll that crashed may be only a placeholder.
+                    self.polls_crashed |=
+                        op.outcome == EventType::Info && self.polled.len() == before;
                 }
                 _ => return None,
             }

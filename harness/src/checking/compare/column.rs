@@ -64,15 +64,16 @@ pub struct Column {
 impl Column {
     /// Checks a history against all models that apply.
     pub fn of(name: String, source: String, history: &History, timeout: Duration) -> Column {
-        // A storm only reads, so it satisfies every model without testing any.
-        let is_storm =
-            work(history).next().is_some() && history.ops().all(|op| op.verb() == "read");
-        let family = family(history).filter(|_| !is_storm);
+        // A storm only reads, and `g2` only inserts, so they satisfy models without testing them.
+        let only = |verb| history.ops().all(|op| op.verb() == verb);
+        let is_trivial = only("read") && work(history).next().is_some()
+            || only("insert") && !history.operations().is_empty();
+        let family = family(history).filter(|_| !is_trivial);
         let stop = checking::stop_after(timeout);
         let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
         let check = |history: &History| match family {
             _ if history.operations().is_empty() => undecided(family, checking::NO_OPERATIONS),
-            None if is_storm || linearizable::guess(history).is_empty() => Results::default(),
+            None if is_trivial || linearizable::guess(history).is_empty() => Results::default(),
             Some(Family::Registers) => registers(history, &options),
             Some(_) => transactions::check(history, &stop),
             None => object(history, &options),
