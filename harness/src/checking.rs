@@ -48,7 +48,8 @@ use std::time::{Duration, Instant};
 pub const NO_OPERATIONS: &str = "the history has no operations";
 
 /// Why a history without any success is neither valid nor invalid.
-const NO_SUCCESS: &str = "no operation succeeded, so the history shows nothing";
+const NO_SUCCESS: &str =
+    "no operation succeeded, apart from any setup, so the history shows nothing";
 
 /// Why transactions that succeeded without results are neither valid nor invalid.
 const NO_RESULTS: &str =
@@ -144,7 +145,9 @@ fn check_until(
     if verdict.valid == Valid::True
         && history.ops().all(|op| op.outcome != EventType::Ok || is_setup(&op))
     {
-        verdict.notes.push("no operation succeeded, so the verdict says little".to_owned());
+        verdict.notes.push(
+            "no operation succeeded, apart from any setup, so the verdict says little".to_owned(),
+        );
     }
     (None, verdict)
 }

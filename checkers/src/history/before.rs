@@ -185,7 +185,9 @@ impl History {
         }
         // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
         let keys = accesses.iter().filter_map(|access| access.object.1);
-        let others: BTreeSet<_> = keys.filter(|key| key.as_str().is_none()).collect();
+        let is_other =
+            |key: &&Value| key.as_int().is_some() || !scans.is_empty() && key.as_str().is_none();
+        let others: BTreeSet<_> = keys.filter(is_other).collect();
         for key in accesses.iter_mut().filter_map(|access| access.object.1.as_mut()) {
             let text = key.as_str().filter(|_| !others.is_empty());
             *key = text.and_then(|it| others.get(&Value::from_json(it)?).copied()).unwrap_or(key);

@@ -76,8 +76,13 @@ pub(super) const UNCAUSED: [&str; 17] = [
 ];
 
 /// The types of anomaly that later reads of the final phase can refute.
-const OF_LAST_READS: [&str; 4] =
-    ["diverged", "lost-element", "missing-element", "unavailable-after-heal"];
+const OF_LAST_READS: [&str; 5] = [
+    "diverged",
+    "lost-element",
+    "missing-element",
+    "resurrected-element",
+    "unavailable-after-heal",
+];
 
 /// The violations that remain in a reading. Operations are known by their contents, because
 /// readings change indices, times and clients.

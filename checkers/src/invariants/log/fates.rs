@@ -85,7 +85,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     let why = match (is_open, is_slow) {
         (true, _) => "but a crashed transaction may still have blocked them",
         (_, true) => "but those that read the logs afterwards may have been slow",
-        _ => "and none of them read the logs from beginning to end afterwards",
+        _ => "and nobody was then assigned the logs at offset 0 and polled until they ended",
     };
     if unread > 0 {
         let unread = counted(unread, "acknowledged message");

@@ -67,7 +67,7 @@ impl Column {
         // A storm only reads, and `g2` only inserts, so they satisfy models without testing them.
         let only = |verb| history.ops().all(|op| op.verb() == verb);
         let is_trivial = only("read") && work(history).next().is_some()
-            || only("insert") && !history.operations().is_empty();
+            || only("insert") && family(history).is_none();
         let family = family(history).filter(|_| !is_trivial);
         let stop = checking::stop_after(timeout);
         let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
