@@ -690,7 +690,7 @@ mod tests {
             let text = format!("1 {remove}\n{rest}\n");
             let options = Options { synthesise: true, ..Options::default() };
             let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
-            let kinds = ["lost-element".to_owned()];
+            let kinds = ["nonlinearizable".to_owned()];
             let why = of_excerpt(&read.history, &[], &kinds, &kinds);
             assert_eq!(why.is_some(), is_doubted, "{text}");
         }

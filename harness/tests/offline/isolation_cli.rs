@@ -604,7 +604,8 @@ fn sets_queues_and_logs_may_have_initial_items() {
         ("queue", "[7]", 1, "never sent", "drain nil [7,8]"),
         ("log", "[7]", 0, "valid", &log("{1,[[0,7]]}")),
         ("log", r#"{"1":[7],"2":[8]}"#, 0, "valid", &log("{1,[[0,7]]}")),
-        ("log", "[7]", 1, "there at first", &log("{}")),
+        ("log", "[7,8]", 1, "there at first", &log("{1,[[0,7]]}")),
+        ("log", "[7]", 2, "may have been slow", &log("{}")),
         ("log", "[7]", 1, "never sent", &log("{1,[[0,7],[1,8]]}")),
     ] {
         fs::write(&path, ops.split("; ").flat_map(events).collect::<String>()).unwrap();
