@@ -347,7 +347,8 @@ impl Oracle<'_> {
         let mut later = (begin..self.ops.len()).flat_map(|op| self.polled(op));
         sent.any(|&(log, value, _)| is_due(value) && self.is_empty(begin, log))
             || later.any(|&(log, value, _)| {
-                let is_beyond = self.offset(value) > self.reached(begin, log).1;
+                let is_sent = self.sender(value).is_some_and(|op| self.ops[op].outcome != "fail");
+                let is_beyond = is_sent && self.offset(value) > self.reached(begin, log).1;
                 (is_beyond || self.deciding(log) == Some(begin) && !self.got(begin, value))
                     && (is_due(value) || self.is_quiet(begin, log))
             })
