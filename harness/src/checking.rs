@@ -42,6 +42,7 @@ use quorate_checkers::linearizable;
 use quorate_checkers::transactions::{self, is_transactional};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, CheckerReport, Valid, Verdict};
+use std::cell::LazyCell;
 use std::time::{Duration, Instant};
 
 /// Why a history without operations is neither valid nor invalid.
@@ -258,7 +259,10 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
 fn missing_answers(history: &History) -> Option<&'static str> {
     let asks =
         |op: OpView<'_>| op.input().is_null() || matches!(op.verb(), "read" | "poll" | "contains");
-    let having = |outcome| history.ops().filter(move |op| op.outcome == outcome && !is_setup(op));
+    // In a run, the checker `stats` already reports the operations that never succeeded.
+    let is_run = LazyCell::new(|| history.is_run());
+    let counts = |op: &OpView<'_>| !is_setup(op) || *is_run;
+    let having = |outcome| history.ops().filter(move |op| op.outcome == outcome && counts(op));
     if having(EventType::Ok).next().is_none() {
         let has_asked = history.ops().any(asks) && having(EventType::Info).next().is_some();
         return (has_asked || history.names().contains("txn")).then_some(NO_SUCCESS);

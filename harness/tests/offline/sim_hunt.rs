@@ -59,15 +59,9 @@ fn finds_nothing(target: &str, runs: u64, change: impl FnOnce(&mut Options)) {
         tally.failures.iter().map(|f| format!("{}: {}", f.plan.command, f.failure.why)).collect();
     assert_eq!(found, [""; 0]);
     // Shards abort a transaction whose votes are lost or late. In the worst conditions the bank
-    // never opens even without faults, and there is nothing to check. In a few short runs of
-    // `stream`, only `assign` and `subscribe` succeed.
+    // never opens even without faults, and there is nothing to check.
     assert_eq!(tally.undecided, tally.starved, "{:?}", tally.first_undecided);
-    let allowed = match target {
-        "shards" => tally.runs / 8,
-        "stream" => tally.runs / 20,
-        _ => 0,
-    };
-    assert!(tally.starved <= allowed, "{target}: {}", tally.starved);
+    assert!(tally.starved <= if target == "shards" { tally.runs / 8 } else { 0 });
     let never: Vec<&str> = tally.never().collect();
     assert_eq!(never, [""; 0], "a hunt that does not get there proves nothing");
 }

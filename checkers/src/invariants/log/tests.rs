@@ -148,6 +148,11 @@ fn a_slow_poll_may_return_a_message_after_the_empty_polls() {
     ];
     let (polls, late) = ([begin, empty].repeat(3), [r#"8 ok poll - [["poll",{"a":[[0,1]]}]]"#]);
     assert_eq!(check(&history(&[&start[..], &polls[..], &late[..]].concat())).valid, Valid::True);
+    // The log still delivered the message after the reading had begun.
+    assert_eq!(
+        check(&history(&[&start[..], &late[..], &polls[..]].concat())).valid,
+        Valid::Unknown
+    );
     // The consumer that got nothing may still have been connecting.
     let early = [&start[..2], &start[4..], &late[..], &start[2..4], &polls[..]].concat();
     assert_eq!(check(&history(&early)).valid, Valid::Unknown);
