@@ -53,8 +53,8 @@ pub use graph::DependencyKind;
 pub use intern::Interner;
 pub use kind::{AnomalyKind, KindSet};
 pub use options::{CHECKER, IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
-pub(crate) use parse::is_transaction;
-pub use parse::{Malformed, best_event, is_transactional, request};
+pub use parse::{Malformed, best_event, is_transactional, request, steps};
+pub(crate) use parse::{is_transaction, row_key, row_keys};
 pub use predicate::Predicate;
 pub use table::{
     Action, KeyId, ListId, MicroOp, Outcome, RowsId, Session, Table, Txn, TxnId, ValueId,

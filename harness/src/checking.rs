@@ -167,10 +167,9 @@ fn with_likely_initial(
     request: &Request,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Option<(History, Verdict)> {
-    let (earlier, mut likely) = (!request.starts_empty).then(|| likely_beginnings(history))??;
     // Staleness also counts the reads of initial values.
-    let failures = |it: &History| it.ops().filter(|op| op.outcome == EventType::Fail).count();
-    likely.retain(|(it, _)| !request.claims.staleness || failures(it) == failures(history));
+    let beginnings = || likely_beginnings(history, request.claims.staleness);
+    let (earlier, likely) = (!request.starts_empty).then(beginnings)??;
     let certain = run_checkers(&earlier, request, stop);
     let remaining = doubts::Remaining::of(&earlier, &certain);
     // With an initial value, an excerpt would count as complete, and its missing writes as faults.
@@ -201,9 +200,12 @@ fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a Str
 }
 
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
-/// all indices: with one such initial value, and without these reads. Each has a note for the user.
-/// A value that may mean a missing key is replaced by `null`.
-fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String)>)> {
+/// all indices: with one such initial value, and, unless it `needs_reads`, without these reads. Each
+/// has a note for the user. A value that may mean a missing key is replaced by `null`.
+fn likely_beginnings(
+    history: &History,
+    needs_reads: bool,
+) -> Option<(History, Vec<(History, String)>)> {
     if let Some((assumed, default)) = history.with_default_as_null() {
         let note = format!("assumed that {default} means a missing key, and called it null");
         let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);
@@ -224,7 +226,7 @@ fn likely_beginnings(history: &History) -> Option<(History, Vec<(History, String
         likely.push((assumed, format!("assumed --initial {value}, as the first reads suggest")));
     }
     let note = format!("ignored the reads of values that may be initial ones, such as {value}");
-    likely.extend(rest.map(|rest| (rest, note)));
+    likely.extend(rest.filter(|_| !needs_reads).map(|rest| (rest, note)));
     (!likely.is_empty()).then_some((earlier, likely))
 }
 
@@ -273,13 +275,17 @@ fn missing_answers(history: &History) -> Option<&'static str> {
             || transactions::request(op).as_list().unwrap_or_default().iter().any(is_read)
     };
     let mut readers = having(EventType::Ok).filter(may_read).peekable();
-    (readers.peek().is_some() && readers.all(|op| op.output() == Some(&Value::Null)))
-        .then_some(NO_RESULTS)
+    let lacks_results =
+        readers.peek().is_some() && readers.all(|op| op.output() == Some(&Value::Null));
+    let is_empty = |op: OpView<'_>| {
+        op.verb() == "txn" && matches!(op.output().and_then(Value::as_list), Some([]))
+    };
+    (lacks_results || having(EventType::Ok).all(is_empty)).then_some(NO_RESULTS)
 }
 
 /// Checks whether an operation only prepares others. Clients of logs may do that without a server.
 fn is_setup(op: &OpView<'_>) -> bool {
-    matches!(op.verb(), "init" | "assign" | "subscribe")
+    matches!(op.f().as_str(), "init" | "assign" | "subscribe")
 }
 
 /// Checkers that apply to runs only: whether the run tested anything, and why it stopped.

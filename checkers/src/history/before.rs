@@ -12,7 +12,8 @@ use crate::final_phase::{MAIN_PHASE, has_flag};
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
 use crate::transactions::{
-    Predicate, best_event, committed_invocations, is_transaction, is_transactional,
+    self, Predicate, best_event, committed_invocations, is_transaction, is_transactional, row_key,
+    row_keys,
 };
 use crate::value::Value;
 use hashbrown::HashSet;
@@ -172,25 +173,18 @@ impl History {
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
-        let mut scans = Vec::new();
+        let (keys, mut scans) = (LazyCell::new(|| row_keys(self)), Vec::new());
+        let row = |name| row_key(&keys, name);
         for (op, is_seen) in self.accessing_ops() {
-            collect(&op, is_seen, has_lists, &mut accesses)?;
+            collect(&op, is_seen, has_lists, row, &mut accesses)?;
             let steps = op.output().and_then(Value::as_list).unwrap_or_default();
             scans.extend(steps.iter().filter_map(|step| match step.as_list()? {
                 [f, predicate, rows] if f.as_str() == Some("rp") => {
-                    Some((op.invoke.index..op.end()?, Predicate::of(predicate)?, rows.as_map()?))
+                    let rows = rows.as_map()?.iter().map(|(name, _)| row(name)).collect();
+                    Some((op.invoke.index..op.end()?, Predicate::of(predicate)?, rows))
                 }
                 _ => None,
             }));
-        }
-        // Reads by predicate return maps, in which JSON turns the keys of rows into strings.
-        let keys = accesses.iter().filter_map(|access| access.object.1);
-        let is_other =
-            |key: &&Value| key.as_int().is_some() || !scans.is_empty() && key.as_str().is_none();
-        let others: BTreeSet<_> = keys.filter(is_other).collect();
-        for key in accesses.iter_mut().filter_map(|access| access.object.1.as_mut()) {
-            let text = key.as_str().filter(|_| !others.is_empty());
-            *key = text.and_then(|it| others.get(&Value::from_json(it)?).copied()).unwrap_or(key);
         }
         accesses.sort_by_key(|access| access.object);
         let registers = || accesses.chunk_by(|a, b| a.object == b.object);
@@ -275,10 +269,6 @@ fn old_values<'a>(
     let repeats = writes.iter().any(|write| write.end.is_some() && !written.insert(write.value));
     if reads.iter().all(|read| !read.value.is_null()) {
         if values.is_empty() {
-            let is_key = |key: &Value| accesses[0].object.1 == Some(key);
-            let is_row = |(key, _): &(Value, Value)| {
-                is_key(key) || key.as_str().and_then(Value::from_json).is_some_and(|it| is_key(&it))
-            };
             // A row did not have a value at first if a scan missed it, and no write explains that.
             let is_missed = |value: &Value| {
                 let mut early =
@@ -286,7 +276,7 @@ fn old_values<'a>(
                 early.any(|(span, predicate, rows)| {
                     let shows = |it: &Value| !it.is_null() && predicate.matches(it);
                     shows(value)
-                        && !rows.iter().any(is_row)
+                        && accesses[0].object.1.is_none_or(|key| !rows.contains(&key))
                         && writes.iter().all(|write| write.begin > span.end || shows(write.value))
                 })
             };
@@ -308,7 +298,7 @@ fn old_values<'a>(
 type Object<'a> = (Option<&'a Value>, Option<&'a Value>);
 
 /// A read by predicate: its events, the predicate, and the rows that it found.
-type Scan<'a> = (Range<OpIndex>, Predicate, &'a [(Value, Value)]);
+type Scan<'a> = (Range<OpIndex>, Predicate, Vec<&'a Value>);
 
 /// A successful read, the read of a crashed `cas`, or a write with any outcome.
 struct Access<'a> {
@@ -323,7 +313,7 @@ struct Access<'a> {
 /// Returns the name, key and value of each step, except for reads without a result that counts.
 fn steps<'a>(op: &OpView<'a>, is_seen: bool) -> Option<Vec<(&'a str, &'a Value, &'a Value)>> {
     let (mut steps, has_results) = (Vec::new(), op.output().is_some_and(|it| !it.is_null()));
-    for (at, step) in best_event(op).value().as_list()?.iter().enumerate() {
+    for (at, step) in transactions::steps(op)?.iter().enumerate() {
         let [name, key, rest @ ..] = step.as_list()? else { return None };
         let (name, value) = (name.as_str()?, rest.first().unwrap_or(&Value::Null));
         let invoked = op.input().as_list().and_then(|steps| steps.get(at));
@@ -341,6 +331,7 @@ fn collect<'a>(
     op: &OpView<'a>,
     is_seen: bool,
     has_lists: bool,
+    row: impl Fn(&'a Value) -> &'a Value,
     accesses: &mut Vec<Access<'a>>,
 ) -> Option<()> {
     // A `cas` that was refused has only read, and may report the value.
@@ -384,8 +375,8 @@ fn collect<'a>(
                 match name {
                     "w" | "write" | "insert" | "delete" => add(Some(key), value, true),
                     "rp" => {
-                        for (row, value) in value.as_map().unwrap_or_default() {
-                            add(Some(row), value, false);
+                        for (name, value) in value.as_map().unwrap_or_default() {
+                            add(Some(row(name)), value, false);
                         }
                     }
                     "r" | "read" if value.as_items().is_none() => add(Some(key), value, false),

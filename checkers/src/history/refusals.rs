@@ -4,9 +4,11 @@
 use super::{ADDS, Event, EventType, History, OpView};
 use crate::linearizable::{Returns, refusal, returns, success};
 use crate::value::Value;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The maximum number of statuses of which all combinations are tried.
+/// The maximum number of statuses of which all combinations are tried. If there are more, the
+/// adds with the last ones get an unknown outcome.
 const STATUSES_MAX: usize = 3;
 
 impl History {
@@ -24,8 +26,11 @@ impl History {
         let history = |choice: usize| {
             let mut events = self.events().to_vec();
             let mut refused = unclear.iter().filter(|(_, status)| bits[status] & choice != 0);
-            for end in refused.clone().filter_map(|(op, _)| op.end()) {
-                events[end.0 as usize].kind = EventType::Fail;
+            for (op, status) in refused.clone() {
+                let is_shared =
+                    bits.len() > STATUSES_MAX && bits[status] == 1 << (STATUSES_MAX - 1);
+                events[op.end()?.0 as usize].kind =
+                    if is_shared { EventType::Info } else { EventType::Fail };
             }
             Some((self.with_events(events.into_iter()), refused.next()?.0))
         };
@@ -44,14 +49,25 @@ impl History {
             let end = op.output().and(op.complete).filter(|_| self.has_real_time());
             deleted.get(&op.key()).is_some_and(|at| end.is_none_or(|end| *at <= end.time()))
         };
+        let read = || self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
+        let takes_null = |op: OpView<'_>| {
+            op.verb() == "cas" && matches!(op.input().as_list(), Some([Value::Null, _]))
+        };
+        // In a lease, `null` is the missing key, and 0 is a holder like any other.
+        let is_lease = LazyCell::new(|| read().next().is_none() && self.ops().any(takes_null));
+        // An empty text in a refusal is no message if it is also read.
+        let empty = LazyCell::new(|| read().find(|it| it.as_str() == Some("")));
         let mut found = self.ops().filter(may_follow).filter_map(|op| match op.verb() {
-            "cas" if op.outcome == EventType::Fail => op.complete.and_then(refusal)?,
-            "cas" => op.input().as_list()?.first(),
+            "cas" if op.outcome == EventType::Fail => refusal(op.complete?)?.or_else(|| {
+                empty.filter(|it| {
+                    op.complete.and_then(|end| end.error()?.as_list()?.get(1)) == Some(it)
+                })
+            }),
+            "cas" => op.input().as_list()?.first().filter(|_| !*is_lease),
             verb => op.output().filter(|_| verb == "read"),
         });
-        let finds_null = |op: OpView<'_>| op.verb() == "read" && op.output() == Some(&Value::Null);
         let default = found.find(|it| **it == Value::Int(0) || it.as_str() == Some(""));
-        default.filter(|_| !self.ops().any(finds_null))
+        default.filter(|_| !read().any(Value::is_null))
     }
 
     /// Returns this history with `null` in place of a value that may mean a missing key, and

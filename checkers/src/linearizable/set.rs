@@ -14,6 +14,7 @@ use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use super::objects::{bit, name, numeric_functions, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
+use crate::final_phase::has_flag;
 use crate::history::OpView;
 use crate::model::{Membership, MembershipInput, MembershipOutput};
 use std::cell::LazyCell;
@@ -62,8 +63,14 @@ fn check_with(
     }
     // The search also finds the evidence for an element that is already known to be invalid.
     elements.retain(|element| used_once(&element.calls) != Some(true));
-    // In this order, assumed initial elements do not change which of the others is blamed.
-    elements.sort_by_key(|element| element.calls.last().map(|call| call.invoke));
+    // Elements that may be initial ones come last. In this order, assuming them does not change
+    // which of the others is blamed.
+    elements.sort_by_key(|element| {
+        let end = context.op(element.ops[0] as usize).complete;
+        let is_old = element.calls[0].output == Some(MembershipOutput::Present)
+            || end.is_some_and(|end| has_flag(end, "synthetic"));
+        (is_old, element.calls.last().map(|call| call.invoke))
+    });
     let state = |present: &bool| if *present { "in the set" } else { "not in the set" }.into();
     let reports = elements.into_iter().map(|element| element.search(context, &Membership, state));
     Ok(worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Intervals, None)))

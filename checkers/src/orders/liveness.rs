@@ -3,6 +3,7 @@
 //! The final phase repeatedly requests the number of orders in progress, until there are none or
 //! a time limit is reached. An order that is open in the book afterwards is stuck. But if there
 //! were none, a delayed message may have placed it later, unless a client had seen it before.
+//! The last book counts as final, even in a history that does not show the wait.
 
 use super::Violation;
 use super::history::OrderHistory;

@@ -4,7 +4,7 @@ use super::access::Accesses;
 use super::committed::Committed;
 use super::graph::Edges;
 use super::kind::{AnomalyKind, KindSet};
-use super::options::{IfOrderUnknown, MixedWorkloads, Options, Workload};
+use super::options::{CHECKER, IfOrderUnknown, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, STEPS_OTHERS, UnknownOrder, add_boundary, conclude};
 use super::scratch::Scratch;
@@ -12,12 +12,13 @@ use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::{LATE, Stop};
 use super::table::{Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
-use crate::history::{History, OpIndex};
+use crate::history::{EventType, History, OpIndex};
+use crate::linearizable::describe::events;
 use crate::models::{Family, Model};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
@@ -320,6 +321,9 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     let mut order = check_until(history, &options, stop);
     if order.anomalies.iter().any(|it| it.kind == AnomalyKind::IncompatibleOrder.name()) {
         order.anomalies.retain(no_merge_explains);
+        if order.anomalies.is_empty() && elements.valid == Valid::True {
+            order.anomalies.extend(reversed_appends(history));
+        }
         let Some(first) = order.anomalies.first() else {
             let why = "Some reads of a list are not prefixes of each other. Whether that is causal \
                        depends on how replicas merge lists; the model causal-cerone forbids it.";
@@ -336,6 +340,36 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
         return CheckerReport::unknown(why.into());
     }
     if order.valid == Valid::True { elements } else { order }
+}
+
+/// Returns a read with two appends of one client in the wrong order. No element may repeat.
+fn reversed_appends(history: &History) -> Option<Anomaly> {
+    let steps = |wanted: &'static str| {
+        history.ops().filter(|op| op.outcome == EventType::Ok).flat_map(move |op| {
+            let all = parse::steps(&op).unwrap_or_default().iter();
+            all.filter_map(move |step| match step.as_list()? {
+                [f, key, value] if f.as_str() == Some(wanted) => Some(((op.key(), key), value, op)),
+                _ => None,
+            })
+        })
+    };
+    let appends = steps("append").enumerate().map(|(at, (list, it, op))| ((list, it), (at, op)));
+    let appends: BTreeMap<_, _> = appends.collect();
+    steps("r").find_map(|(list, seen, read)| {
+        let mut last = BTreeMap::new();
+        seen.as_list()?.iter().find_map(|early| {
+            let (at, op) = *appends.get(&(list, early))?;
+            let (_, late, other) =
+                last.insert(op.process(), (at, early, op)).filter(|it| it.0 > at)?;
+            let (client, key) = (op.process(), list.1);
+            let text = format!(
+                "Client {client} appended {early} to key {key} before {late}, but a read has them \
+                 in the opposite order."
+            );
+            let kind = AnomalyKind::IncompatibleOrder.name();
+            Some(Anomaly::of(CHECKER, kind, text, events([op, other, read])))
+        })
+    })
 }
 
 /// Returns whether an anomaly remains however replicas order concurrent appends.

@@ -237,7 +237,7 @@ fn add_micro_ops<'h>(
 ) -> Result<(), Malformed> {
     let event = best_event(op);
     let (at, whole) = (event.index, event.value());
-    let items = whole.as_list().ok_or_else(|| Malformed::new(at, "value", TXN, whole))?;
+    let items = steps(op).ok_or_else(|| Malformed::new(at, "value", TXN, whole))?;
     if let (Some(_), Some(key)) = (rows, op.key()) {
         return Err(Malformed::new(at, "key", NO_KEY, key));
     } else if !repeats(op.input(), items) {
@@ -325,22 +325,23 @@ fn rows_of(
     if table.is_full(rows.len()) {
         return Err(SPACE);
     }
-    let rows = rows.iter().map(|(key, value)| (row_key(keys, key).unwrap_or(key), value));
+    let rows = rows.iter().map(|(key, value)| (row_key(keys, key), value));
     Ok(rows.map(|(key, value)| (table.key_id(key), table.value_id(value))).collect())
 }
 
-/// Finds the row that the key of a map names. Keys other than strings have several spellings.
-fn row_key<'h>(keys: &RowKeys<'h>, name: &Value) -> Option<&'h Value> {
-    keys.get(&text(name)).copied().or_else(|| {
+/// Returns the row that the key of a map names. Keys other than strings have several spellings.
+pub(crate) fn row_key<'h>(keys: &RowKeys<'h>, name: &'h Value) -> &'h Value {
+    let respelled = || {
         let parsed = Value::from_json(name.as_str()?)?;
-        keys.get(&text(&parsed)).copied().filter(|key| key.as_str().is_none())
-    })
+        keys.get(&text(&parsed)).filter(|key| key.as_str().is_none())
+    };
+    keys.get(&text(name)).or_else(respelled).copied().unwrap_or(name)
 }
 
-fn row_keys(history: &History) -> RowKeys<'_> {
+pub(crate) fn row_keys(history: &History) -> RowKeys<'_> {
     let mut keys = RowKeys::new();
     for op in history.ops().filter(is_transaction) {
-        for item in best_event(&op).value().as_list().unwrap_or_default() {
+        for item in steps(&op).unwrap_or_default() {
             if let Some([name, key, ..]) = item.as_list()
                 && name.as_str() != Some("rp")
             {
@@ -385,6 +386,14 @@ fn outcome(op: &OpView<'_>) -> Outcome {
 pub fn request<'a>(op: &OpView<'a>) -> &'a Value {
     let is_late = op.f().as_str() == "txn" && op.input().as_list().is_none_or(<[Value]>::is_empty);
     if is_late { best_event(op).value() } else { op.input() }
+}
+
+/// Returns the steps of a transaction, as far as they are known, or `None` if they are no list.
+pub fn steps<'a>(op: &OpView<'a>) -> Option<&'a [Value]> {
+    match best_event(op).value() {
+        Value::Null if op.f().as_str() == "txn" && op.outcome != EventType::Ok => Some(&[]),
+        value => value.as_list(),
+    }
 }
 
 /// Returns the event that best describes what an operation did.
@@ -456,7 +465,8 @@ mod tests {
         let rows = [Value::Int(1), Value::list([Value::Int(1), Value::Int(2)]), Value::str("2")];
         let keys: RowKeys<'_> = rows.iter().map(|key| (text(key), key)).collect();
         for (name, row) in [("1.0", Some(&rows[0])), ("[1, 2]", Some(&rows[1])), ("2.0", None)] {
-            assert_eq!(row_key(&keys, &Value::str(name)), row, "{name}");
+            let name = Value::str(name);
+            assert_eq!(row_key(&keys, &name), row.unwrap_or(&name));
         }
     }
 

@@ -15,7 +15,7 @@ use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Family, Model};
-use quorate_checkers::transactions::{Workload, best_event, is_transactional, request};
+use quorate_checkers::transactions::{self, Workload, is_transactional, request};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::cell::LazyCell;
@@ -191,7 +191,7 @@ pub(super) fn doubt(
 pub(super) fn lacks_steps(op: OpView<'_>) -> bool {
     op.f().as_str() == "txn"
         && op.output().is_none_or(Value::is_null)
-        && matches!(best_event(&op).value().as_list(), Some([]))
+        && matches!(transactions::steps(&op), Some([]))
 }
 
 /// Checks whether this type of anomaly is a read of a value that nobody wrote.
@@ -437,7 +437,15 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     };
     let excerpt = reordered.as_ref().filter(|_| history.lacks_beginning());
     let reordered_attempts = excerpt.and_then(|(history, _)| history.with_earlier_attempts());
-    let mut all = Vec::from_iter(after_writes);
+    let deleted = history.with_default_as_null().map(|(reading, default)| {
+        let why = format!(
+            "The history may be right if {default} means a missing key. Record a missing \
+             key as null"
+        );
+        (reading, why)
+    });
+    // With a default as `null`, earlier writes excuse no less, and the reason is the likelier one.
+    let mut all = Vec::from_iter(after_writes.filter(|_| deleted.is_none()));
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
     let refused = history.with_refused_adds().into_iter().map(|(reading, op)| {
@@ -445,13 +453,6 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         let why = format!(
             "The {f} at index {index} returned {result}, and the history may be right if such \
              results mean a refusal. Record a refusal as `fail`, or with the result false"
-        );
-        (reading, why)
-    });
-    let deleted = history.with_default_as_null().map(|(reading, default)| {
-        let why = format!(
-            "The history may be right if {default} means a missing key. Record a missing \
-             key as null"
         );
         (reading, why)
     });

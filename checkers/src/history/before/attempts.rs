@@ -64,11 +64,10 @@ fn attempts<'a>(
             _ => continue,
         };
         let object = (op.key(), element);
-        let is_first = |it| ends.get(&it).is_none_or(|first| op.invoke.index < *first);
         if !needs {
             let first = ends.entry(object).or_insert(end.index);
             *first = end.index.min(*first);
-        } else if is_first(object) && is_first((op.key(), None)) {
+        } else if ends.get(&object).is_none_or(|first| op.invoke.index < *first) {
             needed.entry(object).or_insert(op);
         }
     }
@@ -91,7 +90,8 @@ mod tests {
     #[test]
     fn a_refused_acquire_without_its_invocation_explains_no_release() {
         for (result, has_attempts) in [(false, true), (true, false)] {
-            let text = format!("1 :ok :acquire {result}\n0 :invoke :release 0\n0 :ok :release 0");
+            let text =
+                format!("1 :ok :acquire {result}\n0 :invoke :release nil\n0 :ok :release nil");
             let options = Options { synthesise: true, ..Options::default() };
             let loaded = read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
             assert_eq!(loaded.history.with_earlier_attempts().is_some(), has_attempts, "{text}");

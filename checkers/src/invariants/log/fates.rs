@@ -84,8 +84,11 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     findings.detail("never-polled", unread);
     let why = match (is_open, is_slow) {
         (true, _) => "but a crashed transaction may still have blocked them",
-        (_, true) => "but those that read the logs afterwards may have been slow",
-        _ => "and nobody was then assigned the logs at offset 0 and polled until they ended",
+        (_, true) => "but those that read the logs afterwards may have been slow; poll longer",
+        _ => {
+            "but nobody is known to have read to the end; after the last send, assign the logs at \
+             offset 0, and poll until three polls in a row are empty"
+        }
     };
     if unread > 0 {
         let unread = counted(unread, "acknowledged message");
@@ -156,16 +159,15 @@ fn check_ends(
             let is_beyond = reading.is_empty || message.only_offset() > reading.reached;
             let (begin, is_due) = (Some(OpIndex(reading.begin)), is_due(steps, message, reading));
             let is_missed = is_beyond || log.reading == Some(at) && !is_got;
-            let is_late =
-                is_missed && message.last_polled > begin && (is_due || log.sent_until < begin);
-            slow.extend(
-                (is_late && !reading.is_final || is_due && reading.is_cold())
-                    .then_some(reading.begin),
-            );
+            let was_there = is_due || log.sent_until < begin;
+            let came_late = is_missed && was_there && message.last_polled > begin;
+            if came_late && !reading.is_final || is_due && reading.is_cold() {
+                slow.insert(reading.begin);
+            }
             if is_beyond && is_due && message.last_polled.is_some_and(|it| it.0 < reading.until) {
                 findings.undecided(|| {
                     let what = describe(steps, number);
-                    format!("a consumer did not get message {what}, but may have been slow")
+                    format!("a consumer did not get {what}, but may have been slow; poll longer")
                 });
             }
         }

@@ -258,7 +258,7 @@ fn add_doubts(
 /// Returns the results for the first likely beginning that explains as much as earlier writes
 /// would. They do not blame the first reads.
 fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -> Option<Results> {
-    let (earlier, likely) = checking::likely_beginnings(history)?;
+    let (earlier, likely) = checking::likely_beginnings(history, false)?;
     let certain = check(&earlier);
     let violated = models(&certain.0, Valid::False);
     let outline = |(cells, anomalies): &Results| -> Vec<_> {
