@@ -32,7 +32,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ("change-out-of-order", "a watch reported an older change after a newer one"),
     ("changed-after-end", "an order changed after it was completed"),
     ("circular-cas", "compare-and-sets depend on each other's results in a cycle"),
-    ("contradictory-cas", "a compare-and-set was refused although the expected value was there"),
+    ("contradictory-cas", "a compare-and-set was refused for a value that cannot have been there"),
     (
         "counter-out-of-bounds",
         "a counter shows a value that no order of the increments can produce",

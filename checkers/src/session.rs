@@ -46,7 +46,7 @@ use crate::history::History;
 use crate::linearizable::{Unknown, same_initial};
 use crate::models::Model;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
-use cycle::{Graph, Labelled};
+use cycle::Labelled;
 use demand::Demand;
 use sessions::Sessions;
 use std::collections::{BTreeMap, BTreeSet};
@@ -181,10 +181,8 @@ fn cycles(
 ) -> Vec<Vec<Demand>> {
     let edges = (0..).zip(demands).filter(|(_, demand)| chosen(demand));
     let edges = edges.map(|(number, it)| (it.older, Labelled(it.newer, number))).collect();
-    let versions = sessions.versions();
-    let graph = Graph::new(versions, versions + sessions.reads(), edges);
-    let found = graph.cycles(|version| sessions.key_of(version)).into_iter();
-    let of_cycle = |cycle: Vec<usize>| cycle.into_iter().map(|n| &demands[n]).collect::<Vec<_>>();
+    let found = cycle::find(sessions, edges).into_iter();
+    let of_cycle = |cycle: Vec<u32>| Vec::from_iter(cycle.iter().map(|n| &demands[*n as usize]));
     found.map(|cycle| demand::join_horizons(sessions, &of_cycle(cycle))).collect()
 }
 

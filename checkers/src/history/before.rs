@@ -267,7 +267,10 @@ fn old_values<'a>(
     // If values repeat, the old one may be among those that are being written.
     let mut written = BTreeSet::new();
     let repeats = writes.iter().any(|write| write.end.is_some() && !written.insert(write.value));
-    if reads.iter().all(|read| !read.value.is_null()) {
+    let deleted = begun.get(&Value::Null).copied();
+    let was_empty =
+        |read: &&Access<'_>| read.value.is_null() && deleted.is_none_or(|at| read.end < Some(at));
+    if !reads.iter().any(was_empty) {
         if values.is_empty() {
             // A row did not have a value at first if a scan missed it, and no write explains that.
             let is_missed = |value: &Value| {

@@ -4,7 +4,6 @@
 use super::{ADDS, Event, EventType, History, OpView};
 use crate::linearizable::{Returns, refusal, returns, success};
 use crate::value::Value;
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of statuses of which all combinations are tried. If there are more, the
@@ -26,23 +25,25 @@ impl History {
         let history = |choice: usize| {
             let mut events = self.events().to_vec();
             let mut refused = unclear.iter().filter(|(_, status)| bits[status] & choice != 0);
-            for (op, status) in refused.clone() {
-                let is_shared =
-                    bits.len() > STATUSES_MAX && bits[status] == 1 << (STATUSES_MAX - 1);
-                events[op.end()?.0 as usize].kind =
-                    if is_shared { EventType::Info } else { EventType::Fail };
+            for ((op, status), unused) in refused.clone().zip(self.unused_processes()) {
+                let (begin, end) = (op.invoke.index.0 as usize, op.end()?.0 as usize);
+                events[end].kind = EventType::Fail;
+                if bits.len() > STATUSES_MAX && bits[status] == 1 << (STATUSES_MAX - 1) {
+                    events[end].kind = EventType::Info;
+                    (events[begin].process, events[end].process) = (unused, unused);
+                }
             }
             Some((self.with_events(events.into_iter()), refused.next()?.0))
         };
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
-    /// Returns 0 or `""` if it may have been found in a deleted key, and no read returned `null`.
-    fn default_value(&self) -> Option<&Value> {
+    /// Returns 0 or `""` if it may have been found in a missing key, and no read returned `null`.
+    /// A key may be missing after a delete, or if a `cas` expects `null` and nobody wrote the value.
+    pub fn default_value(&self) -> Option<&Value> {
+        let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
         let mut deleted = BTreeMap::new();
-        for op in
-            self.ops().filter(|op| op.written().is_null() && matches!(op.verb(), "write" | "cas"))
-        {
+        for op in writes().filter(|op| op.written().is_null()) {
             deleted.entry(op.key()).or_insert(op.invoke.time());
         }
         let may_follow = |op: &OpView<'_>| {
@@ -50,24 +51,28 @@ impl History {
             deleted.get(&op.key()).is_some_and(|at| end.is_none_or(|end| *at <= end.time()))
         };
         let read = || self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
-        let takes_null = |op: OpView<'_>| {
-            op.verb() == "cas" && matches!(op.input().as_list(), Some([Value::Null, _]))
-        };
+        let creates = writes().any(|op| op.verb() == "cas" && expected(&op) == Some(&Value::Null));
+        if deleted.is_empty() && !creates || read().any(Value::is_null) {
+            return None;
+        }
+        let is_default = |value: &&Value| **value == Value::Int(0) || value.as_str() == Some("");
+        let done = writes().filter(|op| op.outcome != EventType::Fail);
+        let written: BTreeSet<_> = done.map(|op| op.written()).filter(is_default).collect();
         // In a lease, `null` is the missing key, and 0 is a holder like any other.
-        let is_lease = LazyCell::new(|| read().next().is_none() && self.ops().any(takes_null));
+        let is_lease = creates && read().next().is_none();
         // An empty text in a refusal is no message if it is also read.
-        let empty = LazyCell::new(|| read().find(|it| it.as_str() == Some("")));
-        let mut found = self.ops().filter(may_follow).filter_map(|op| match op.verb() {
-            "cas" if op.outcome == EventType::Fail => refusal(op.complete?)?.or_else(|| {
-                empty.filter(|it| {
-                    op.complete.and_then(|end| end.error()?.as_list()?.get(1)) == Some(it)
-                })
-            }),
-            "cas" => op.input().as_list()?.first().filter(|_| !*is_lease),
-            verb => op.output().filter(|_| verb == "read"),
-        });
-        let default = found.find(|it| **it == Value::Int(0) || it.as_str() == Some(""));
-        default.filter(|_| !read().any(Value::is_null))
+        let empty = read().find(|it| it.as_str() == Some(""));
+        self.ops().find_map(|op| {
+            let detail = || op.complete?.error()?.as_list()?.get(1).filter(|it| Some(*it) == empty);
+            let found = match op.verb() {
+                "cas" if op.outcome == EventType::Fail => refusal(op.complete?)?.or_else(detail),
+                "cas" => expected(&op).filter(|it| !(is_lease && written.contains(it))),
+                verb => op.output().filter(|_| verb == "read"),
+            };
+            found
+                .filter(is_default)
+                .filter(|it| may_follow(&op) || creates && !written.contains(it))
+        })
     }
 
     /// Returns this history with `null` in place of a value that may mean a missing key, and
@@ -83,8 +88,7 @@ impl History {
         let mut events = self.events().to_vec();
         for op in self.ops() {
             // A refused `cas` may have distinguished the two values.
-            let old = op.input().as_list().and_then(<[Value]>::first);
-            let is_void = old.is_some_and(is_missing)
+            let is_void = expected(&op).is_some_and(is_missing)
                 && op.complete.and_then(refusal).is_some_and(|seen| seen.is_none_or(is_missing));
             for index in op.end().into_iter().chain([op.invoke.index]) {
                 let Event { f, value, error, .. } = &mut events[index.0 as usize];
@@ -196,6 +200,11 @@ impl History {
         }
         texts().filter(|(_, text)| counts.contains_key(text)).collect()
     }
+}
+
+/// Returns the value that a `cas` expects.
+fn expected<'a>(op: &OpView<'a>) -> Option<&'a Value> {
+    op.input().as_list()?.first()
 }
 
 /// The result of an `append` is no status, because it may be the whole text or list.

@@ -256,9 +256,8 @@ impl<'a> Queue<'a> {
     /// Returns whether a result that nobody sent may be a status, such as -1, `false` or `"empty"`.
     fn may_be_status(&self, value: &Value) -> bool {
         match value {
-            Value::Int(0..) => false,
-            Value::Int(_) => true,
-            _ if matches!(value.as_str(), Some("empty" | "busy")) => true,
+            Value::Int(number) => *number <= 0,
+            _ if matches!(value.as_str(), Some("" | "empty" | "busy")) => true,
             _ => self.sent.iter().all(|(_, op)| op.input().kind() != value.kind()),
         }
     }

@@ -2,7 +2,7 @@
 //! its start (as etcd promises in "KV API guarantees").
 //!
 //! - `put` takes `[[key,value],...]`, writes these pairs at once, and returns
-//!   `[revision,[[key,value],...]]`.
+//!   `[revision,[[key,value],...]]`. As in etcd, a retry gets a new revision.
 //! - `watch` returns the next messages, as a list of `[revision,[[key,value,revision],...]]`. It
 //!   continues the watch of its process if its argument is `null`, and otherwise starts a new one
 //!   at the revision given (0: at the first that it reports). A `watch` that does not succeed ends

@@ -1,6 +1,7 @@
 //! Collects the facts about orders from a history, once for all checks.
 
 use crate::history::{EventType, History, Nanos, OpIndex, OpView};
+use crate::recovery::still_open;
 use crate::value::Value;
 use std::collections::BTreeMap;
 
@@ -185,6 +186,13 @@ impl<'h> OrderHistory<'h> {
                     drained = Some(op.invoke.index);
                     facts.idle = facts.idle.max(op.end());
                 }
+                "drain"
+                    if op
+                        .complete
+                        .is_some_and(|end| still_open("drain", end.error()).is_some()) =>
+                {
+                    drained = None;
+                }
                 "book" if op.outcome == EventType::Ok => {
                     facts.drained = drained;
                     // An earlier book shows only the stages at its time.
@@ -213,7 +221,7 @@ impl<'h> OrderHistory<'h> {
         }
         let (Some(output), Some(complete)) = (op.output(), op.complete) else { return Ok(()) };
         let stage = output.as_str().and_then(Stage::parse);
-        if stage.is_none() && !output.is_null() {
+        if stage.is_none() && (!output.is_null() || op.f().as_str() == "place") {
             return Err(malformed(op, "a stage"));
         }
         order.seen.push(SeenStage { op, end: complete.index, stage });

@@ -321,7 +321,7 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     let mut order = check_until(history, &options, stop);
     if order.anomalies.iter().any(|it| it.kind == AnomalyKind::IncompatibleOrder.name()) {
         order.anomalies.retain(no_merge_explains);
-        if order.anomalies.is_empty() && elements.valid == Valid::True {
+        if order.anomalies.is_empty() {
             order.anomalies.extend(reversed_appends(history));
         }
         let Some(first) = order.anomalies.first() else {
@@ -342,10 +342,10 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     if order.valid == Valid::True { elements } else { order }
 }
 
-/// Returns a read with two appends of one client in the wrong order. No element may repeat.
+/// Returns a read with two appends of one client in the wrong order. Ignores repeated elements.
 fn reversed_appends(history: &History) -> Option<Anomaly> {
     let steps = |wanted: &'static str| {
-        history.ops().filter(|op| op.outcome == EventType::Ok).flat_map(move |op| {
+        history.ops().filter(|op| op.outcome != EventType::Fail).flat_map(move |op| {
             let all = parse::steps(&op).unwrap_or_default().iter();
             all.filter_map(move |step| match step.as_list()? {
                 [f, key, value] if f.as_str() == Some(wanted) => Some(((op.key(), key), value, op)),
@@ -353,12 +353,15 @@ fn reversed_appends(history: &History) -> Option<Anomaly> {
             })
         })
     };
-    let appends = steps("append").enumerate().map(|(at, (list, it, op))| ((list, it), (at, op)));
-    let appends: BTreeMap<_, _> = appends.collect();
-    steps("r").find_map(|(list, seen, read)| {
+    let mut appends = BTreeMap::new();
+    for (at, (list, element, op)) in steps("append").enumerate() {
+        let only = (op.outcome == EventType::Ok).then_some((at, op));
+        appends.entry((list, element)).and_modify(|it| *it = None).or_insert(only);
+    }
+    steps("r").filter(|(.., op)| op.outcome == EventType::Ok).find_map(|(list, seen, read)| {
         let mut last = BTreeMap::new();
         seen.as_list()?.iter().find_map(|early| {
-            let (at, op) = *appends.get(&(list, early))?;
+            let (at, op) = (*appends.get(&(list, early))?)?;
             let (_, late, other) =
                 last.insert(op.process(), (at, early, op)).filter(|it| it.0 > at)?;
             let (client, key) = (op.process(), list.1);

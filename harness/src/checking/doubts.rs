@@ -260,7 +260,10 @@ pub(super) fn of_excerpt(
     };
     let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
     let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);
-    let has_tokens = objects.contains(&ModelKind::OwnedLock) && history.ops().any(has_token);
+    let mut granted = history.ops().filter(|op| op.verb() == "acquire" && op.output().is_some());
+    let has_tokens = objects.contains(&ModelKind::OwnedLock)
+        && (history.ops().any(has_token)
+            || granted.all(|op| is_cut(&op) && op.input().is_number()));
     if (counts || has_tokens) && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
@@ -437,15 +440,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     };
     let excerpt = reordered.as_ref().filter(|_| history.lacks_beginning());
     let reordered_attempts = excerpt.and_then(|(history, _)| history.with_earlier_attempts());
-    let deleted = history.with_default_as_null().map(|(reading, default)| {
-        let why = format!(
-            "The history may be right if {default} means a missing key. Record a missing \
-             key as null"
-        );
-        (reading, why)
-    });
-    // With a default as `null`, earlier writes excuse no less, and the reason is the likelier one.
-    let mut all = Vec::from_iter(after_writes.filter(|_| deleted.is_none()));
+    let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
     let refused = history.with_refused_adds().into_iter().map(|(reading, op)| {
@@ -456,6 +451,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         );
         (reading, why)
     });
+    let deleted = history.with_default_as_null().map(|(it, default)| (it, missing_key(default)));
     let mut reordered_results = Vec::new();
     for (reading, why) in refused.chain(deleted) {
         reordered_results.extend(and_earlier(reorder(&reading).map(|it| it.0), &why));
@@ -471,6 +467,12 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         all.extend([(rest, CUT.to_owned())].into_iter().chain(others));
     }
     all
+}
+
+fn missing_key(default: &Value) -> String {
+    format!(
+        "The history may be right if {default} means a missing key. Record a missing key as null"
+    )
 }
 
 /// Returns the history in another order that its times allow, with the reason.
@@ -530,7 +532,9 @@ fn has_appends(history: &History) -> bool {
 /// Returns the history after writes of the values that its first reads returned.
 fn earlier_writes(history: &History) -> Option<(History, String)> {
     let (assumed, value) = history.with_earlier_writes()?;
-    if feed::is_feed(history) {
+    if history.default_value() == Some(&value) {
+        return Some((assumed, missing_key(&value)));
+    } else if feed::is_feed(history) {
         let why = format!(
             "If the feed had events up to position {value} before the history began, the history \
              may be right. Then check the whole history"
