@@ -34,6 +34,13 @@ pub(crate) fn is_phase(event: EventView<'_>) -> bool {
     [MAIN_PHASE, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())
 }
 
+/// Returns how many orders are in progress, if that is the answer to a `drain`: `fail` with the
+/// error `["open", 3]`. The service is available, but not done.
+pub fn still_open<'a>(f: &str, error: Option<&'a Value>) -> Option<&'a Value> {
+    let [label, open] = error?.as_list()? else { return None };
+    (f == "drain" && label.as_str() == Some("open")).then_some(open)
+}
+
 /// Returns why nothing in this history is final: the run that recorded it was disturbed, or its
 /// final phase did not get all answers. What is missing may then still arrive, so a checker must
 /// not call it lost. Returns `None` for complete runs, and for histories of other tools.

@@ -104,13 +104,6 @@ fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = 
     history.nemesis().filter(move |event| event.f().as_str() == f)
 }
 
-/// Returns how many orders are in progress, if that is the answer to a `drain`: `fail` with the
-/// error `["open", 3]`. The service is available, but not done.
-pub fn still_open<'a>(f: &str, error: Option<&'a Value>) -> Option<&'a Value> {
-    let [label, open] = error?.as_list()? else { return None };
-    (f == "drain" && label.as_str() == Some("open")).then_some(open)
-}
-
 fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Request<'a>> {
     let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
     let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
@@ -118,7 +111,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.
         let key = op.invoke.key().unwrap_or(op.input()).to_string();
-        let open = op.complete.and_then(|end| still_open(end.f(), end.error()));
+        let open = op.complete.and_then(|end| final_phase::still_open(end.f(), end.error()));
         let is_cas_answer = op.verb() == "cas" && crate::metastable::is_answered(&op);
         if op.outcome == EventType::Ok || open.is_some() || is_cas_answer {
             answered.entry(key.clone()).or_default().insert(node);

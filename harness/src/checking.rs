@@ -200,8 +200,8 @@ fn explains_reads<'a>(history: &History, kinds: impl IntoIterator<Item = &'a Str
 }
 
 /// Returns the history after writes of what its first reads found, and substitutes for it that keep
-/// all indices: with one such initial value, and, unless it `needs_reads`, without these reads. Each
-/// has a note for the user. A value that may mean a missing key is replaced by `null`.
+/// all indices: with one such initial value, and, unless it `needs_reads`, without these reads.
+/// Each has a note for the user. A value that may mean a missing key is replaced by `null`.
 fn likely_beginnings(
     history: &History,
     needs_reads: bool,
@@ -223,7 +223,7 @@ fn likely_beginnings(
     if is_shared && value.as_items().is_none() && !history.ops().any(accumulates) {
         let mut assumed = history.clone();
         assumed.set_initial(value.clone());
-        likely.push((assumed, format!("assumed --initial {value}, as the first reads suggest")));
+        likely.push((assumed, format!("assumed --initial {value}, as some reads suggest")));
     }
     let note = format!("ignored the reads of values that may be initial ones, such as {value}");
     likely.extend(rest.filter(|_| !needs_reads).map(|rest| (rest, note)));

@@ -220,6 +220,7 @@ impl History {
         self.events().iter().find_map(|event| event.field(ORIGINAL_TIME))?;
         let mut unused = self.unused_processes();
         let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
+        let lacks_invocation = |op: OpView<'_>| op.invoke.field("synthetic").is_some();
         let mut timed: Vec<((i128, bool), Event)> = Vec::new();
         for event in self.events() {
             let original = event.field(ORIGINAL_TIME).and_then(Value::as_int);
@@ -233,6 +234,9 @@ impl History {
                 *time = own;
             } else if is_recorded && event.kind() == EventType::Invoke {
                 (*time, *process) = (own, unused.next()?);
+            } else if is_recorded && self.op_at(event.index).is_some_and(lacks_invocation) {
+                // Nothing shows which of the client's operations came first.
+                return Some(History::default());
             }
             let shown = Nanos(u64::try_from(*time).unwrap_or(0));
             let place = (*time, !(is_early && is_recorded));

@@ -39,7 +39,7 @@ impl History {
     }
 
     /// Returns 0 or `""` if it may have been found in a missing key, and no read returned `null`.
-    /// A key may be missing after a delete, or if a `cas` expects `null` and nobody wrote the value.
+    /// A key may be missing after a delete, or if a `cas` expects `null` and nobody wrote that.
     pub fn default_value(&self) -> Option<&Value> {
         let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
         let mut deleted = BTreeMap::new();

@@ -8,9 +8,9 @@
 //! | `view` | a position that the view must have reached | `[position,sum]` |
 //!
 //! The key is the feed. Events are unique numbers, so a view is their sum. Streams, versions and
-//! the position in the result of an append are optional. Positions are above 0. They may have gaps,
-//! and events may share one. A poll has *passed* the positions after its argument, up to the last
-//! one that it returned.
+//! the position in the result of an append are optional. Positions and versions are above 0.
+//! Positions may have gaps, and events may share one. A poll has *passed* the positions after its
+//! argument, up to the last one that it returned.
 //!
 //! | anomaly | meaning |
 //! |---|---|

@@ -85,6 +85,11 @@ fn pattern<'a, S>(
             };
             if placed.any(wrote) { "stale-read" } else { "nonlinearizable" }
         }
+        ("contains" | "remove" | "delete", _)
+            if failure.order.is_empty() && success(culprit) == Some(true) =>
+        {
+            "phantom"
+        }
         ("cas", _) if culprit.outcome == EventType::Fail => "contradictory-cas",
         _ => "nonlinearizable",
     }

@@ -314,11 +314,12 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<Fall<'a>> {
     Some((ops, format!("{one} and {other} got the same fencing token{}.", on_key(group.key))))
 }
 
-/// Returns the names of the clients of a lock, sorted. There are none unless each operation was
-/// invoked with one: otherwise a text may be a status, or a handle that an acquire returned.
+/// Returns the names of the clients of a lock, sorted. There are none unless each operation that
+/// did not fail was invoked with one: otherwise a text may be a status, or an acquire's handle.
 pub(super) fn holder_names<'a>(group: &KeyGroup<'a>) -> Vec<&'a str> {
     let name = |op: OpView<'a>| op.input().as_str().filter(|_| !has_flag(op.invoke, "synthetic"));
-    let names: Option<BTreeSet<&str>> = group.ops().map(name).collect();
+    let names: Option<BTreeSet<&str>> =
+        group.ops().filter(|op| op.outcome != EventType::Fail).map(name).collect();
     names.into_iter().flatten().collect()
 }
 
@@ -328,6 +329,7 @@ pub(super) fn lock_client(op: &OpView<'_>, names: &[&str]) -> Result<Option<u64>
         return Ok(Some(at as u64));
     }
     match (op.input(), op.process()) {
+        _ if op.outcome == EventType::Fail => Ok(None),
         (Value::Int(client), _) => Ok(Some(*client as u64)),
         (Value::Null, Process::Client(number)) => Ok(Some(number)),
         (Value::Null, Process::Nemesis) => Ok(None),

@@ -1,7 +1,7 @@
 //! Collects the facts about orders from a history, once for all checks.
 
+use crate::final_phase::still_open;
 use crate::history::{EventType, History, Nanos, OpIndex, OpView};
-use crate::recovery::still_open;
 use crate::value::Value;
 use std::collections::BTreeMap;
 
@@ -169,7 +169,7 @@ impl<'h> OrderHistory<'h> {
         let mut facts = OrderHistory { is_excerpt, ..OrderHistory::default() };
         // Each audit returns the whole ledger, so only the last one of each service counts.
         let mut audits: BTreeMap<Option<&str>, OpView<'_>> = BTreeMap::new();
-        let mut drained = None;
+        let mut drained: Option<OpView<'_>> = None;
         for op in history.ops() {
             let no_name = || format!("the key of event {} is not a string", op.invoke.index);
             let key = || op.key().and_then(Value::as_str).ok_or_else(no_name);
@@ -183,18 +183,16 @@ impl<'h> OrderHistory<'h> {
                     facts.reads.push((op, key()?, amount, version));
                 }
                 "drain" if op.output() == Some(&Value::Int(0)) => {
-                    drained = Some(op.invoke.index);
+                    drained = Some(op);
                     facts.idle = facts.idle.max(op.end());
                 }
                 "drain"
-                    if op
-                        .complete
-                        .is_some_and(|end| still_open("drain", end.error()).is_some()) =>
+                    if op.complete.and_then(|end| still_open("drain", end.error())).is_some() =>
                 {
-                    drained = None;
+                    drained.take_if(|it| it.precedes(&op));
                 }
                 "book" if op.outcome == EventType::Ok => {
-                    facts.drained = drained;
+                    facts.drained = drained.map(|it| it.invoke.index);
                     // An earlier book shows only the stages at its time.
                     if let Some(earlier) = facts.book.replace(op) {
                         facts.read_book(earlier)?;
@@ -221,7 +219,7 @@ impl<'h> OrderHistory<'h> {
         }
         let (Some(output), Some(complete)) = (op.output(), op.complete) else { return Ok(()) };
         let stage = output.as_str().and_then(Stage::parse);
-        if stage.is_none() && (!output.is_null() || op.f().as_str() == "place") {
+        if stage.is_none() && !output.is_null() {
             return Err(malformed(op, "a stage"));
         }
         order.seen.push(SeenStage { op, end: complete.index, stage });
@@ -322,6 +320,10 @@ impl<'h> OrderHistory<'h> {
             return Some(format!(
                 "the audit of {service} began before the list of orders was read"
             ));
+        }
+        let mut seen = self.orders.values().flat_map(|order| &order.seen);
+        if let Some(seen) = seen.find(|it| it.stage.is_none() && it.op.f().as_str() == "place") {
+            return Some(malformed(seen.op, "a stage"));
         }
         let services = ["payments", "inventory", "shipping"];
         let missing = services.into_iter().find(|service| !self.audits.contains_key(service))?;

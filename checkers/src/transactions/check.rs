@@ -331,15 +331,26 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
         };
         order.why = Some(first.explanation.clone());
     }
-    let rests_on_unread = |anomaly: &Anomaly| {
-        anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps).any(|step| step.is_unread)
-    };
-    if order.valid == Valid::False && order.anomalies.iter().all(rests_on_unread) {
-        let why = "Some appends that nobody read must precede others that were read. Whether that \
-                   is causal depends on how replicas merge lists.";
-        return CheckerReport::unknown(why.into());
+    if order.valid == Valid::False && order.anomalies.iter().all(depends_on_merges) {
+        let Some(certain) = reversed_appends(history) else {
+            let why = "No single order of concurrent appends explains all lists. Whether that is \
+                       causal depends on how replicas merge lists.";
+            return CheckerReport::unknown(why.into());
+        };
+        (order.why, order.anomalies) = (Some(certain.explanation.clone()), vec![certain]);
+    }
+    if order.valid == Valid::False {
+        order.models.insert(Model::SessionCausal.name().into(), Valid::False);
     }
     if order.valid == Valid::True { elements } else { order }
+}
+
+/// Returns whether a cycle needs the place of an append that nobody read, or one order of the
+/// appends to several lists.
+fn depends_on_merges(anomaly: &Anomaly) -> bool {
+    let steps = || anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps);
+    let keys = || steps().filter(|step| step.kind == "ww").map(|step| &step.key);
+    steps().any(|step| step.is_unread) || keys().any(|key| Some(key) != keys().next())
 }
 
 /// Returns a read with two appends of one client in the wrong order. Ignores repeated elements.
@@ -355,8 +366,7 @@ fn reversed_appends(history: &History) -> Option<Anomaly> {
     };
     let mut appends = BTreeMap::new();
     for (at, (list, element, op)) in steps("append").enumerate() {
-        let only = (op.outcome == EventType::Ok).then_some((at, op));
-        appends.entry((list, element)).and_modify(|it| *it = None).or_insert(only);
+        appends.entry((list, element)).and_modify(|it| *it = None).or_insert(Some((at, op)));
     }
     steps("r").filter(|(.., op)| op.outcome == EventType::Ok).find_map(|(list, seen, read)| {
         let mut last = BTreeMap::new();
@@ -364,6 +374,8 @@ fn reversed_appends(history: &History) -> Option<Anomaly> {
             let (at, op) = (*appends.get(&(list, early))?)?;
             let (_, late, other) =
                 last.insert(op.process(), (at, early, op)).filter(|it| it.0 > at)?;
+            // An operation that timed out may take effect after a later one.
+            (op.outcome == EventType::Ok || op.position == other.position).then_some(())?;
             let (client, key) = (op.process(), list.1);
             let text = format!(
                 "Client {client} appended {early} to key {key} before {late}, but a read has them \

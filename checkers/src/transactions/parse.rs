@@ -388,7 +388,7 @@ pub fn request<'a>(op: &OpView<'a>) -> &'a Value {
     if is_late { best_event(op).value() } else { op.input() }
 }
 
-/// Returns the steps of a transaction, as far as they are known, or `None` if they are no list.
+/// Returns the known steps of a transaction, or `None` if they are no list.
 pub fn steps<'a>(op: &OpView<'a>) -> Option<&'a [Value]> {
     match best_event(op).value() {
         Value::Null if op.f().as_str() == "txn" && op.outcome != EventType::Ok => Some(&[]),

@@ -260,7 +260,8 @@ pub(super) fn of_excerpt(
     };
     let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
     let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);
-    let mut granted = history.ops().filter(|op| op.verb() == "acquire" && op.output().is_some());
+    let is_granted = |op: &OpView<'_>| op.output().is_some_and(|it| *it != Value::Bool(false));
+    let mut granted = history.ops().filter(|op| op.verb() == "acquire").filter(is_granted);
     let has_tokens = objects.contains(&ModelKind::OwnedLock)
         && (history.ops().any(has_token)
             || granted.all(|op| is_cut(&op) && op.input().is_number()));

@@ -215,6 +215,7 @@ impl<'a> Consumers<'_, 'a> {
         for (key, from) in keys.as_map().unwrap_or_default() {
             match from {
                 Value::Null | Value::Int(0..) => keep(key, from.as_int()),
+                _ if from.as_str() == Some("earliest") => keep(key, Some(i64::MIN)),
                 _ => keep(key, Some(ANYWHERE)),
             }
         }
