@@ -50,6 +50,7 @@ pub use crate::linearizable::Options;
 pub use atomicity::{Atomicity, SmallestK, atomicity};
 pub use checker::{ConsistencyChecker, ModelResult, unit};
 pub use lists::is_lists;
+pub(crate) use lists::reversed_read;
 pub use operations::Operations;
 pub(crate) use operations::rewrite;
 pub use report::{CHECKER, check};

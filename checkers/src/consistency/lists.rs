@@ -160,6 +160,40 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
     Ok(table)
 }
 
+/// Returns a transaction that read an append before one in its causal past. `registers` has a
+/// register for each element of the `lists`. Ignores elements that were appended several times.
+pub(crate) fn reversed_read(registers: &ReadsFrom<'_>, lists: &Table) -> Option<Anomaly> {
+    let order = Graph::new(registers, &[]).order().ok()?;
+    let pasts = CausalPasts::new(registers, &order, Options::default().bytes)?;
+    let views = Views::new(registers, Some(pasts));
+    let steps = || {
+        let of = |node| lists.ops(registers.row(node)).iter().map(move |step| (node, step));
+        (1..registers.len() as Node).flat_map(of)
+    };
+    let mut appends = BTreeMap::new();
+    for (at, (node, step)) in steps().enumerate() {
+        let Action::Append(element) = step.action else { continue };
+        appends.entry((step.key, element)).and_modify(|it| *it = None).or_insert(Some((node, at)));
+    }
+    let has_results = |node| lists.txn(registers.row(node)).outcome == Outcome::Ok;
+    steps().filter(|(node, _)| has_results(*node)).find_map(|(reader, step)| {
+        let elements = lists.list_read(step.action)?.iter();
+        let (seen, places): (Vec<_>, Vec<_>) =
+            elements.filter_map(|it| *appends.get(&(step.key, *it))?).unzip();
+        let mut last = BTreeMap::new();
+        let own = seen.iter().zip(places).find(|(node, at)| last.insert(*node, *at) > Some(*at));
+        let [early, late] = own.map(|(node, _)| [*node; 2]).or_else(|| reversed(&views, &seen))?;
+        let [name, first, second] = [reader, early, late].map(|node| registers.name(node));
+        let what = if early == late {
+            format!("the appends of {first} in another order than it made them")
+        } else {
+            format!("an append of {second} before one of {first}, which is in its causal past")
+        };
+        let text = format!("{name} read the list {} with {what}.", lists.key(step.key));
+        Some(super::anomaly("not-causal", text, registers.events([early, late, reader])))
+    })
+}
+
 /// Returns two of these appends, of which the first is in the causal past of the second, but comes
 /// later in the list.
 fn reversed(views: &Views<'_, '_>, list: &[Node]) -> Option<[Node; 2]> {

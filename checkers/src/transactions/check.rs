@@ -4,7 +4,7 @@ use super::access::Accesses;
 use super::committed::Committed;
 use super::graph::Edges;
 use super::kind::{AnomalyKind, KindSet};
-use super::options::{CHECKER, IfOrderUnknown, MixedWorkloads, Options, Workload};
+use super::options::{IfOrderUnknown, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
 use super::report::{Inference, STEPS_OTHERS, UnknownOrder, add_boundary, conclude};
 use super::scratch::Scratch;
@@ -12,13 +12,13 @@ use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::{LATE, Stop};
 use super::table::{Outcome, Table};
 use super::{closed_predicate, isolation, list_append, parse, rw_register, serial};
-use crate::history::{EventType, History, OpIndex};
-use crate::linearizable::describe::events;
+use crate::evidence::Cycle;
+use crate::history::{History, OpIndex};
 use crate::models::{Family, Model};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 const UNLESS_DIRTY: &str = "The history shows this anomaly, unless it has dirty reads. To rule out \
                             both, add --anomaly G1a --anomaly G1b.";
@@ -319,83 +319,43 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     let models = vec![Model::StrongSessionReadCommitted];
     let options = Options { models, everything: false, ..Options::default() };
     let mut order = check_until(history, &options, stop);
-    if order.anomalies.iter().any(|it| it.kind == AnomalyKind::IncompatibleOrder.name()) {
-        order.anomalies.retain(no_merge_explains);
-        if order.anomalies.is_empty() {
-            order.anomalies.extend(reversed_appends(history));
-        }
-        let Some(first) = order.anomalies.first() else {
-            let why = "Some reads of a list are not prefixes of each other. Whether that is causal \
-                       depends on how replicas merge lists; the model causal-cerone forbids it.";
-            return CheckerReport::unknown(why.into());
+    if order.valid != Valid::False {
+        return if order.valid == Valid::True { elements } else { order };
+    }
+    let has_forks =
+        order.anomalies.iter().any(|it| it.kind == AnomalyKind::IncompatibleOrder.name());
+    order.anomalies.retain(|anomaly| no_merge_explains(anomaly, has_forks));
+    if order.anomalies.is_empty() {
+        order.anomalies.extend(isolation::reversed_list(history));
+    }
+    let Some(first) = order.anomalies.first() else {
+        let why = if has_forks {
+            "Some reads of a list are not prefixes of each other. Whether that is causal depends \
+             on how replicas merge lists; the model causal-cerone forbids it."
+        } else {
+            "No single order of the transactions explains all lists. Whether that is causal \
+             depends on how replicas merge lists."
         };
-        order.why = Some(first.explanation.clone());
-    }
-    if order.valid == Valid::False && order.anomalies.iter().all(depends_on_merges) {
-        let Some(certain) = reversed_appends(history) else {
-            let why = "No single order of concurrent appends explains all lists. Whether that is \
-                       causal depends on how replicas merge lists.";
-            return CheckerReport::unknown(why.into());
-        };
-        (order.why, order.anomalies) = (Some(certain.explanation.clone()), vec![certain]);
-    }
-    if order.valid == Valid::False {
-        order.models.insert(Model::SessionCausal.name().into(), Valid::False);
-    }
-    if order.valid == Valid::True { elements } else { order }
-}
-
-/// Returns whether a cycle needs the place of an append that nobody read, or one order of the
-/// appends to several lists.
-fn depends_on_merges(anomaly: &Anomaly) -> bool {
-    let steps = || anomaly.evidence.cycle.iter().flat_map(|cycle| &cycle.steps);
-    let keys = || steps().filter(|step| step.kind == "ww").map(|step| &step.key);
-    steps().any(|step| step.is_unread) || keys().any(|key| Some(key) != keys().next())
-}
-
-/// Returns a read with two appends of one client in the wrong order. Ignores repeated elements.
-fn reversed_appends(history: &History) -> Option<Anomaly> {
-    let steps = |wanted: &'static str| {
-        history.ops().filter(|op| op.outcome != EventType::Fail).flat_map(move |op| {
-            let all = parse::steps(&op).unwrap_or_default().iter();
-            all.filter_map(move |step| match step.as_list()? {
-                [f, key, value] if f.as_str() == Some(wanted) => Some(((op.key(), key), value, op)),
-                _ => None,
-            })
-        })
+        return CheckerReport::unknown(why.into());
     };
-    let mut appends = BTreeMap::new();
-    for (at, (list, element, op)) in steps("append").enumerate() {
-        appends.entry((list, element)).and_modify(|it| *it = None).or_insert(Some((at, op)));
-    }
-    steps("r").filter(|(.., op)| op.outcome == EventType::Ok).find_map(|(list, seen, read)| {
-        let mut last = BTreeMap::new();
-        seen.as_list()?.iter().find_map(|early| {
-            let (at, op) = (*appends.get(&(list, early))?)?;
-            let (_, late, other) =
-                last.insert(op.process(), (at, early, op)).filter(|it| it.0 > at)?;
-            // An operation that timed out may take effect after a later one.
-            (op.outcome == EventType::Ok || op.position == other.position).then_some(())?;
-            let (client, key) = (op.process(), list.1);
-            let text = format!(
-                "Client {client} appended {early} to key {key} before {late}, but a read has them \
-                 in the opposite order."
-            );
-            let kind = AnomalyKind::IncompatibleOrder.name();
-            Some(Anomaly::of(CHECKER, kind, text, events([op, other, read])))
-        })
-    })
+    order.why = Some(first.explanation.clone());
+    order.models.insert(Model::SessionCausal.name().into(), Valid::False);
+    order
 }
 
-/// Returns whether an anomaly remains however replicas order concurrent appends.
-fn no_merge_explains(anomaly: &Anomaly) -> bool {
+/// Returns whether an anomaly remains however replicas order concurrent appends. If reads disagree
+/// on that order (`has_forks`), fewer anomalies are certain.
+fn no_merge_explains(anomaly: &Anomaly, has_forks: bool) -> bool {
     match (AnomalyKind::of(anomaly), &anomaly.evidence.cycle) {
         // A list shows an append before one that causally precedes it.
-        (_, Some(cycle)) => cycle.steps.iter().filter(|step| step.kind == "ww").count() < 2,
+        (_, Some(Cycle { steps, .. })) => {
+            steps.iter().filter(|step| step.kind == "ww").count() < 2
+                && steps.iter().all(|step| !step.is_unread)
+        }
         (Some(AnomalyKind::GarbageRead | AnomalyKind::DuplicateElements), _) => true,
         // It names two elements only if one transaction appended them in the other order.
         (Some(AnomalyKind::IncompatibleOrder), _) => anomaly.evidence.more.contains_key("value'"),
-        _ => false,
+        _ => !has_forks,
     }
 }
 

@@ -14,7 +14,7 @@ use crate::consistency::{self, ConsistencyChecker, Operations};
 use crate::history::History;
 use crate::linearizable::same_initial;
 use crate::models::{Family, Model, deduce};
-use crate::verdict::{CheckerReport, Valid};
+use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::json;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -158,6 +158,12 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
         add(&mut report, *model, findings, effort);
     }
     report
+}
+
+/// Returns a read of a list that shows an append before one in its causal past.
+pub(super) fn reversed_list(history: &History) -> Option<Anomaly> {
+    let lists = Table::from_history(history).ok()?;
+    consistency::reversed_read(&ReadsFrom::new(&elements::as_registers(&lists)?), &lists)
 }
 
 /// Returns the violations of one model, and the effort that the search took.

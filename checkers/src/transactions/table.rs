@@ -191,7 +191,7 @@ impl Table {
     }
 
     /// Returns the elements that a read of a list returned. A missing list is empty.
-    pub(super) fn list_read(&self, action: Action) -> Option<&[ValueId]> {
+    pub(crate) fn list_read(&self, action: Action) -> Option<&[ValueId]> {
         match action {
             Action::ReadList(list) => Some(self.list(list)),
             Action::Read(id) if id == ValueId::NIL || self.value(id).is_null() => Some(&[]),

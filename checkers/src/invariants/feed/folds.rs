@@ -14,8 +14,16 @@ use rustc_hash::FxBuildHasher;
 /// Checks the versions and views of a feed, whose complete final phase begins at `final_phase`.
 pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
     let known = known_up_to(feed);
-    check_unique_versions(feed, findings);
-    check_consecutive_versions(feed, known, findings);
+    let mut versions =
+        feed.appends.iter().map(|it| it.version).chain(feed.sightings.iter().map(|it| it.version));
+    if versions.any(|it| matches!(it, Some(..=0)))
+        || feed.appends.iter().any(|it| matches!(it.expected, Some(..0)))
+    {
+        findings.undecided(|| "versions begin at 1, and a new stream is expected at 0".to_owned());
+    } else {
+        check_unique_versions(feed, findings);
+        check_consecutive_versions(feed, known, findings);
+    }
     check_views(feed, known, findings);
     // A view that never moves is the sum of its events too, but has hardly been tested.
     let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);

@@ -94,11 +94,11 @@ impl<'a> Feed<'a> {
             let (added, form) = match (op.f().as_str(), op.output()) {
                 ("append", _) => (
                     feed.add_append(op),
-                    r#"take {"event":N} with a new N, and return {"position":P,"version":V}"#,
+                    r#"take {"event":N} with a new number N, and return {"position":P} with P > 0"#,
                 ),
                 ("poll", Some(result)) => (
                     feed.add_poll(op, result),
-                    "take a position, and return [[position,event],...]",
+                    "take a position, and return [[position,event],...] with positions above 0",
                 ),
                 ("view", Some(result)) => {
                     (feed.add_view(op, result), "take a position, and return [position,sum]")
@@ -107,8 +107,7 @@ impl<'a> Feed<'a> {
                 _ => (Err(Malformed), "be `append`, `poll` or `view`"),
             };
             added.map_err(|_| {
-                let (f, index) = (op.f(), op.invoke.index);
-                format!("the `{f}` at index {index} must {form}; positions and versions begin at 1")
+                format!("the `{}` at index {} must {form}", op.f(), op.invoke.index)
             })?;
         }
         feed.sightings.sort_by_key(|seen| (seen.position, seen.event));
@@ -129,12 +128,11 @@ impl<'a> Feed<'a> {
         let expected = optional(op.input().get("expected"))?;
         let result = op.output().unwrap_or(&Value::Null);
         let is_new = self.numbers.insert(event, self.appends.len()).is_none();
-        let implied = op.output().and(expected).map(|expected| expected.saturating_add(1));
-        let version = optional(result.get("version"))?.or(implied);
-        let is_map = result.is_null() || result.as_map().is_some();
-        if !is_new || !is_map || matches!(version, Some(..=0)) {
+        if !is_new || !result.is_null() && result.as_map().is_none() {
             return Err(Malformed);
         }
+        let implied = op.output().and(expected).map(|expected| expected.saturating_add(1));
+        let version = optional(result.get("version"))?.or(implied);
         let (is_placed, last_poll) = (false, None);
         self.appends.push(Append { op, event, stream, expected, version, is_placed, last_poll });
         let Some(position) = optional(result.get("position"))? else { return Ok(()) };
@@ -163,8 +161,7 @@ impl<'a> Feed<'a> {
     }
 
     fn add_sighting(&mut self, seen: Sighting<'a>) -> Result<(), Malformed> {
-        let is_valid = seen.position > 0 && seen.version.is_none_or(|it| it > 0);
-        is_valid.then(|| self.sightings.push(seen)).ok_or(Malformed)
+        (seen.position > 0).then(|| self.sightings.push(seen)).ok_or(Malformed)
     }
 
     /// Returns the append of an event, unless it failed.

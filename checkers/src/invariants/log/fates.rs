@@ -281,7 +281,8 @@ fn is_moved_past(steps: &Steps<'_>, number: u32, position: u32) -> bool {
     let assigns = during.filter(|op| op.f().as_str() == "assign" && op.outcome != EventType::Fail);
     let mut starts = assigns.flat_map(|op| op.input().as_map().unwrap_or_default());
     starts.any(|(key, from)| {
-        let is_before = from.as_int().is_some_and(|from| from >= 0 && Some(from) <= message.offset);
+        let is_before = from.as_str() == Some("earliest")
+            || from.as_int().is_some_and(|from| from >= 0 && Some(from) <= message.offset);
         steps.known_key(key) == Some(message.key) && !from.is_null() && !is_before
     })
 }
