@@ -61,7 +61,13 @@ pub fn check(history: &History) -> CheckerReport {
     for request in &unanswered {
         *sent.entry(request.node).or_default() += request.sent;
     }
-    let (unanswered, in_doubt) = unanswered.iter().partition::<Vec<_>, _>(|it| sent[it.node] > 1);
+    let done = history.ops().filter(|op| !sent.is_empty() && op.outcome == EventType::Ok);
+    let answers: BTreeMap<_, _> =
+        done.map(|op| (final_phase::node(&op), op.invoke.index)).collect();
+    // Single tries of several requests count only if the node answered no later one.
+    let is_silent = |it: &Request<'_>| sent[it.node] > 1 && answers.get(it.node) < Some(&it.last);
+    let (unanswered, in_doubt): (Vec<_>, Vec<_>) =
+        unanswered.iter().partition(|it| it.sent > 1 || is_silent(it));
     let mut details = serde_json::Map::new();
     details.insert("final_phase".into(), begun.is_some().into());
     details.insert("unserved".into(), unanswered.len().into());

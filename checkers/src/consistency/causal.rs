@@ -65,7 +65,12 @@ fn ends(steps: impl IntoIterator<Item = (Node, Node)>) -> BTreeSet<Node> {
 }
 
 /// Returns the operations that prove that `from` comes causally before `to`.
-fn proof(registers: &ReadsFrom<'_>, graph: &Graph<'_, '_>, from: Node, to: Node) -> BTreeSet<Node> {
+pub(super) fn proof(
+    registers: &ReadsFrom<'_>,
+    graph: &Graph<'_, '_>,
+    from: Node,
+    to: Node,
+) -> BTreeSet<Node> {
     let path = (from != INITIAL).then(|| graph.path(from, to, usize::MAX)).flatten();
     ends(jumps(registers, &path.unwrap_or_default(), to).into_iter().chain([(from, to)]))
 }

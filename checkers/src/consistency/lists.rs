@@ -9,6 +9,7 @@
 //! then takes O(a + e · sessions), for e elements and a appends to its list.
 
 use super::Options;
+use super::causal::proof;
 use super::past::CausalPasts;
 use super::views::Views;
 use crate::history::{EventType, History, OpView, Process};
@@ -163,8 +164,8 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
 /// Returns a transaction that read an append before one in its causal past. `registers` has a
 /// register for each element of the `lists`. Ignores elements that were appended several times.
 pub(crate) fn reversed_read(registers: &ReadsFrom<'_>, lists: &Table) -> Option<Anomaly> {
-    let order = Graph::new(registers, &[]).order().ok()?;
-    let pasts = CausalPasts::new(registers, &order, Options::default().bytes)?;
+    let graph = Graph::new(registers, &[]);
+    let pasts = CausalPasts::new(registers, &graph.order().ok()?, Options::default().bytes)?;
     let views = Views::new(registers, Some(pasts));
     let steps = || {
         let of = |node| lists.ops(registers.row(node)).iter().map(move |step| (node, step));
@@ -187,10 +188,12 @@ pub(crate) fn reversed_read(registers: &ReadsFrom<'_>, lists: &Table) -> Option<
         let what = if early == late {
             format!("the appends of {first} in another order than it made them")
         } else {
-            format!("an append of {second} before one of {first}, which is in its causal past")
+            format!("an append of {second} before one of {first}, which {second} causally follows")
         };
         let text = format!("{name} read the list {} with {what}.", lists.key(step.key));
-        Some(super::anomaly("not-causal", text, registers.events([early, late, reader])))
+        let links = (early != late).then(|| proof(registers, &graph, early, late));
+        let nodes = links.into_iter().flatten().chain([early, reader]);
+        Some(super::anomaly("not-causal", text, registers.events(nodes)))
     })
 }
 

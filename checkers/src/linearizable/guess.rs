@@ -240,7 +240,10 @@ fn is_released_by_others(history: &History) -> bool {
     let (partition, mut held) = (history.by_key(), BTreeMap::new());
     let unnamed = partition.groups().filter(|group| holder_names(group).is_empty());
     let unnamed = unnamed.filter(|group| group.ops().any(|op| op.input().as_int().is_none()));
-    unnamed.flat_map(|group| group.ops()).filter(|op| op.outcome != EventType::Fail).any(|op| {
+    let counts = |op: &OpView<'_>| {
+        op.outcome != EventType::Fail && (op.verb() == "acquire" || success(op) != Some(false))
+    };
+    unnamed.flat_map(|group| group.ops()).filter(counts).any(|op| {
         let client = (lock_client(&op, &[]).ok().flatten(), op.input().as_str());
         let held: &mut bool = held.entry((op.key(), client)).or_default();
         let acquires = op.verb() == "acquire";

@@ -319,14 +319,18 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     let models = vec![Model::StrongSessionReadCommitted];
     let options = Options { models, everything: false, ..Options::default() };
     let mut order = check_until(history, &options, stop);
-    if order.valid != Valid::False {
-        return if order.valid == Valid::True { elements } else { order };
+    if order.valid == Valid::True {
+        return elements;
+    } else if order.valid == Valid::Unknown {
+        // Repeated elements leave the order open, but the others may still be reversed.
+        let Some(found) = isolation::reversed_list(history, stop) else { return order };
+        (order.valid, order.anomalies) = (Valid::False, vec![found]);
     }
     let has_forks =
         order.anomalies.iter().any(|it| it.kind == AnomalyKind::IncompatibleOrder.name());
     order.anomalies.retain(|anomaly| no_merge_explains(anomaly, has_forks));
     if order.anomalies.is_empty() {
-        order.anomalies.extend(isolation::reversed_list(history));
+        order.anomalies.extend(isolation::reversed_list(history, stop));
     }
     let Some(first) = order.anomalies.first() else {
         let why = if has_forks {

@@ -161,8 +161,8 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
 }
 
 /// Returns a read of a list that shows an append before one in its causal past.
-pub(super) fn reversed_list(history: &History) -> Option<Anomaly> {
-    let lists = Table::from_history(history).ok()?;
+pub(super) fn reversed_list(history: &History, stop: &dyn Fn() -> bool) -> Option<Anomaly> {
+    let lists = (!stop()).then(|| table_of(history, Workload::Append))?.ok()?;
     consistency::reversed_read(&ReadsFrom::new(&elements::as_registers(&lists)?), &lists)
 }
 

@@ -14,14 +14,14 @@ use rustc_hash::FxBuildHasher;
 /// Checks the versions and views of a feed, whose complete final phase begins at `final_phase`.
 pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
     let known = known_up_to(feed);
-    let mut versions =
-        feed.appends.iter().map(|it| it.version).chain(feed.sightings.iter().map(|it| it.version));
-    if versions.any(|it| matches!(it, Some(..=0)))
-        || feed.appends.iter().any(|it| matches!(it.expected, Some(..0)))
-    {
+    let next = |it: &Append<'_>| it.expected.map(|version| version.saturating_add(1));
+    let appended = feed.appends.iter().flat_map(|it| [it.version, next(it)]);
+    let mut versions = appended.chain(feed.sightings.iter().map(|it| it.version)).flatten();
+    let is_unusual = versions.any(|version| version <= 0);
+    check_unique_versions(feed, is_unusual, findings);
+    if is_unusual {
         findings.undecided(|| "versions begin at 1, and a new stream is expected at 0".to_owned());
     } else {
-        check_unique_versions(feed, findings);
         check_consecutive_versions(feed, known, findings);
     }
     check_views(feed, known, findings);
@@ -46,13 +46,19 @@ fn known_up_to(feed: &Feed<'_>) -> i64 {
     ranges.iter().fold(0, |end, (after, last)| if *after <= end { end.max(*last) } else { end })
 }
 
-fn check_unique_versions(feed: &Feed<'_>, findings: &mut Findings) {
-    let acknowledged = feed.appends.iter().filter_map(|it| Some((it, it.version?, &it.op)));
+/// If the numbering `is_unusual`, only positive versions in results count.
+fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findings) {
+    let has_result =
+        |it: &&Append<'_>| it.op.output().and_then(|it| it.get("version")?.as_int()).is_some();
+    let acknowledged = feed.appends.iter().filter(|it| !is_unusual || has_result(it));
+    let acknowledged = acknowledged.filter_map(|it| Some((it, it.version?, &it.op)));
     let polled = feed.sightings.iter().filter(|seen| seen.is_polled);
     let polled = polled.filter_map(|it| Some((feed.append(it.event)?, it.version?, &it.op)));
     // The first event with each version, and whether a second one was reported.
     let mut owners: HashMap<_, (i64, &OpView<'_>, bool), FxBuildHasher> = HashMap::default();
-    for (Append { event, stream, .. }, version, op) in acknowledged.chain(polled) {
+    for (Append { event, stream, .. }, version, op) in
+        acknowledged.chain(polled).filter(|it| it.1 > 0)
+    {
         let (other, witness, is_reported) =
             owners.entry((*stream, version)).or_insert((*event, op, false));
         if other != event && !std::mem::replace(is_reported, true) {
