@@ -3,7 +3,8 @@
 //!
 //! A history of the workload `orders` contains the requests of clients and their results. At its
 //! end, `book` (of the orders service) returns how each order ended, and `audit` (of each other
-//! service) returns every effect of each order. The checks, each in its own file:
+//! service) returns every effect of each order. The result `null` means that an order does not
+//! exist yet, even for `place`. The checks, each in its own file:
 //!
 //! - `transitions`: orders never go back to an earlier stage in real time, and acknowledged
 //!   orders exist (`lost-order`, `went-back`, `changed-after-end`, `phantom-order`).

@@ -15,7 +15,7 @@
 pub use crate::final_phase::{FINAL_PHASE, INTERRUPTED, NODE_DIED};
 
 use crate::final_phase;
-use crate::history::{EventType, EventView, History, OpIndex};
+use crate::history::{EventType, EventView, History, OpIndex, OpView};
 use crate::protocol::field;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -61,7 +61,7 @@ pub fn check(history: &History) -> CheckerReport {
     for request in &unanswered {
         *sent.entry(request.node).or_default() += request.sent;
     }
-    let done = history.ops().filter(|op| !sent.is_empty() && op.outcome == EventType::Ok);
+    let done = history.ops().filter(|op| !sent.is_empty() && is_answer(op));
     let answers: BTreeMap<_, _> =
         done.map(|op| (final_phase::node(&op), op.invoke.index)).collect();
     // Single tries of several requests count only if the node answered no later one.
@@ -110,6 +110,12 @@ fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = 
     history.nemesis().filter(move |event| event.f().as_str() == f)
 }
 
+fn is_answer(op: &OpView<'_>) -> bool {
+    op.outcome == EventType::Ok
+        || op.complete.and_then(|end| final_phase::still_open(end.f(), end.error())).is_some()
+        || op.verb() == "cas" && crate::metastable::is_answered(op)
+}
+
 fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Request<'a>> {
     let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
     let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
@@ -117,9 +123,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.
         let key = op.invoke.key().unwrap_or(op.input()).to_string();
-        let open = op.complete.and_then(|end| final_phase::still_open(end.f(), end.error()));
-        let is_cas_answer = op.verb() == "cas" && crate::metastable::is_answered(&op);
-        if op.outcome == EventType::Ok || open.is_some() || is_cas_answer {
+        if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
         let new = Request { node, key: key.clone(), last, tries: 0, sent: 0 };

@@ -188,9 +188,13 @@ pub(super) fn assemble(
     // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
     let has_items =
         drafts.iter().any(|draft| matches!(micro_op_name(&draft.value), Some(Value::Keyword(_))));
+    // Added invocations may give a late beginning its old index again.
+    let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);
     for mut draft in drafts {
         let index = builder.next_index();
-        keep_index(&mut draft, index.0, &mut notes);
+        if draft.index != Some(index.0) || draft.index == late {
+            keep_index(&mut draft, &mut notes);
+        }
         match draft.time {
             None if draft.extra.iter().any(|(name, _)| &**name == "synthetic") => {}
             None => notes.count("had no time and got that of the previous event"),
@@ -266,8 +270,8 @@ fn unpair_nemesis(drafts: &mut [Draft], notes: &mut Notes) {
 
 /// Keeps the index of an event that gets a `new` one. Of two old indices the greater one stays,
 /// because those of the parts of a merged file would hide that events are missing.
-fn keep_index(draft: &mut Draft, new: u32, notes: &mut Notes) {
-    let Some(old) = draft.index.filter(|old| *old != new).map(i64::from) else { return };
+fn keep_index(draft: &mut Draft, notes: &mut Notes) {
+    let Some(old) = draft.index.map(i64::from) else { return };
     let older = draft.extra.iter().find(|(name, _)| name.as_str() == ORIGINAL_INDEX);
     if older.and_then(|(_, older)| older.as_int()) < Some(old) {
         notes.count("got a new index; the old one is in the field `original-index`");

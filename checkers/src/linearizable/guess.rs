@@ -14,6 +14,7 @@ use super::variant::crash;
 use super::{ModelKind, Options};
 use crate::final_phase::has_flag;
 use crate::history::{EventType, History, OpView, Process};
+use crate::invariants::feed::is_feed;
 use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
 use std::collections::BTreeMap;
@@ -49,6 +50,7 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
         Some(ModelKind::Set) if may_return_sums(history) => {
             vec![ModelKind::Counter, ModelKind::Set]
         }
+        Some(ModelKind::AppendList) if !names.contains("read") && is_feed(history) => Vec::new(),
         Some(ModelKind::AppendList) if has_text(history) => vec![ModelKind::AppendString],
         Some(kind) => vec![kind],
         None if within(&["txn"]) && uses_long_names(history) => vec![ModelKind::MultiRegister],

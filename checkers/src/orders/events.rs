@@ -108,7 +108,6 @@ fn of_client(id: &str, op: OpView<'_>) -> Vec<OrderEvent> {
     lines.extend(op.complete.map(|complete| {
         let what = match (complete.kind(), complete.value().as_str()) {
             (EventType::Ok, Some(stage)) => format!("{f}: it is {stage}"),
-            (EventType::Ok, None) if f.as_str() == "place" => format!("{f}: no stage"),
             (EventType::Ok, None) => format!("{f}: there is no such order"),
             (kind, _) => {
                 let error = complete.error().map(ToString::to_string);

@@ -321,10 +321,6 @@ impl<'h> OrderHistory<'h> {
                 "the audit of {service} began before the list of orders was read"
             ));
         }
-        let mut seen = self.orders.values().flat_map(|order| &order.seen);
-        if let Some(seen) = seen.find(|it| it.stage.is_none() && it.op.f().as_str() == "place") {
-            return Some(malformed(seen.op, "a stage"));
-        }
         let services = ["payments", "inventory", "shipping"];
         let missing = services.into_iter().find(|service| !self.audits.contains_key(service))?;
         Some(format!("there is no final audit of {missing}"))

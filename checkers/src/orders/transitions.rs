@@ -11,9 +11,7 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
 
 /// Returns the first violation of one order. The others usually follow from it.
 fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
-    // A `place` without a stage does not say that the order is missing.
-    let shows = |it: &&SeenStage<'_>| it.stage.is_some() || it.op.f().as_str() != "place";
-    let mut begun: Vec<&SeenStage<'_>> = order.seen.iter().filter(shows).collect();
+    let mut begun: Vec<&SeenStage<'_>> = order.seen.iter().collect();
     begun.sort_by_key(|seen| seen.op.invoke.index);
     let mut ended: Vec<&SeenStage<'_>> = order.seen.iter().collect();
     ended.sort_by_key(|seen| seen.end);

@@ -65,10 +65,11 @@ pub(super) fn of_element<'a>(
         return result;
     }
     for (node, read) in last {
-        if element.is_in(*read) {
+        let is_over = element.is_over(reads[*read].op.invoke.index);
+        if element.is_in(*read) && (is_over || element.may_stay()) {
             result.present.push(node);
             result.shown = Some(*read);
-        } else if element.is_over(reads[*read].op.invoke.index) {
+        } else if is_over {
             result.absent.push(node);
             result.missed = Some(*read);
         }

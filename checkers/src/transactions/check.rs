@@ -324,7 +324,7 @@ pub fn check_causal_lists(history: &History, stop: &(dyn Fn() -> bool + Sync)) -
     } else if order.valid == Valid::Unknown {
         // Repeated elements leave the order open, but the others may still be reversed.
         let Some(found) = isolation::reversed_list(history, stop) else { return order };
-        (order.valid, order.anomalies) = (Valid::False, vec![found]);
+        order = CheckerReport { anomalies: vec![found], ..CheckerReport::new(Valid::False, None) };
     }
     let has_forks =
         order.anomalies.iter().any(|it| it.kind == AnomalyKind::IncompatibleOrder.name());

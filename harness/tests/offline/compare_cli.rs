@@ -69,6 +69,21 @@ fn compare_explains_write_skew_if_the_registers_began_at_0() {
 }
 
 #[test]
+fn compare_checks_a_multi_register_and_takes_no_feed_for_a_list() {
+    let bench = tempfile::tempdir().unwrap();
+    let compare = |ops: &[_]| {
+        write(&bench.path().join("h.jsonl"), ops);
+        let output = quorate(bench.path(), &["compare", "h.jsonl"]);
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+    };
+    let txn = |f, value| (0, "txn", "x", json!([[f, 1, value]]));
+    let text = compare(&[txn("write", 1), txn("write", 2), txn("read", 1)]);
+    assert!(text.contains("h.jsonl is not linearizable"), "{text}");
+    let text = compare(&[(0, "append", "x", json!({"event": 1}))]);
+    assert!(text.contains("No consistency model applies"), "{text}");
+}
+
+#[test]
 fn histories_are_compared_side_by_side() {
     let bench = tempfile::tempdir().unwrap();
     torn(&bench.path().join("torn.jsonl"));

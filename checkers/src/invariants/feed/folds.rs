@@ -46,7 +46,8 @@ fn known_up_to(feed: &Feed<'_>) -> i64 {
     ranges.iter().fold(0, |end, (after, last)| if *after <= end { end.max(*last) } else { end })
 }
 
-/// If the numbering `is_unusual`, only positive versions in results count.
+/// If the numbering `is_unusual`, only positive versions in results count, and those of appends
+/// and polls may be counted differently.
 fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findings) {
     let has_result =
         |it: &&Append<'_>| it.op.output().and_then(|it| it.get("version")?.as_int()).is_some();
@@ -59,8 +60,9 @@ fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findi
     for (Append { event, stream, .. }, version, op) in
         acknowledged.chain(polled).filter(|it| it.1 > 0)
     {
-        let (other, witness, is_reported) =
-            owners.entry((*stream, version)).or_insert((*event, op, false));
+        let (other, witness, is_reported) = owners
+            .entry((*stream, version, is_unusual.then(|| op.f())))
+            .or_insert((*event, op, false));
         if other != event && !std::mem::replace(is_reported, true) {
             findings.add("version-twice", [**witness, *op], || {
                 let stream = key_text(stream);

@@ -301,10 +301,11 @@ fn undecided(family: Option<Family>, why: &str) -> Results {
 /// are checked for linearizability (and lists for causal consistency), and for operations that only
 /// their workload's checker supports.
 fn family(history: &History) -> Option<Family> {
-    if Table::others(history) < history.operations().len() && !is_log(history) {
+    let object = linearizable::guess(history).first().copied();
+    let is_other = object == Some(ModelKind::MultiRegister) || is_log(history);
+    if Table::others(history) < history.operations().len() && !is_other {
         return Some(Family::Transactions);
     }
-    let object = linearizable::guess(history).first().copied();
     (object == Some(ModelKind::Register) || history.operations().is_empty())
         .then_some(Family::Registers)
 }
