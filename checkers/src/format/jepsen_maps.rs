@@ -192,8 +192,9 @@ pub(super) fn assemble(
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);
     for mut draft in drafts {
         let index = builder.next_index();
-        if draft.index != Some(index.0) || draft.index == late {
-            keep_index(&mut draft, &mut notes);
+        let is_new = draft.index != Some(index.0);
+        if (is_new || draft.index == late) && keep_index(&mut draft) && is_new {
+            notes.count("got a new index; the old one is in the field `original-index`");
         }
         match draft.time {
             None if draft.extra.iter().any(|(name, _)| &**name == "synthetic") => {}
@@ -268,15 +269,16 @@ fn unpair_nemesis(drafts: &mut [Draft], notes: &mut Notes) {
     }
 }
 
-/// Keeps the index of an event that gets a `new` one. Of two old indices the greater one stays,
+/// Keeps the old index of an event, and returns whether it did. Of two the greater one stays,
 /// because those of the parts of a merged file would hide that events are missing.
-fn keep_index(draft: &mut Draft, notes: &mut Notes) {
-    let Some(old) = draft.index.map(i64::from) else { return };
+fn keep_index(draft: &mut Draft) -> bool {
+    let old = draft.index.map(i64::from);
     let older = draft.extra.iter().find(|(name, _)| name.as_str() == ORIGINAL_INDEX);
-    if older.and_then(|(_, older)| older.as_int()) < Some(old) {
-        notes.count("got a new index; the old one is in the field `original-index`");
-        set_field(&mut draft.extra, ORIGINAL_INDEX, Some(old.into()));
+    let is_kept = older.and_then(|(_, older)| older.as_int()) < old;
+    if is_kept {
+        set_field(&mut draft.extra, ORIGINAL_INDEX, old.map(Value::from));
     }
+    is_kept
 }
 
 /// Removes the message from a refusal in Jepsen's style, whose label is a keyword.

@@ -27,7 +27,11 @@ pub fn check(history: &History) -> CheckerReport {
         if rows.as_items().is_none() && !rows.is_null() {
             findings.undecided(|| format!("event {} read no list of rows", op.invoke.index));
         }
-        unexplained.extend(rows.as_items().unwrap_or_default().iter().map(|row| (op.key(), row)));
+        let rows = rows.as_items().unwrap_or_default();
+        if BTreeSet::from_iter(rows).len() < rows.len() {
+            findings.undecided(|| format!("event {} read a row twice", op.invoke.index));
+        }
+        unexplained.extend(rows.iter().map(|row| (op.key(), row)));
     }
     for op in inserts().filter(is_granted) {
         unexplained.remove(&(op.key(), op.input()));

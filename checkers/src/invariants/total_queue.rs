@@ -121,7 +121,8 @@ impl<'a> Queue<'a> {
             queue.initial.resize(queue.values.len(), 0);
             queue.initial[number] += 1;
         }
-        let mut texts = Vec::new();
+        // Anything but a number may be the error of a crashed take, unless it is a known message.
+        let mut unclear = Vec::new();
         for op in group.ops() {
             let value = op.complete.map(EventView::value).filter(|value| !value.is_null());
             match op.verb() {
@@ -130,9 +131,10 @@ impl<'a> Queue<'a> {
                     queue.sent.push((number, crashed_if_false(op)));
                 }
                 "dequeue"
-                    if op.outcome == EventType::Info && value.and_then(Value::as_str).is_some() =>
+                    if op.outcome == EventType::Info
+                        && value.is_some_and(|it| it.as_int().is_none()) =>
                 {
-                    texts.push((op, value));
+                    unclear.push((op, value));
                 }
                 "dequeue" => queue.dequeue(op, value),
                 "drain" => queue.drain(op, value, findings),
@@ -146,8 +148,8 @@ impl<'a> Queue<'a> {
                 }
             }
         }
-        for (op, text) in texts {
-            let message = text.filter(|text| queue.numbers.contains_key(text));
+        for (op, value) in unclear {
+            let message = value.filter(|value| queue.numbers.contains_key(value));
             queue.dequeue(op, message);
         }
         queue.deliver_nulls();
@@ -258,6 +260,9 @@ impl<'a> Queue<'a> {
         match value {
             Value::Int(number) => *number <= 0,
             _ if matches!(value.as_str(), Some("" | "empty" | "busy")) => true,
+            _ if matches!((value.as_items(), value.as_map()), (Some([]), _) | (_, Some([]))) => {
+                true
+            }
             _ => self.sent.iter().all(|(_, op)| op.input().kind() != value.kind()),
         }
     }

@@ -77,7 +77,7 @@ fn compare_checks_a_multi_register_and_takes_no_feed_for_a_list() {
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
     };
     let txn = |f, value| (0, "txn", "x", json!([[f, 1, value]]));
-    let text = compare(&[txn("write", 1), txn("write", 2), txn("read", 1)]);
+    let text = compare(&[txn("read", 0), txn("write", 1), txn("write", 2), txn("read", 1)]);
     assert!(text.contains("h.jsonl is not linearizable"), "{text}");
     let text = compare(&[(0, "append", "x", json!({"event": 1}))]);
     assert!(text.contains("No consistency model applies"), "{text}");

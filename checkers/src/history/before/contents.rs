@@ -235,7 +235,9 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
 fn collect<'a>(op: OpView<'a>, is_list: bool, all: &mut Collections<'a>) -> Option<()> {
     let collection = Collection::of(all, (op.key(), None));
     // Only the checker of queues uses the results of operations that timed out.
-    let is_partial = op.outcome == EventType::Info && matches!(op.verb(), "dequeue" | "drain");
+    let has_number = op.complete.is_some_and(|end| end.value().as_int().is_some());
+    let is_partial = op.outcome == EventType::Info
+        && (op.verb() == "drain" || op.verb() == "dequeue" && has_number);
     let completion = op.complete.filter(|_| op.outcome == EventType::Ok || is_partial);
     let result = completion.map_or(&Value::Null, |event| event.value());
     let answer = result.as_list().and_then(<[Value]>::last).unwrap_or(result);

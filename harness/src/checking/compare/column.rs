@@ -71,12 +71,13 @@ impl Column {
         let family = family(history).filter(|_| !is_trivial);
         let stop = checking::stop_after(timeout);
         let options = linearizable::Options { stop: Some(&stop), ..Default::default() };
+        let objects = linearizable::guess(history);
         let check = |history: &History| match family {
             _ if history.operations().is_empty() => undecided(family, checking::NO_OPERATIONS),
-            None if is_trivial || linearizable::guess(history).is_empty() => Results::default(),
+            None if is_trivial || objects.is_empty() => Results::default(),
             Some(Family::Registers) => registers(history, &options),
             Some(_) => transactions::check(history, &stop),
-            None => object(history, &options),
+            None => object(history, &objects, &options),
         };
         let (mut cells, mut anomalies) = check(history);
         add_doubts(history, &mut cells, &mut anomalies, &options, check);
@@ -342,8 +343,8 @@ fn registers(history: &History, options: &linearizable::Options<'_>) -> Results 
     (cells, anomalies)
 }
 
-fn object(history: &History, options: &linearizable::Options<'_>) -> Results {
-    let report = linearizable::check_each(history, &linearizable::guess(history), options);
+fn object(history: &History, kinds: &[ModelKind], options: &linearizable::Options<'_>) -> Results {
+    let report = linearizable::check_each(history, kinds, options);
     let (model, unit) = (Model::Linearizable, consistency::unit(Model::Linearizable));
     let violations = report.anomalies.len() as u64;
     let cell = Cell { valid: report.valid, violations, unit, why: report.why, implied_by: None };
