@@ -182,7 +182,8 @@ fn cycles(
     let edges = (0..).zip(demands).filter(|(_, demand)| chosen(demand));
     let edges = edges.map(|(number, it)| (it.older, Labelled(it.newer, number))).collect();
     let found = cycle::find(sessions, edges).into_iter();
-    let of_cycle = |cycle: Vec<u32>| Vec::from_iter(cycle.iter().map(|n| &demands[*n as usize]));
+    let of_cycle =
+        |cycle: Vec<u32>| -> Vec<_> { cycle.iter().map(|n| &demands[*n as usize]).collect() };
     found.map(|cycle| demand::join_horizons(sessions, &of_cycle(cycle))).collect()
 }
 

@@ -193,7 +193,8 @@ pub(super) fn assemble(
     for mut draft in drafts {
         let index = builder.next_index();
         let is_new = draft.index != Some(index.0);
-        if (is_new || draft.index == late) && keep_index(&mut draft) && is_new {
+        let is_kept = (is_new || draft.index == late) && keep_index(&mut draft);
+        if is_kept && is_new {
             notes.count("got a new index; the old one is in the field `original-index`");
         }
         match draft.time {

@@ -9,7 +9,7 @@
 //!
 //! A client takes a message, and then acknowledges it. If it never learns whether
 //! the deletion succeeded, its `dequeue` is `info` *with* the value, because the message may be
-//! delivered again. If that value is a text that nobody sent, it is an error message.
+//! delivered again. If nobody sent that value and it is no number, it is an error message.
 //!
 //! | anomaly | meaning |
 //! |---|---|
@@ -131,8 +131,7 @@ impl<'a> Queue<'a> {
                     queue.sent.push((number, crashed_if_false(op)));
                 }
                 "dequeue"
-                    if op.outcome == EventType::Info
-                        && value.is_some_and(|it| it.as_int().is_none()) =>
+                    if op.outcome == EventType::Info && value.is_some_and(|it| !it.is_number()) =>
                 {
                     unclear.push((op, value));
                 }
@@ -149,7 +148,9 @@ impl<'a> Queue<'a> {
             }
         }
         for (op, value) in unclear {
-            let message = value.filter(|value| queue.numbers.contains_key(value));
+            let is_known = |it: &Value| queue.numbers.contains_key(it);
+            let is_batch = |all: &[Value]| !all.is_empty() && all.iter().all(is_known);
+            let message = value.filter(|it| is_known(it) || it.as_items().is_some_and(is_batch));
             queue.dequeue(op, message);
         }
         queue.deliver_nulls();

@@ -266,7 +266,7 @@ fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Erro
             "this history cannot be checked for `causal` together with these models",
         );
     }
-    if names.iter().any(is_causal) && is_transactional(history) {
+    if name == "causal" && is_transactional(history) {
         return usage_error(
             "`causal` cannot be checked for these transactions; try `causal-cerone`",
         );

@@ -543,7 +543,8 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
         return Some((assumed, why));
     }
     let mut steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
-    if steps.any(|(f, _, written)| matches!(f, "w" | "write") && *written == value) {
+    let has_rows = Workload::guess(history) == Ok(Workload::ClosedPredicate);
+    if !has_rows && steps.any(|(f, _, written)| matches!(f, "w" | "write") && *written == value) {
         let why = format!(
             "The history writes values such as {value}, but may be right if its first reads got \
              them from writes before it began. Check the whole history, or say with --initial \
@@ -552,7 +553,7 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
         return Some((assumed, why));
     }
     let remedy = match value {
-        _ if Workload::guess(history) == Ok(Workload::ClosedPredicate) => {
+        _ if has_rows => {
             "Then list its rows in an operation `init`, or check the whole history".to_owned()
         }
         Value::List(_) if is_transactional(history) && has_appends(history) => {

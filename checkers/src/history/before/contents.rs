@@ -204,9 +204,13 @@ impl<'a> Collection<'a> {
 /// Returns the history after adds of the items that were there at first, and some of these.
 pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut all, is_log) = (Collections::new(), crate::invariants::is_log(history));
-    let is_list = !is_log && history.names().contains("append");
+    let [is_list, has_drain] = ["append", "drain"].map(|f| !is_log && history.names().contains(f));
     for op in history.ops() {
-        if is_log { collect_steps(op, &mut all) } else { collect(op, is_list, &mut all) }?;
+        if is_log {
+            collect_steps(op, &mut all)
+        } else {
+            collect(op, is_list, has_drain, &mut all)
+        }?;
     }
     let names = || history.ops().map(|op| op.verb());
     let usual = if names().any(|f| matches!(f, "dequeue" | "drain")) { "enqueue" } else { "add" };
@@ -232,12 +236,17 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
 }
 
 /// Notes what an operation added or saw. Returns `None` if it is not one of a collection.
-fn collect<'a>(op: OpView<'a>, is_list: bool, all: &mut Collections<'a>) -> Option<()> {
+fn collect<'a>(
+    op: OpView<'a>,
+    is_list: bool,
+    has_drain: bool,
+    all: &mut Collections<'a>,
+) -> Option<()> {
     let collection = Collection::of(all, (op.key(), None));
-    // Only the checker of queues uses the results of operations that timed out.
-    let has_number = op.complete.is_some_and(|end| end.value().as_int().is_some());
+    // Only the checker of queues with a drain uses the results of operations that timed out.
     let is_partial = op.outcome == EventType::Info
-        && (op.verb() == "drain" || op.verb() == "dequeue" && has_number);
+        && matches!(op.verb(), "dequeue" | "drain")
+        && (has_drain || op.complete.is_some_and(|end| end.value().is_number()));
     let completion = op.complete.filter(|_| op.outcome == EventType::Ok || is_partial);
     let result = completion.map_or(&Value::Null, |event| event.value());
     let answer = result.as_list().and_then(<[Value]>::last).unwrap_or(result);
