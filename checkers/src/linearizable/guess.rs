@@ -195,9 +195,8 @@ fn locks(history: &History) -> Vec<ModelKind> {
         release
             .is_some_and(|next| op.invoke.index < next.invoke.index && op.input() == next.input())
     };
-    let begins_held = granted.is_some_and(|end| released.is_none_or(|begin| end < begin));
-    let may_be_held =
-        begins_held || first("acquire").filter(|op| op.outcome == EventType::Info).any(is_undone);
+    let may_be_held = granted.is_some_and(|end| released.is_none_or(|begin| end < begin))
+        || first("acquire").filter(|op| op.outcome == EventType::Info).any(is_undone);
     let may_name_holders = may_be_held
         && history.ops().any(|op| matches!(op.input(), Value::Int(2..)))
         && history.initial().as_int().is_none()
@@ -207,8 +206,7 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
     let may_be_lock = may_name_holders || may_be_held && !counts;
-    let is_lock = begins_held && !counts && history.initial().as_int().is_none()
-        || may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
+    let is_lock = may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
     // A lock can be free already, but only a semaphore is filled before its first acquire.
     let is_first = |release: OpView<'_>| first("acquire").all(|op| release.precedes(&op));
