@@ -108,6 +108,8 @@ pub(crate) struct KeyPhase {
     pub(crate) from: Option<OpIndex>,
     /// Whether they do. Otherwise, an event begins it for all keys at once, or there is none.
     has_flags: bool,
+    /// That event.
+    mark: Option<OpIndex>,
 }
 
 impl KeyPhase {
@@ -126,7 +128,8 @@ impl KeyPhase {
         let has_flags = begin.is_some_and(|event| event.f().as_str() != FINAL_PHASE);
         let mut later = group.ops().filter(|op| Some(op.invoke.index) > over);
         let first = has_flags.then(|| later.find(is_final)).flatten();
-        KeyPhase { over, from: first.map(|op| op.invoke.index), has_flags }
+        let mark = begin.filter(|_| !has_flags).map(|event| event.index);
+        KeyPhase { over, from: first.map(|op| op.invoke.index), has_flags, mark }
     }
 
     /// Returns whether the `last` answered read is final only because the field `final?` of another
@@ -151,10 +154,9 @@ impl KeyPhase {
         };
         let finals = reads().filter(|op| Some(op.invoke.index) >= self.from);
         // A change may have ended after the only final read of a node began.
-        let is_early = |op: &OpView<'_>| {
-            op.verb() == "read" && is_final(op) && !is_late(op) && !node(op).is_empty()
-        };
-        let early = group.ops().filter(|op| self.has_flags && is_early(op));
+        let is_meant = |op: &OpView<'_>| self.mark.map_or(is_final(op), |it| it < op.invoke.index);
+        let early = group.ops().filter(|op| op.verb() == "read" && is_meant(op) && !is_late(op));
+        let early = early.filter(|op| !node(op).is_empty());
         let op = finals.chain(early).find(is_silent).filter(|_| !group.history().is_run())?;
         let has_answer = |it: OpView<'_>| it.process() == op.process() && counts(&it);
         if node(&op).is_empty() && reads().any(has_answer) {
@@ -224,12 +226,7 @@ pub(crate) fn complete(history: &History) -> Option<EventView<'_>> {
 
 /// Returns whether an operation has the field `final?`.
 fn is_final(op: &OpView<'_>) -> bool {
-    has_flag(op.invoke, "final?") || op.complete.is_some_and(|event| has_flag(event, "final?"))
-}
-
-/// Returns whether an event has the extra field `field` with the value true.
-pub(crate) fn has_flag(event: EventView<'_>, field: &str) -> bool {
-    event.field(field) == Some(&Value::Bool(true))
+    op.invoke.has_flag("final?") || op.complete.is_some_and(|event| event.has_flag("final?"))
 }
 
 /// Returns the last event among the operations that may have changed something. A crashed one

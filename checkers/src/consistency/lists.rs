@@ -78,7 +78,8 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
             let text = format!("lacks {element}, although {words} is in its causal past");
             return Ok(Some(violation("not-causal", read, &[append], &text)));
         }
-        if let Some([early, late]) = reversed(&views, &seen).map(|pair| pair.map(op)) {
+        if let Some([early, late]) = reversed(&views, &seen).map(|pair| pair.map(|at| op(seen[at])))
+        {
             let (first, second) = (describe(&early), describe(&late));
             let text = format!("has {second} before {first}, which is in its causal past");
             return Ok(Some(violation("not-causal", op(read), &[early, late], &text)));
@@ -179,34 +180,37 @@ pub(crate) fn reversed_read(registers: &ReadsFrom<'_>, lists: &Table) -> Option<
     let has_results = |node| lists.txn(registers.row(node)).outcome == Outcome::Ok;
     steps().filter(|(node, _)| has_results(*node)).find_map(|(reader, step)| {
         let elements = lists.list_read(step.action)?.iter();
-        let (seen, places): (Vec<_>, Vec<_>) =
-            elements.filter_map(|it| *appends.get(&(step.key, *it))?).unzip();
+        let known = elements.filter_map(|it| Some((*it, (*appends.get(&(step.key, *it))?)?)));
+        let (seen, shown): (Vec<_>, Vec<_>) =
+            known.map(|(it, (node, at))| (node, (at, it))).unzip();
         let mut last = BTreeMap::new();
-        let own = seen.iter().zip(places).find(|(node, at)| last.insert(*node, *at) > Some(*at));
-        let [early, late] = own.map(|(node, _)| [*node; 2]).or_else(|| reversed(&views, &seen))?;
-        let [name, first, second] = [reader, early, late].map(|node| registers.name(node));
-        let what = if early == late {
-            format!("the appends of {first} in another order than it made them")
-        } else {
-            format!("an append of {second} before one of {first}, which {second} causally follows")
-        };
-        let text = format!("{name} read the list {} with {what}.", lists.key(step.key));
+        let own = seen.iter().enumerate().find_map(|(at, node)| {
+            last.insert(node, at).filter(|it| shown[*it].0 > shown[at].0).map(|it| [at, it])
+        });
+        let pair = own.or_else(|| reversed(&views, &seen))?;
+        let [early, late] = pair.map(|at| seen[at]);
+        let [first, second] = pair.map(|at| lists.value(shown[at].1));
+        let (name, key) = (registers.name(reader), lists.key(step.key));
+        let text = format!(
+            "{name} read the list {key} with {second} before {first}, although the append of \
+             {first} is in the causal past of the append of {second}."
+        );
         let links = (early != late).then(|| proof(registers, &graph, early, late));
         let nodes = links.into_iter().flatten().chain([early, reader]);
         Some(super::anomaly("not-causal", text, registers.events(nodes)))
     })
 }
 
-/// Returns two of these appends, of which the first is in the causal past of the second, but comes
-/// later in the list.
-fn reversed(views: &Views<'_, '_>, list: &[Node]) -> Option<[Node; 2]> {
+/// Returns the positions of two appends, of which the first is in the causal past of the second,
+/// but comes later in the list.
+fn reversed(views: &Views<'_, '_>, list: &[Node]) -> Option<[usize; 2]> {
     // For each session, its first append among the later elements.
-    let mut later: BTreeMap<usize, Node> = BTreeMap::new();
-    for append in list.iter().rev() {
-        if let Some(early) = later.values().find(|other| views.before(**other, *append)) {
-            return Some([*early, *append]);
+    let mut later: BTreeMap<usize, usize> = BTreeMap::new();
+    for (at, append) in list.iter().enumerate().rev() {
+        if let Some(early) = later.values().find(|other| views.before(list[**other], *append)) {
+            return Some([*early, at]);
         }
-        later.insert(views.slot(*append), *append);
+        later.insert(views.slot(*append), at);
     }
     None
 }

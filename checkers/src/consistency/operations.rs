@@ -146,7 +146,7 @@ impl Operations {
 
     /// Adds the information that a refused compare-and-set gives about the register.
     fn refused(&mut self, op: &OpView<'_>, old: ValueId, row: &Row, rows: &mut Vec<Row>) {
-        match op.complete.and_then(refusal) {
+        match refusal(op) {
             None => {}
             Some(None) => self.refusals_without_value += 1,
             Some(Some(seen)) => {
@@ -188,7 +188,7 @@ impl Operations {
 pub(crate) fn rewrite(history: &History, events: &[OpIndex]) -> Option<String> {
     let readers = history.ops_at(events);
     let found = |op: &OpView<'_>, value: &Value| match (op.verb(), op.outcome) {
-        ("cas", EventType::Fail) => op.complete.and_then(refusal).flatten() == Some(value),
+        ("cas", EventType::Fail) => refusal(op).flatten() == Some(value),
         ("cas", _) => old_and_new(op).is_ok_and(|(old, _)| old == value),
         (verb, _) => verb == "read" && op.output() == Some(value),
     };

@@ -151,6 +151,8 @@ pub(super) fn draft(
     Ok(draft)
 }
 
+const NO_TIME: &str = "had no time and got that of the previous event";
+
 /// Parses `f`. A composed nemesis may have any value there, such as `["parts" :start]`.
 pub(super) fn operation_name(
     f: &Value,
@@ -199,7 +201,7 @@ pub(super) fn assemble(
         }
         match draft.time {
             None if draft.extra.iter().any(|(name, _)| &**name == "synthetic") => {}
-            None => notes.count("had no time and got that of the previous event"),
+            None => notes.count(NO_TIME),
             Some(time) if time < last => {
                 notes.count("had an earlier time than the previous event and got its time");
                 draft.keep(ORIGINAL_TIME, time.0.into());
@@ -347,6 +349,15 @@ fn merge_by_index(drafts: &mut [Draft], notes: &mut Notes) {
 /// processes begin, as in concatenated files. The order of such a file would claim that its parts
 /// were sequential. Returns whether equal times left the order open.
 fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
+    // A timeout or a fault precedes nothing, so the lack of its time does not prevent the sort.
+    let mut last = drafts.iter().find_map(|draft| draft.time);
+    for draft in drafts.iter_mut() {
+        if draft.kind == EventType::Info && draft.time.is_none() && last.is_some() {
+            notes.count(NO_TIME);
+            draft.time = last;
+        }
+        last = draft.time;
+    }
     if drafts.is_sorted_by_key(|draft| draft.time) {
         // Only the indices can show that a part begins at the time at which another ends.
         return drafts.iter().zip(drafts.iter().skip(1)).any(|(a, b)| {

@@ -7,8 +7,8 @@
 mod attempts;
 mod contents;
 
-use super::{Event, EventType, EventView, History, OpIndex, OpView, Process};
-use crate::final_phase::{MAIN_PHASE, has_flag};
+use super::{Event, EventType, History, OpIndex, OpView, Process};
+use crate::final_phase::MAIN_PHASE;
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
 use crate::transactions::{
@@ -27,10 +27,9 @@ impl History {
     /// its indices began above 1 without the field `from-start`, or only some of its operations
     /// lacked their invocations.
     pub fn lacks_beginning(&self) -> bool {
-        let is_made_up = |event: EventView<'_>| has_flag(event, "synthetic");
-        let first = self.events().iter().find(|event| !is_made_up(*event));
+        let first = self.events().iter().find(|event| !event.is_synthetic());
         let index = first.and_then(|event| event.field(super::ORIGINAL_INDEX)?.as_int());
-        let made_up = self.ops().filter(|op| is_made_up(op.invoke)).count();
+        let made_up = self.ops().filter(OpView::lacks_invocation).count();
         let is_marked = self.declared(super::EXCERPT) == Some(&Value::Bool(true));
         let begins_late = (is_marked || index > Some(1)) && !self.is_marked_complete();
         (begins_late || (1..self.operations.len()).contains(&made_up))
@@ -338,8 +337,7 @@ fn collect<'a>(
     accesses: &mut Vec<Access<'a>>,
 ) -> Option<()> {
     // A `cas` that was refused has only read, and may report the value.
-    let refused = op.complete.filter(|_| op.outcome == EventType::Fail).and_then(refusal);
-    let refused = refused.filter(|_| op.verb() == "cas");
+    let refused = refusal(op).filter(|_| op.outcome == EventType::Fail && op.verb() == "cas");
     let has_answer = op.outcome == EventType::Ok || refused.is_some();
     let may_read = has_answer || (op.verb() == "cas" && op.outcome != EventType::Fail);
     let mut add = |register, value, writes: bool| {

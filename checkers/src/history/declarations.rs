@@ -52,6 +52,7 @@ impl History {
     }
 
     /// Returns a history of other events, which are renumbered, with the declarations of this one.
+    /// It is empty if they are malformed: a violation then remains in no reading, and is unknown.
     pub(super) fn with_events(&self, events: impl Iterator<Item = Event>) -> History {
         let events = events.zip(0..).map(|(event, at)| Event { index: OpIndex(at), ..event });
         let mut history = History::collect(events).unwrap_or_default();
@@ -107,7 +108,7 @@ impl History {
         let events = self.events();
         let index = |event: Option<EventView<'_>>| event?.field(ORIGINAL_INDEX)?.as_int();
         let Some(last) = index(events.last()) else { return false };
-        let added = events.iter().take_while(|event| event.field("synthetic").is_some()).count();
+        let added = events.iter().take_while(|event| event.is_synthetic()).count();
         let first = index(events.get(added));
         // A history that begins with a completion at index 1 had its invocation at index 0.
         let first = first.filter(|first| *first > 1 || index(events.first()).is_some());
@@ -206,7 +207,7 @@ impl History {
     pub fn without_cut_line(&self) -> Option<History> {
         let last = self.events().last().filter(|_| self.may_be_cut)?;
         let op = self.op_at(last.index)?;
-        let lacks_argument = op.invoke.field("synthetic").is_some() && !op.input().is_null();
+        let lacks_argument = op.lacks_invocation() && !op.input().is_null();
         let count = if lacks_argument { 0 } else { self.rows.len() - 1 };
         let rest = self.with_events(self.events().iter().take(count).map(Event::from));
         Some(History { assumes_refusals: self.assumes_refusals, ..rest })
@@ -220,7 +221,6 @@ impl History {
         self.events().iter().find_map(|event| event.field(ORIGINAL_TIME))?;
         let mut unused = self.unused_processes();
         let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
-        let lacks_invocation = |op: OpView<'_>| op.invoke.field("synthetic").is_some();
         let mut timed: Vec<((i128, bool), Event)> = Vec::new();
         for event in self.events() {
             let original = event.field(ORIGINAL_TIME).and_then(Value::as_int);
@@ -228,13 +228,14 @@ impl History {
             let (time, process) =
                 latest.entry(event.process()).or_insert((i128::MIN, event.process()));
             let is_early = event.kind() == EventType::Invoke && own != *time;
-            let is_recorded = event.field("synthetic").is_none();
+            let is_recorded = !event.is_synthetic();
             // An invocation that the reader added stays as early as possible.
             if is_recorded && own >= *time {
                 *time = own;
             } else if is_recorded && event.kind() == EventType::Invoke {
                 (*time, *process) = (own, unused.next()?);
-            } else if is_recorded && self.op_at(event.index).is_some_and(lacks_invocation) {
+            } else if is_recorded && self.op_at(event.index).is_some_and(|op| op.lacks_invocation())
+            {
                 // Nothing shows which of the client's operations came first.
                 return Some(History::default());
             }

@@ -104,6 +104,16 @@ impl<'a> EventView<'a> {
         self.extra().iter().find(|(name, _)| name.as_str() == field).map(|(_, value)| value)
     }
 
+    /// Returns whether an extra field has the value true.
+    pub(crate) fn has_flag(self, field: &str) -> bool {
+        self.field(field) == Some(&Value::Bool(true))
+    }
+
+    /// Returns whether Quorate added the event, which no client had recorded.
+    pub fn is_synthetic(self) -> bool {
+        self.has_flag("synthetic")
+    }
+
     /// Returns a copy of the event.
     pub fn to_event(self) -> Event {
         Event {

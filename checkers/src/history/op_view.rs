@@ -62,6 +62,11 @@ impl<'a> OpView<'a> {
         self.complete.is_some_and(|event| event.index < other.invoke.index)
     }
 
+    /// Returns whether the file had no invocation of this operation, so that the reader added one.
+    pub fn lacks_invocation(&self) -> bool {
+        self.invoke.is_synthetic()
+    }
+
     /// Returns the argument.
     #[inline]
     pub fn input(&self) -> &'a Value {

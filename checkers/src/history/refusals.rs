@@ -65,7 +65,7 @@ impl History {
         self.ops().find_map(|op| {
             let detail = || op.complete?.error()?.as_list()?.get(1).filter(|it| Some(*it) == empty);
             let found = match op.verb() {
-                "cas" if op.outcome == EventType::Fail => refusal(op.complete?)?.or_else(detail),
+                "cas" if op.outcome == EventType::Fail => refusal(&op)?.or_else(detail),
                 "cas" => expected(&op).filter(|it| !(is_lease && written.contains(it))),
                 verb => op.output().filter(|_| verb == "read"),
             };
@@ -89,7 +89,7 @@ impl History {
         for op in self.ops() {
             // A refused `cas` may have distinguished the two values.
             let is_void = expected(&op).is_some_and(is_missing)
-                && op.complete.and_then(refusal).is_some_and(|seen| seen.is_none_or(is_missing));
+                && refusal(&op).is_some_and(|seen| seen.is_none_or(is_missing));
             for index in op.end().into_iter().chain([op.invoke.index]) {
                 let Event { f, value, error, .. } = &mut events[index.0 as usize];
                 error.take_if(|_| is_void);

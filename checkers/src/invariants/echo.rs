@@ -1,7 +1,7 @@
 //! Echo: a node must answer each request, and repeat exactly what it received.
 
 use super::Findings;
-use crate::final_phase::{disturbance, has_flag, node};
+use crate::final_phase::{disturbance, node};
 use crate::history::{EventView, History, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -23,7 +23,7 @@ pub fn check(history: &History) -> CheckerReport {
         let request = op.input();
         match op.output() {
             // The reader copied the reply into the missing request.
-            Some(_) if has_flag(op.invoke, "synthetic") => {}
+            Some(_) if op.lacks_invocation() => {}
             Some(reply) => {
                 answered += 1;
                 // Maelstrom records the whole body of the reply.

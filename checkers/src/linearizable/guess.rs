@@ -12,7 +12,6 @@ use super::objects::{holder_names, lock_client, lock_input, permits_were_availab
 use super::report::check;
 use super::variant::crash;
 use super::{ModelKind, Options};
-use crate::final_phase::has_flag;
 use crate::history::{EventType, History, OpView, Process};
 use crate::invariants::feed::is_feed;
 use crate::value::Value;
@@ -128,10 +127,12 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
         _ => {}
     }
     let why = format!(
-        "The operations fit both {} and {}, but the results fit only one of them. Choose with \
-         --model",
+        "The operations fit both {} and {}, but the results fit only one of them. Choose \
+         --model {} or --model {}",
         first.with_article(),
-        other.with_article()
+        other.with_article(),
+        first.name(),
+        other.name()
     );
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
     let CheckerReport { details, figures, .. } = report;
@@ -228,7 +229,7 @@ pub(super) fn fits_semaphore(op: OpView<'_>) -> bool {
         Value::Null => true,
         Value::Int(count) => *count > 0,
         // An invocation that the reader added may have a status in place of the number.
-        _ => has_flag(op.invoke, "synthetic"),
+        _ => op.lacks_invocation(),
     };
     are_permits && op.f().as_str() == op.verb()
 }

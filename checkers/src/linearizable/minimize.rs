@@ -503,7 +503,7 @@ fn of_register(groups: &mut ValueGroups, op: &OpView<'_>) -> Option<u32> {
             groups.link(old, new);
             return Some(new);
         }
-        ("cas", _) => match op.complete.and_then(refusal) {
+        ("cas", _) => match refusal(op) {
             Some(Some(seen)) => seen,
             _ => return Some(groups.fresh()),
         },

@@ -6,7 +6,6 @@ use super::by_model::{
 use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport};
 use super::options::Unknown;
-use crate::final_phase::has_flag;
 use crate::history::{EventType, KeyGroup, OpView, Process};
 use crate::model::{
     Counter, CounterInput, Membership, MembershipInput, MembershipOutput, Mutex, MutexInput,
@@ -317,7 +316,7 @@ pub(crate) fn falling_tokens<'a>(group: &KeyGroup<'a>) -> Option<Fall<'a>> {
 /// Returns the names of the clients of a lock, sorted. There are none unless each operation that
 /// did not fail was invoked with one: otherwise a text may be a status, or an acquire's handle.
 pub(super) fn holder_names<'a>(group: &KeyGroup<'a>) -> Vec<&'a str> {
-    let name = |op: OpView<'a>| op.input().as_str().filter(|_| !has_flag(op.invoke, "synthetic"));
+    let name = |op: OpView<'a>| op.input().as_str().filter(|_| !op.lacks_invocation());
     let names: Option<BTreeSet<&str>> =
         group.ops().filter(|op| op.outcome != EventType::Fail).map(name).collect();
     names.into_iter().flatten().collect()

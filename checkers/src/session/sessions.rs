@@ -84,7 +84,7 @@ impl<'a> Sessions<'a> {
         let mut values = Values::default();
         for op in self.history.ops() {
             if (op.verb(), op.outcome) == ("cas", EventType::Fail)
-                && matches!(op.complete.and_then(refusal), Some(None))
+                && matches!(refusal(&op), Some(None))
             {
                 self.unclear.get_or_insert_with(|| {
                     format!(
@@ -240,7 +240,7 @@ fn accesses<'a>(op: &OpView<'a>, impossible: &BTreeSet<usize>) -> Result<Accesse
             let Some([old, new]) = op.input().as_list() else {
                 return Err(format!("the cas at index {} is not [old, new]", op.invoke.index));
             };
-            match op.complete.and_then(refusal).filter(|_| failed) {
+            match refusal(&op).filter(|_| failed) {
                 Some(Some(seen)) if seen == old => {
                     return Err(format!(
                         "the cas at index {} was refused although it found the expected value",

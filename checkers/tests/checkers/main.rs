@@ -41,6 +41,7 @@ mod orders_support;
 mod precedence;
 mod transactions_anomalies;
 mod transactions_cases;
+mod transactions_causal_lists;
 mod transactions_long;
 mod transactions_models;
 mod transactions_oracle;

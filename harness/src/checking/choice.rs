@@ -294,5 +294,7 @@ fn unknown_model(name: &str) -> anyhow::Error {
         return usage_error(format!("`{name}` is a workload, not a model; use --workload {name}"));
     }
     let names = models().into_iter().map(|(known, _)| known);
-    usage_error_from(UnknownName::new("model", name, names))
+    let unknown = UnknownName::new("model", name, names);
+    let hint = unknown.nearest().map_or(".".to_owned(), |it| format!("; did you mean `{it}`?"));
+    usage_error(format!("unknown model `{name}`{hint} `quorate list models` shows all of them"))
 }

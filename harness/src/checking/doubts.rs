@@ -222,7 +222,7 @@ fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let what =
         if names_event { format!("{}. See it with `--minimal -`.", first.kind) } else { finding };
     let mut ends = reading.ops().filter_map(|op| op.complete);
-    let has_assumed = !names_event && ends.any(|end| end.field("synthetic").is_some());
+    let has_assumed = !names_event && ends.any(|end| end.is_synthetic());
     Some(format!("The violation that remains{}: {what}", if has_assumed { ASSUMED } else { "" }))
 }
 
@@ -256,7 +256,7 @@ pub(super) fn of_excerpt(
     }
     let lacks_amount = |op: OpView<'_>| {
         let has_amount = op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null();
-        is_cut(&op) && has_amount && op.outcome != EventType::Fail
+        op.lacks_invocation() && has_amount && op.outcome != EventType::Fail
     };
     let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
     let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);
@@ -264,7 +264,7 @@ pub(super) fn of_excerpt(
     let mut granted = history.ops().filter(|op| op.verb() == "acquire").filter(is_granted);
     let has_tokens = objects.contains(&ModelKind::OwnedLock)
         && (history.ops().any(has_token)
-            || granted.all(|op| is_cut(&op) && op.input().is_number()));
+            || granted.all(|op| op.lacks_invocation() && op.input().is_number()));
     if (counts || has_tokens) && history.ops().any(lacks_amount) {
         return Some(AMOUNTS.to_owned());
     }
@@ -302,8 +302,9 @@ pub(super) fn of_excerpt(
 /// Checks whether operations may be missing. That is also so if a change of unknown outcome lacks
 /// its invocation: its completion may have a message such as `timed-out` in place of the argument.
 pub(super) fn is_excerpt(history: &History) -> bool {
-    let hides =
-        |op: OpView<'_>| op.outcome == EventType::Info && op.verb() != "read" && is_cut(&op);
+    let hides = |op: OpView<'_>| {
+        op.outcome == EventType::Info && op.verb() != "read" && op.lacks_invocation()
+    };
     history.lacks_beginning() || history.has_gaps() || history.ops().any(hides)
 }
 
@@ -315,11 +316,6 @@ fn changes_argument(op: &OpView<'_>) -> bool {
     repeats && op.complete.is_some_and(|end| differs(end.value()))
 }
 
-/// Checks whether the reader added the invocation of an operation.
-fn is_cut(op: &OpView<'_>) -> bool {
-    op.invoke.field("synthetic") == Some(&Value::Bool(true))
-}
-
 /// Checks whether an invocation that the reader added may have a status in place of its item. The
 /// results of its kind count as items if they repeat the arguments. Without any argument, they must
 /// differ from each other, and another operation must have found one of them. A boolean or `null`
@@ -328,7 +324,8 @@ fn may_lack_item(history: &History) -> bool {
     let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
     let of_rows = linearizable::has_rows(history).then_some("write");
     ADDS.into_iter().chain(of_rows).any(|f| {
-        let (cut, whole): (Vec<_>, Vec<_>) = done().filter(|op| op.verb() == f).partition(is_cut);
+        let (cut, whole): (Vec<_>, Vec<_>) =
+            done().filter(|op| op.verb() == f).partition(OpView::lacks_invocation);
         if cut.iter().any(|op| matches!(op.input(), Value::Bool(_) | Value::Null)) {
             return true;
         }
@@ -353,7 +350,7 @@ fn may_lack_value(history: &History) -> bool {
     let Some(status) = done("write").next().map(|op| op.input()) else { return false };
     let found = || done("read").filter_map(|op| op.output()).filter(|value| !value.is_null());
     let repeats = done("write").nth(1).is_some();
-    done("write").all(|op| is_cut(&op) && op.input() == status)
+    done("write").all(|op| op.lacks_invocation() && op.input() == status)
         && found().all(|value| value != status && value.as_items().is_none())
         && found().any(|value| repeats || value.kind() != status.kind())
 }
@@ -522,7 +519,9 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     let takes = is_any(&[Mutex, OwnedLock, Set])
         || has_takes(history)
         || history.ops().any(|op| matches!(op.verb(), "watch" | "range"));
-    takes_blindly || takes && history.has_gaps() || history.ops().filter(is_cut).any(hides_item)
+    takes_blindly
+        || takes && history.has_gaps()
+        || history.ops().filter(OpView::lacks_invocation).any(hides_item)
 }
 
 /// Checks whether an operation or a step of a transaction appends.

@@ -545,6 +545,6 @@ fn without_argument(history: &History) -> Option<OpView<'_>> {
             "poll" => !is_feed,
             verb => ASKS.contains(&verb),
         };
-        op.invoke.field("synthetic").is_some() && op.input().is_null() && !needs_none
+        op.lacks_invocation() && op.input().is_null() && !needs_none
     })
 }

@@ -3,7 +3,6 @@
 //! Such an operation becomes one that never completes, so it may take effect at any time or never.
 
 use super::Object;
-use crate::final_phase::has_flag;
 use crate::history::{ADDS, Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::linearizable::success;
 use crate::value::Value;
@@ -22,7 +21,7 @@ impl History {
         let is_cut = |op: &OpView<'_>| {
             // Nothing undoes an append.
             let gives = op.verb() != "append" && ADDS.contains(&op.verb());
-            (gives || op.verb() == "release" || is_log) && has_flag(op.invoke, "synthetic")
+            (gives || op.verb() == "release" || is_log) && op.lacks_invocation()
         };
         let mut unused = self.unused_processes();
         let mut events = attempts(self.ops().filter(|op| !is_cut(op)), &mut unused);
@@ -56,7 +55,7 @@ fn attempts<'a>(
             // An invocation that the reader added may repeat this result.
             ("acquire" | "release", _) if *end.value() == Value::Bool(false) => continue,
             (f @ ("acquire" | "release"), None | Some(true)) => {
-                let is_named = !op.input().is_null() && !has_flag(op.invoke, "synthetic");
+                let is_named = !op.input().is_null() && !op.lacks_invocation();
                 (is_named.then_some(op.input()), f == "release")
             }
             ("add" | "insert", is_new) => (Some(op.input()), is_new == Some(false)),

@@ -15,12 +15,14 @@ use rustc_hash::FxBuildHasher;
 pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
     let known = known_up_to(feed);
     let next = |it: &Append<'_>| it.expected.map(|version| version.saturating_add(1));
-    let appended = feed.appends.iter().flat_map(|it| [it.version, next(it)]);
-    let mut versions = appended.chain(feed.sightings.iter().map(|it| it.version)).flatten();
-    let is_unusual = versions.any(|version| version <= 0);
-    check_unique_versions(feed, is_unusual, findings);
-    if is_unusual {
-        findings.undecided(|| "versions begin at 1, and a new stream is expected at 0".to_owned());
+    let appended = feed.appends.iter().flat_map(|it| [(it.version, it.op), (next(it), it.op)]);
+    let mut versions = appended.chain(feed.sightings.iter().map(|it| (it.version, it.op)));
+    let unusual = versions.find(|(version, _)| matches!(version, Some(..=0)));
+    check_unique_versions(feed, unusual.is_some(), findings);
+    if let Some((_, op)) = unusual {
+        let (f, index) = (op.f(), op.invoke.index);
+        let advice = "number the events of a stream from 1, and expect a new stream at version 0";
+        findings.undecided(|| format!("the {f} at index {index} has too low a version; {advice}"));
     } else {
         check_consecutive_versions(feed, known, findings);
     }

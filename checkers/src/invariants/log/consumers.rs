@@ -5,7 +5,7 @@ use super::super::Findings;
 use super::offsets::Offsets;
 use super::steps::{Message, Steps};
 use super::{TRANSACTIONS, describe, name};
-use crate::final_phase::{self, FINAL_PHASE, has_flag};
+use crate::final_phase::{self, FINAL_PHASE};
 use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
 use hashbrown::HashMap;
@@ -19,6 +19,14 @@ const EMPTY_POLLS: u32 = 3;
 const NO_READING: u32 = u32::MAX;
 /// The start of a process that was assigned a special offset.
 const ANYWHERE: i64 = i64::MAX;
+
+/// Returns the offset that an `assign` names for a log, or `None` if it keeps the current one.
+pub(super) fn start(from: &Value) -> Option<i64> {
+    match from {
+        Value::Null | Value::Int(0..) => from.as_int(),
+        _ => Some(if from.as_str() == Some("earliest") { i64::MIN } else { ANYWHERE }),
+    }
+}
 
 /// The anomaly types for two successive polls, and within one operation.
 const BETWEEN: [&str; 2] = ["nonmonotonic-poll", "poll-skip"];
@@ -182,7 +190,7 @@ impl<'a> Consumers<'_, 'a> {
 
     fn assign(&mut self, client: &mut Client, op: &OpView<'a>) {
         self.end_readings(client);
-        let to_beginning = has_flag(op.invoke, "seek-to-beginning?");
+        let to_beginning = op.invoke.has_flag("seek-to-beginning?");
         let by = op.position as u32;
         (client.subscribed, client.assigned) = (false, Some(by));
         let before = std::mem::take(&mut client.positions);
@@ -213,11 +221,7 @@ impl<'a> Consumers<'_, 'a> {
             keep(key, to_beginning.then_some(i64::MIN));
         }
         for (key, from) in keys.as_map().unwrap_or_default() {
-            match from {
-                Value::Null | Value::Int(0..) => keep(key, from.as_int()),
-                _ if from.as_str() == Some("earliest") => keep(key, Some(i64::MIN)),
-                _ => keep(key, Some(ANYWHERE)),
-            }
+            keep(key, start(from));
         }
     }
 

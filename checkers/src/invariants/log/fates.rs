@@ -2,7 +2,7 @@
 //! consumers.
 
 use super::super::Findings;
-use super::consumers::{Reading, Readings, Span};
+use super::consumers::{Reading, Readings, Span, start};
 use super::steps::{Message, Step, Steps};
 use super::{describe, name};
 use crate::history::{EventType, OpIndex, OpView};
@@ -280,11 +280,8 @@ fn is_moved_past(steps: &Steps<'_>, number: u32, position: u32) -> bool {
     let during = later.take_while(|op| Some(op.invoke.index) < end);
     let assigns = during.filter(|op| op.f().as_str() == "assign" && op.outcome != EventType::Fail);
     let mut starts = assigns.flat_map(|op| op.input().as_map().unwrap_or_default());
-    starts.any(|(key, from)| {
-        let is_before = from.as_str() == Some("earliest")
-            || from.as_int().is_some_and(|from| from >= 0 && Some(from) <= message.offset);
-        steps.known_key(key) == Some(message.key) && !from.is_null() && !is_before
-    })
+    let offset = message.offset.or(Some(i64::MIN));
+    starts.any(|(key, from)| steps.known_key(key) == Some(message.key) && start(from) > offset)
 }
 
 /// Returns whether a crashed transaction may have kept a message from a reading. It blocks only

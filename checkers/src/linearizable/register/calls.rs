@@ -121,7 +121,7 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
 /// A failed compare-and-set is an observation only if it failed because of the value that it
 /// found.
 fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
-    let Some(seen) = op.complete.and_then(refusal) else { return Ok(None) };
+    let Some(seen) = refusal(op) else { return Ok(None) };
     let old = names.id(old_and_new(op)?.0);
     // What looks like a message is a value if an earlier operation had it.
     let error = op.complete.and_then(EventView::error).and_then(Value::as_list);
@@ -136,13 +136,13 @@ fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action
 /// Returns the value that a failed compare-and-set found. The outer option is `None` if it failed
 /// for another reason, and the inner one if it did not report the value.
 #[expect(clippy::option_option, reason = "not refused; refused; refused and reported the value")]
-pub(crate) fn refusal(completion: EventView<'_>) -> Option<Option<&Value>> {
+pub(crate) fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
     const REASON: &str = "precondition-failed";
-    let error = completion.error();
+    let error = op.complete?.error();
     let items = error.and_then(Value::as_list).unwrap_or_default();
     let reason = items.first().or(error).and_then(Value::as_str);
     // A text or a map is a message, unless the register holds such values.
-    let arguments = completion.value().as_list().unwrap_or_default();
+    let arguments = op.input().as_list().unwrap_or_default();
     let has_words = |value: &Value| value.as_str().is_some_and(|text| text.contains(' '));
     let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && has_words(a) == has_words(b);
     let is_value = |seen: &Value| {

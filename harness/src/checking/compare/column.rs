@@ -281,7 +281,7 @@ fn with_likely_initial(history: &History, check: impl Fn(&History) -> Results) -
 fn is_intact_run(history: &History) -> bool {
     history.is_run()
         && !history.has_gaps()
-        && history.ops().all(|op| op.invoke.field("synthetic").is_none())
+        && history.ops().all(|op| !op.lacks_invocation())
         && doubts::reorder(history).is_none()
 }
 

@@ -1,6 +1,5 @@
 //! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
 
-use super::is_cut;
 use quorate_checkers::history::{ADDS, History, OpView};
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
@@ -30,12 +29,12 @@ fn may_have_tuples(history: &History) -> bool {
     let is_pair = |value: &Value| matches!(value.as_list(), Some([key, _]) if is_key(key));
     let is_read = |op: OpView<'_>| matches!(op.verb(), "read" | "dequeue" | "pop" | "peek");
     let has_tuple = |op: OpView<'_>| {
-        let lacks_input = is_read(op) && is_cut(&op);
+        let lacks_input = is_read(op) && op.lacks_invocation();
         let fits = if lacks_input { op.output().is_none_or(is_pair) } else { is_pair(op.input()) };
         fits && op.key().is_none()
     };
     // Other reads may ask for all keys at once.
-    let names_key = |op: OpView<'_>| is_read(op) && !is_cut(&op) && has_tuple(op);
+    let names_key = |op: OpView<'_>| is_read(op) && !op.lacks_invocation() && has_tuple(op);
     let fits = history.ops().all(has_tuple)
         || history.ops().any(names_key) && history.ops().all(|op| is_read(op) || has_tuple(op));
     let has_swap = |op: OpView<'_>| {
