@@ -16,6 +16,7 @@ pub use crate::final_phase::{FINAL_PHASE, INTERRUPTED, NODE_DIED};
 
 use crate::final_phase;
 use crate::history::{EventType, EventView, History, OpIndex, OpView};
+use crate::metastable;
 use crate::protocol::field;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -56,6 +57,14 @@ pub fn check(history: &History) -> CheckerReport {
         && nemesis_events(history, final_phase::RUN_ENDED).next().is_none()
     {
         return CheckerReport::unknown("the history ends before its final requests do".to_owned());
+    }
+    // Other tools also record answers, such as that of an empty queue, as failures.
+    let is_unclear = |op: OpView<'_>| op.verb() != "read" && metastable::is_unclear(&op);
+    let mut last = unanswered.iter().filter_map(|it| history.op_at(it.last));
+    if !unanswered.is_empty() && !history.is_run() && last.all(is_unclear) {
+        return CheckerReport::unknown(
+            "the final requests failed, which may be an answer".to_owned(),
+        );
     }
     let mut sent: BTreeMap<&str, usize> = BTreeMap::new();
     for request in &unanswered {
@@ -113,7 +122,7 @@ fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = 
 fn is_answer(op: &OpView<'_>) -> bool {
     op.outcome == EventType::Ok
         || op.complete.and_then(|end| final_phase::still_open(end.f(), end.error())).is_some()
-        || op.verb() == "cas" && crate::metastable::is_answered(op)
+        || op.verb() == "cas" && metastable::is_answered(op)
 }
 
 fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Request<'a>> {

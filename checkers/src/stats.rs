@@ -75,7 +75,7 @@ pub fn check(history: &History) -> CheckerReport {
                 error.map_or_else(String::new, |error| format!("; the first error: {error}"));
             let hint = match by_f.get("cas") {
                 Some(Counts { ok: 0, count: CAS_ATTEMPTS_MIN.., .. }) => {
-                    ". If the database has no compare-and-set, use --workload-opt cas=0"
+                    ". If the database has no compare-and-set, run it with --workload-opt cas=0"
                 }
                 _ => "",
             };

@@ -29,6 +29,7 @@ mod tuples;
 pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 
 use super::{Options, syntax};
+use crate::final_phase::FINAL_PHASE;
 use crate::history::fields::{self, F, PROCESS, TYPE};
 use crate::history::{
     Builder, EXCERPT, Event, EventType, INHERITED, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_PROCESS,
@@ -349,12 +350,14 @@ fn merge_by_index(drafts: &mut [Draft], notes: &mut Notes) {
 /// processes begin, as in concatenated files. The order of such a file would claim that its parts
 /// were sequential. Returns whether equal times left the order open.
 fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
-    // A timeout or a fault precedes nothing, so the lack of its time does not prevent the sort.
-    let mut last = drafts.iter().find_map(|draft| draft.time);
-    for draft in drafts.iter_mut() {
-        if draft.kind == EventType::Info && draft.time.is_none() && last.is_some() {
+    // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
+    let (mut last, mut untimed) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
+    for (at, draft) in drafts.iter_mut().enumerate() {
+        let is_loose = draft.kind == EventType::Info && draft.f.as_str() != FINAL_PHASE;
+        if is_loose && draft.time.is_none() && last.is_some() {
             notes.count(NO_TIME);
             draft.time = last;
+            untimed.push(at);
         }
         last = draft.time;
     }
@@ -395,6 +398,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
         }
         places.push((*time, if ends { 2 } else { u8::from(turns) }));
     }
+    untimed.into_iter().for_each(|at| drafts[at].keep(ORIGINAL_TIME, Value::Null));
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
     placed.sort_by_key(|(place, _)| *place);
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));

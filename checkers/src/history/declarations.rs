@@ -19,7 +19,8 @@ const FROM_START: &str = "from-start";
 pub(crate) const ORIGINAL_INDEX: &str = "original-index";
 /// The field with the process that an invocation had in its file, if the reader gave it another.
 pub(crate) const ORIGINAL_PROCESS: &str = "original-process";
-/// The field of any event whose recorded time did not fit its place in the file.
+/// The field of any event whose recorded time did not fit its place in the file. It is `null` if
+/// the events were sorted by time, but this one had none.
 pub(crate) const ORIGINAL_TIME: &str = "original-time";
 /// The fields that parts of a history inherit.
 pub(crate) const INHERITED: [&str; 4] = [REAL_TIME, INITIAL, TIES, EXCERPT];
@@ -218,7 +219,9 @@ impl History {
     /// At equal times, an operation begins first, unless its client has just ended one. If it then
     /// follows the end of another client's operation, all operations that touch in time overlap.
     pub fn in_order_of_times(&self) -> Option<History> {
-        self.events().iter().find_map(|event| event.field(ORIGINAL_TIME))?;
+        self.events()
+            .iter()
+            .find_map(|event| event.field(ORIGINAL_TIME).filter(|it| !it.is_null()))?;
         let mut unused = self.unused_processes();
         let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
         let mut timed: Vec<((i128, bool), Event)> = Vec::new();

@@ -38,6 +38,7 @@ use crate::final_phase::{self, KeyPhase};
 use crate::findings::Findings;
 use crate::history::{History, OpIndex};
 use crate::verdict::CheckerReport;
+use std::collections::BTreeSet;
 
 /// Returns whether the history is one of feeds: whether it appends an `event`.
 pub fn is_feed(history: &History) -> bool {
@@ -76,6 +77,14 @@ pub fn check(history: &History) -> CheckerReport {
         deliveries::check_stalled(&feed, round(None), &mut findings);
         folds::check(&feed, final_phase, &mut findings);
         polls += feed.polls.len();
+        // Such a client may have kept the position itself.
+        let mut clients = BTreeSet::new();
+        let mut bare = feed.polls.iter().map(|it| it.op).filter(|op| op.input().is_null());
+        if !findings.figures.found.is_empty() && bare.any(|op| !clients.insert(op.process())) {
+            findings.give_up(
+                "record as the value of each poll the position after which it reads".to_owned(),
+            );
+        }
     }
     findings.report(polls, "no poll succeeded")
 }

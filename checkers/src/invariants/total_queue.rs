@@ -233,11 +233,13 @@ impl<'a> Queue<'a> {
                 && let Some(first) = taken.iter().min_by_key(|op| end(op))
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
-                if sent.is_empty() && first.verb() == "dequeue" && self.may_be_status(value) {
+                let (f, index) = (first.verb(), first.invoke.index);
+                if sent.is_empty()
+                    && (value.is_null() || f == "dequeue" && self.may_be_status(value))
+                {
                     findings.give_up(format!(
-                        "the dequeue at event {} returned {value}, which may mean that there was \
-                         no message; record that as null",
-                        first.invoke.index
+                        "the {f} at event {index} returned {value}, which may mean that there was \
+                         no message; record that as null, and omit it from a drain"
                     ));
                     break;
                 }

@@ -20,7 +20,9 @@
 //! violates plain linearizability, and others can be undecided. The same holds if the process
 //! numbers contradict the number of clients.
 
-use crate::history::{EventType, History, ORIGINAL_INDEX, ORIGINAL_PROCESS, OpView, Process};
+use crate::history::{
+    EventType, History, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME, OpIndex, OpView, Process,
+};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -66,7 +68,10 @@ impl Deadlines {
     pub fn certain(history: &History, variant: Variant, clients: Option<u64>) -> Option<Deadlines> {
         match variant {
             Variant::Plain => None,
-            Variant::Strict => Some(Deadlines::of(history, |_, crash| Some(crash))),
+            Variant::Strict => Some(Deadlines::of(history, |_, crash| {
+                let time = history.event(OpIndex(crash)).field(ORIGINAL_TIME);
+                (time != Some(&Value::Null)).then_some(crash)
+            })),
             Variant::Durable => clients
                 .filter(|clients| is_numbered_for(history, *clients))
                 .map(|clients| Deadlines::durable(history, clients)),

@@ -163,8 +163,7 @@ impl Report<'_, '_> {
             let why = "The history has no real-time order, but the model requires one.";
             self.lacks_real_time(self.options.forbidden()).then(|| why.to_owned())
         };
-        let held =
-            !requested.is_empty() && requested.iter().all(|model| holds.of(*model) == Valid::True);
+        let held = requested.iter().all(|model| holds.of(*model) == Valid::True);
         let possible = self.not_ruled_out(&holds);
         let undecided = match how {
             Some(IfOrderUnknown::Leave) => None,

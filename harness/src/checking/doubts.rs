@@ -109,8 +109,8 @@ impl<'a> Remaining<'a> {
         let has_subject = |it: &Anomaly| it.evidence.subject == anomaly.evidence.subject;
         // Only this checker lists an anomaly for each key that has one.
         let has_key = |it: &Anomaly| it.evidence.key == anomaly.evidence.key;
-        let may_be_old =
-            UNCAUSED.contains(&anomaly.kind.as_str()) || anomaly.kind == "nonlinearizable";
+        let may_be_old = UNCAUSED.contains(&anomaly.kind.as_str())
+            || matches!(anomaly.kind.as_str(), "nonlinearizable" | "stale-snapshot-read");
         self.kinds.contains(&anomaly.kind)
             && (anomaly.checker != linearizable::CHECKER || self.anomalies.iter().any(has_key))
             && (anomaly.kind != "garbage-read" || self.anomalies.iter().any(has_subject))
@@ -562,6 +562,9 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
         }
         Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
             "Then list all of them in --initial, or check the whole history".to_owned()
+        }
+        _ if history.ops().any(|op| op.verb() == "add") => {
+            "Then say with --initial what it held before the first add".to_owned()
         }
         _ => format!(
             "Then say what it held, as in --initial {value} if all keys had the same, begin with \
