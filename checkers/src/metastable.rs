@@ -157,8 +157,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let (mut first_events, mut just_ended) = (BTreeMap::new(), None);
     let mut named = BTreeSet::new();
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
-    let hosts = events.iter().filter_map(|event| event.node());
-    let hosts: BTreeSet<_> = hosts.map(|node| Some(node.to_owned())).collect();
+    let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
         let has_outcome =
@@ -193,7 +192,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         } else if !begins {
             let (count, is_partial) = (active.len(), faults.is_subset(&named));
             // An event at one node ends no fault at another, even if its value is a status.
-            let is_local = named.contains(&(kind, event.node().map(str::to_owned)));
+            let is_local = hosts_of(*event).any(|node| named.contains(&(kind, Some(node))));
             active.retain(|fault| {
                 let stays = is_partial || is_local && hosts.contains(&fault.1);
                 fault.0 != kind || stays && !faults.contains(fault)
@@ -230,9 +229,20 @@ fn kind_of(f: &str, restarts: bool) -> Result<(&str, bool), String> {
 fn nodes(event: EventView<'_>) -> Vec<Option<String>> {
     let value = event.value();
     let places = [value.get("node"), value.get("nodes"), Some(value)];
+    let mut nodes: Vec<_> = places.into_iter().flat_map(names).chain(hosts_of(event)).collect();
+    // Jepsen's results have the same word for each node, such as `killed`.
+    let results = value.as_map().unwrap_or_default();
+    if nodes.is_empty() && results.iter().all(|it| it.1.as_str().is_some() && it.1 == results[0].1)
+    {
+        nodes.extend(results.iter().map(|(node, _)| final_phase::key_text(node)));
+    }
+    if nodes.is_empty() { vec![None] } else { nodes.into_iter().map(Some).collect() }
+}
+
+/// Returns the names in the field `node`. The reader of a file moves a list to another field.
+fn hosts_of(event: EventView<'_>) -> impl Iterator<Item = String> {
     let own = event.node().filter(|name| !name.is_empty()).map(str::to_owned);
-    let nodes: Vec<_> = places.into_iter().flat_map(names).chain(own).map(Some).collect();
-    if nodes.is_empty() { vec![None] } else { nodes }
+    own.into_iter().chain(names(event.field("original-node")))
 }
 
 /// Returns the names in a value, which may be one node or several.

@@ -14,7 +14,7 @@ pub(crate) enum Returns {
     Amounts,
     /// Always the same number, which is probably a status.
     Constant,
-    /// Both 0 and 1, which may be sums or a status.
+    /// Both 0 and 1, or their amounts with both signs, which may be sums or a status.
     Bits,
     /// The sums after each addition, as `INCR` does, or those before it, as fetch-and-add does.
     Sums,
@@ -25,14 +25,16 @@ pub(crate) fn returns(history: &History) -> BTreeMap<Name, Returns> {
     let mut seen = BTreeMap::new();
     for op in history.ops().filter(|op| op.verb() == "add") {
         let Some(result) = op.output().and_then(Value::as_int) else { continue };
-        let (least, most, differs) = seen.entry(op.f()).or_insert((result, result, false));
+        let (least, most, differs) = seen.entry(op.f()).or_insert((result, result, [false; 3]));
         (*least, *most) = (result.min(*least), result.max(*most));
-        *differs |= result.unsigned_abs() != op.input().as_int().map_or(1, i64::unsigned_abs);
+        let amount = op.input().as_int().unwrap_or(1);
+        let found = [result != amount, Some(result) != amount.checked_neg()];
+        *differs = [differs[0] | found[0], differs[1] | found[1], differs[2] | found[0] & found[1]];
     }
-    let meaning = |results| match results {
-        (_, _, false) => Returns::Amounts,
+    let meaning = |results: (i64, i64, [bool; 3])| match results {
+        (_, _, [false, ..] | [_, false, _]) => Returns::Amounts,
         (least, most, _) if least == most => Returns::Constant,
-        (0, 1, _) => Returns::Bits,
+        (0, 1, _) | (_, _, [.., false]) => Returns::Bits,
         _ => Returns::Sums,
     };
     seen.into_iter().map(|(f, results)| (f.clone(), meaning(results))).collect()

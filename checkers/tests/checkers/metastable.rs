@@ -103,6 +103,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1", "\"kill\" never ended"),
         ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1 5:start=up/n2", "fell"),
         ("4:kill=n1/ 5:start/", "fell"),
+        ("4:kill==n1 4:kill==n2 5:start==n1", "\"kill\" never ended"),
+        ("4:kill==n1 4:kill==n2 5:start==n1,n2", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=n1/", "\"kill\" never ended"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1 5:start=@n2", "fell"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1", "\"kill\" never ended"),
@@ -193,5 +195,20 @@ fn the_checker_agrees_with_the_oracle() {
     }
     for valid in [Valid::True, Valid::False, Valid::Unknown] {
         assert!(seen.iter().filter(|seen| **seen == valid).count() >= 10, "{valid:?} is rare");
+    }
+}
+
+#[test]
+fn the_field_node_of_a_fault_may_list_several() {
+    for (restarted, why) in [(&["n1"][..], "never ended"), (&["n1", "n2"], "fell")] {
+        let plain = history(&load(&[(16, (20, 0))]), "4:kill 5:start");
+        let mut events: Vec<Event> = plain.events().iter().map(Event::from).collect();
+        let faults = events.iter_mut().filter(|event| event.process == Process::Nemesis);
+        for (event, nodes) in faults.zip([&["n1", "n2"][..], restarted]) {
+            let nodes = Value::List(nodes.iter().copied().map(Value::str).collect());
+            event.extra = Some([("original-node".into(), nodes)].into());
+        }
+        let report = check(&History::from_events(events).unwrap());
+        assert!(report.why.as_ref().unwrap().contains(why), "{:?}", report.why);
     }
 }

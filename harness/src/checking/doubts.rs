@@ -189,9 +189,11 @@ pub(super) fn doubt(
 
 /// Checks whether an operation is a transaction that does not say what it did.
 pub(super) fn lacks_steps(op: OpView<'_>) -> bool {
-    op.f().as_str() == "txn"
-        && op.output().is_none_or(Value::is_null)
-        && matches!(transactions::steps(&op), Some([]))
+    let lacks_rows = op.outcome == EventType::Info && matches!(op.input().as_map(), Some([]));
+    op.f().as_str() == "init" && lacks_rows
+        || op.f().as_str() == "txn"
+            && op.output().is_none_or(Value::is_null)
+            && matches!(transactions::steps(&op), Some([]))
 }
 
 /// Checks whether this type of anomaly is a read of a value that nobody wrote.
@@ -360,8 +362,8 @@ fn may_lack_value(history: &History) -> bool {
 /// excerpt. That also holds if the indices have gaps: unless they are marked `from-start`, all
 /// operations of one key look the same as its last ones.
 fn may_repeat_earlier_writes(history: &History) -> bool {
-    // If nothing is removed, a second add of an element changes nothing.
-    let (has_lists, has_takes) = (has_appends(history), has_takes(history));
+    let has_lists = has_appends(history) || history.ops().any(|op| op.verb() == "add");
+    let has_takes = has_takes(history);
     let mut seen = BTreeSet::new();
     for event in history.events() {
         let Some(op) = history.op_at(event.index) else { continue };
@@ -370,11 +372,10 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
             let one = slice::from_ref(value);
             let values = match (event.kind(), f) {
                 (EventType::Invoke, "enqueue" | "push" | "insert") if !value.is_null() => one,
-                (EventType::Invoke, "add") if has_takes => one,
-                (EventType::Invoke, "append" | "send")
+                (EventType::Invoke, "add" | "append" | "send")
                 | (EventType::Ok, "dequeue" | "pop" | "poll") => one,
                 (EventType::Invoke, "write" | "w") | (EventType::Ok, "read" | "r") => {
-                    value.as_list().filter(|_| has_lists).unwrap_or(one)
+                    value.as_items().filter(|_| has_lists).unwrap_or(one)
                 }
                 (EventType::Invoke, "cas") => {
                     value.as_list().and_then(|both| both.get(1..)).unwrap_or_default()
@@ -390,8 +391,11 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
                 if writes && (seen.contains(&entry(None)) || seen.contains(&entry(own))) {
                     return true;
                 }
-                // Without real time, only a client's own reads precede its writes.
-                seen.insert(entry(own.filter(|_| !writes && !history.has_real_time())));
+                // If nothing is removed, a second add of an element changes nothing.
+                if f != "add" || has_takes {
+                    // Without real time, only a client's own reads precede its writes.
+                    seen.insert(entry(own.filter(|_| !writes && !history.has_real_time())));
+                }
             }
         }
     }
@@ -504,8 +508,9 @@ fn has_takes(history: &History) -> bool {
 fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Set, Stack, UnorderedQueue};
     let is_any = |kinds: &[ModelKind]| objects.iter().any(|kind| kinds.contains(kind));
+    let has_lists = has_appends(history);
     let clears = |(f, _, value): (&str, Option<&Value>, &Value)| match f {
-        "write" => value.is_null(),
+        "write" => value.is_null() || has_lists && matches!(value.as_items(), Some([])),
         "cas" => matches!(value.as_list(), Some([_, Value::Null])),
         _ => matches!(f, "dequeue" | "drain"),
     };

@@ -45,6 +45,7 @@ pub struct Options {
     pub anti_entropy: Duration,
     /// `grace-ms` (3600000): the minimum age of a tombstone before it is purged. Even with 0,
     /// the nodes then wait a minute for messages in transit, which could bring a value back.
+    /// As in Cassandra, so can a client that retries a write after the purge.
     pub grace_ns: u64,
     /// `sweep-ms` (1000): the interval at which a node looks for old tombstones.
     pub sweep: Duration,

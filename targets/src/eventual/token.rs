@@ -10,7 +10,8 @@
 //!
 //! Tokens apply only to registers. Operations on sets and counters ignore them. A token must not
 //! be older than the grace period: once a deleted key is purged, no replica has the version that
-//! the token asks for, and reads with it fail until the key is written again.
+//! the token asks for, and reads with it fail until the key is written again. That also applies to
+//! a new token that has inherited the version from a value.
 
 use super::clock::{Stamp, Vector};
 use serde::{Deserialize, Serialize};

@@ -233,7 +233,7 @@ impl Observer<Stream> for Invariants {
         self.record_effects(effects);
         let at = view.now();
         let violation = |property| move |detail| Violation { property, at, detail };
-        let leads: Vec<u16> = node.led_partitions().map(|(partition, ..)| partition).collect();
+        let leads: BTreeSet<u16> = node.led_partitions().map(|(partition, ..)| partition).collect();
         for partition in 0..node.partitions() {
             check_epochs(id, partition, node.log(partition))
                 .map_err(violation("epochs never decrease"))?;

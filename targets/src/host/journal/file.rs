@@ -154,6 +154,11 @@ pub(crate) fn open<R>(
     }
     // The node will rely on the records that it has read, but it may have died before their sync.
     storage.barrier(disk)().map_err(io_error)?;
+    if disk == Disk::Sync {
+        // The same holds for the names of the journal and its folder. The parent may be unreadable.
+        let mut folders = [File::open(dir), File::open(dir.join(".."))].into_iter().flatten();
+        folders.try_for_each(|folder| folder.sync_all()).map_err(unusable)?;
+    }
     Ok((Journal::new(storage, path, disk), records))
 }
 
