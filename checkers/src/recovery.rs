@@ -58,10 +58,9 @@ pub fn check(history: &History) -> CheckerReport {
     {
         return CheckerReport::unknown("the history ends before its final requests do".to_owned());
     }
-    // Other tools also record answers, such as that of an empty queue, as failures.
-    let is_unclear = |op: OpView<'_>| op.verb() != "read" && metastable::is_unclear(&op);
-    let mut last = unanswered.iter().filter_map(|it| history.op_at(it.last));
-    if !unanswered.is_empty() && !history.is_run() && last.all(is_unclear) {
+    let (unclear, unanswered): (Vec<_>, Vec<_>) =
+        unanswered.into_iter().partition(|it| it.is_unclear);
+    if unanswered.is_empty() && dead.is_empty() && !unclear.is_empty() {
         return CheckerReport::unknown(
             "the final requests failed, which may be an answer".to_owned(),
         );
@@ -115,6 +114,8 @@ struct Request<'a> {
     tries: usize,
     /// The tries for which a client was ready.
     sent: usize,
+    /// Whether a try failed. Other tools also record answers so, such as that of an empty queue.
+    is_unclear: bool,
 }
 
 fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = EventView<'a>> {
@@ -130,6 +131,7 @@ fn is_answer(op: &OpView<'_>) -> bool {
 fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Request<'a>> {
     let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
     let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    let is_run = history.is_run();
     for op in history.ops().filter(|op| op.invoke.index > begun.index) {
         let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.
@@ -137,9 +139,10 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
-        let new = Request { node, key: key.clone(), last, tries: 0, sent: 0 };
+        let new = Request { node, key: key.clone(), last, tries: 0, sent: 0, is_unclear: false };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
+        request.is_unclear |= !is_run && op.verb() != "read" && metastable::is_unclear(&op);
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));

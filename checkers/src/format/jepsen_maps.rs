@@ -351,13 +351,13 @@ fn merge_by_index(drafts: &mut [Draft], notes: &mut Notes) {
 /// were sequential. Returns whether equal times left the order open.
 fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
     // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
-    let (mut last, mut untimed) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
+    let (mut last, mut marks) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
     for (at, draft) in drafts.iter_mut().enumerate() {
-        let is_loose = draft.kind == EventType::Info && draft.f.as_str() != FINAL_PHASE;
-        if is_loose && draft.time.is_none() && last.is_some() {
+        if draft.kind == EventType::Info && draft.time.is_none() && last.is_some() {
             notes.count(NO_TIME);
             draft.time = last;
-            untimed.push(at);
+            draft.keep(ORIGINAL_TIME, Value::Null);
+            marks.extend((draft.f.as_str() == FINAL_PHASE).then_some(at));
         }
         last = draft.time;
     }
@@ -398,7 +398,11 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
         }
         places.push((*time, if ends { 2 } else { u8::from(turns) }));
     }
-    untimed.into_iter().for_each(|at| drafts[at].keep(ORIGINAL_TIME, Value::Null));
+    // At the end, a final phase without a time makes no read final.
+    for at in marks {
+        drafts[at].time = places.iter().filter_map(|(time, _)| *time).max();
+        places[at] = (drafts[at].time, 3);
+    }
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
     placed.sort_by_key(|(place, _)| *place);
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));

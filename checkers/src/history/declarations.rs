@@ -20,7 +20,7 @@ pub(crate) const ORIGINAL_INDEX: &str = "original-index";
 /// The field with the process that an invocation had in its file, if the reader gave it another.
 pub(crate) const ORIGINAL_PROCESS: &str = "original-process";
 /// The field of any event whose recorded time did not fit its place in the file. It is `null` if
-/// the events were sorted by time, but this one had none.
+/// a timeout or a fault had none.
 pub(crate) const ORIGINAL_TIME: &str = "original-time";
 /// The fields that parts of a history inherit.
 pub(crate) const INHERITED: [&str; 4] = [REAL_TIME, INITIAL, TIES, EXCERPT];

@@ -38,7 +38,6 @@ use crate::final_phase::{self, KeyPhase};
 use crate::findings::Findings;
 use crate::history::{History, OpIndex};
 use crate::verdict::CheckerReport;
-use std::collections::BTreeSet;
 
 /// Returns whether the history is one of feeds: whether it appends an `event`.
 pub fn is_feed(history: &History) -> bool {
@@ -61,6 +60,7 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_empty_start(history);
     let (begin, mut polls) = (final_phase::complete(history), 0);
     let final_phase = begin.map(|event| event.index);
+    let count = |findings: &Findings| findings.figures.found.values().sum::<u64>();
     for group in history.by_key().groups() {
         let feed = match Feed::of(group.ops().map(|op| history.op(op.position))) {
             Ok(feed) => feed,
@@ -73,17 +73,14 @@ pub fn check(history: &History) -> CheckerReport {
         };
         let last = round(feed.appends.iter().filter_map(|it| it.op.end()).max());
         let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
+        let before = count(&findings);
         deliveries::check(&feed, rounds.into_iter().flatten(), &mut findings);
         deliveries::check_stalled(&feed, round(None), &mut findings);
         folds::check(&feed, final_phase, &mut findings);
         polls += feed.polls.len();
-        // Such a client may have kept the position itself.
-        let mut clients = BTreeSet::new();
-        let mut bare = feed.polls.iter().map(|it| it.op).filter(|op| op.input().is_null());
-        if !findings.figures.found.is_empty() && bare.any(|op| !clients.insert(op.process())) {
-            findings.give_up(
-                "record as the value of each poll the position after which it reads".to_owned(),
-            );
+        if count(&findings) > before && feed.may_have_cursor() {
+            let why = "record as the value of each poll the position after which it reads";
+            findings.give_up(why.to_owned());
         }
     }
     findings.report(polls, "no poll succeeded")

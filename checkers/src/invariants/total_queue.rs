@@ -234,14 +234,15 @@ impl<'a> Queue<'a> {
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
                 let (f, index) = (first.verb(), first.invoke.index);
-                if sent.is_empty()
-                    && (value.is_null() || f == "dequeue" && self.may_be_status(value))
-                {
+                if sent.is_empty() && f == "dequeue" && self.may_be_status(value) {
                     findings.give_up(format!(
-                        "the {f} at event {index} returned {value}, which may mean that there was \
-                         no message; record that as null, and omit it from a drain"
+                        "the dequeue at event {index} returned {value}, which may mean that there \
+                         was no message; record that as null"
                     ));
                     break;
+                } else if sent.is_empty() && value.is_null() {
+                    findings.undecided(|| format!("the {f} at event {index} lists null; omit it"));
+                    continue;
                 }
                 let when = if sent.is_empty() { "but never" } else { "before it was" };
                 let explain =

@@ -73,6 +73,11 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
         let part = smaller.best.part(|other| other.key() == key, |_| false);
         smaller.attempt(part);
     }
+    // Its parts would otherwise be excerpts, in which an initial 0 is in doubt.
+    if kind == ModelKind::MultiRegister && !history.lacks_beginning() && !history.has_gaps() {
+        let initial = initial_value(history, smaller.best.ops());
+        smaller.best.set_initial(initial);
+    }
     // In a prefix, an earlier read from the future would look like this one.
     let is_unwritten = matches!(smaller.anomaly.as_deref(), Some("thin-air-read" | "aborted-read"));
     let needed = named.last().filter(|_| is_unwritten && kind == ModelKind::Register);

@@ -12,6 +12,7 @@ use super::kind::{AnomalyKind, KindSet};
 use super::options::{CHECKER, IfOrderUnknown, Options, Workload};
 use super::order::{self, Intervals};
 use super::reason::{A, B, Reason};
+use super::registers::ReadsFrom;
 use super::stop::{LATE, Stop};
 use super::table::{Action, Table};
 use super::verdicts::{self, ModelVerdicts};
@@ -151,6 +152,9 @@ impl Report<'_, '_> {
                 anomalies.extend(holds.search(self.table, &requested, real_time, true, self.stop));
                 let whole = self.doubt_other_orders(&mut holds, open.is_none());
                 anomalies.extend(self.decide_open(&mut holds, &requested, whole));
+                if open.is_some() {
+                    self.allow_for_unchecked_keys(&mut holds, &mut anomalies);
+                }
             }
             Some(_) => {}
             None => anomalies.extend(self.decide_open(&mut holds, &requested, open.is_none())),
@@ -313,6 +317,24 @@ impl Report<'_, '_> {
         };
         let against = against.into_iter().filter(counts).map(|(_, anomaly)| anomaly);
         by_rows.into_iter().chain(against).collect()
+    }
+
+    /// Makes up for registers that the inference had to skip: it has not looked for the named
+    /// anomalies in their reads, and below read committed, an order need not obey `--wfr-keys`.
+    fn allow_for_unchecked_keys(&self, holds: &mut ModelVerdicts, anomalies: &mut Vec<Anomaly>) {
+        if self.options.keys.reads_before_writes {
+            let is_sure =
+                |it: &Model| it.implies(Model::ReadCommitted) && holds.of(*it) == Valid::True;
+            holds.only_implied_by(&Vec::from_iter(Family::Transactions.models().filter(is_sure)));
+        }
+        let named = self.options.named_kinds();
+        let registers = (!named.is_empty()).then(|| ReadsFrom::new(self.table));
+        let is_new = |flaw: &&Anomaly| {
+            AnomalyKind::of(flaw).is_some_and(|kind| named.contains(kind))
+                && anomalies.iter().all(|known| known.kind != flaw.kind)
+        };
+        let new = registers.iter().flat_map(|it| it.flaws(true)).filter(is_new);
+        anomalies.extend(Vec::from_iter(new.cloned()));
     }
 
     /// Reopens the models that may hold only for an order that the rules for keys contradict,

@@ -415,7 +415,12 @@ impl<'t> Replay<'t> {
             ("stale-snapshot-read", "its snapshot contains")
         };
         let text = format!("{} reads {key} = {value}, but {place} {there}", self.table.name(id));
+        let listed = self.anomalies.len();
         self.anomaly(kind, text, &[id]);
+        // Another initial value of this key may explain it.
+        if let Some(new) = self.anomalies.get_mut(listed).filter(|_| !mine && there.is_null()) {
+            new.evidence.subject = Some((key.into(), value.into()));
+        }
     }
 
     fn anomaly(&mut self, kind: &str, explanation: String, ids: &[TxnId]) {

@@ -105,6 +105,7 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=n1/ 5:start/", "fell"),
         ("4:kill==n1 4:kill==n2 5:start==n1", "\"kill\" never ended"),
         ("4:kill==n1 4:kill==n2 5:start==n1,n2", "fell"),
+        ("4:kill 4:kill==n1 5:start=n1 5:start==n1", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=n1/", "\"kill\" never ended"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1 5:start=@n2", "fell"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1", "\"kill\" never ended"),

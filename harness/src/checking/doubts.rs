@@ -47,8 +47,8 @@ const PAIRS: &str = "The history has gaps, and a completion has another value th
                      so it may be that of a later operation. Check the whole history";
 const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
                       history, or give the initial count with --initial";
-const STEPS: &str = "A transaction lists no steps, and may have made the changes that were read. \
-                     Record its steps, even if it fails or times out";
+const STEPS: &str = "A transaction lists no steps, or an `init` no rows, and may have made the \
+                     changes that were read. Record them, even if it fails or times out";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
 const ASSUMED: &str = " (initial values appear as operations before the history)";
@@ -109,11 +109,13 @@ impl<'a> Remaining<'a> {
         let has_subject = |it: &Anomaly| it.evidence.subject == anomaly.evidence.subject;
         // Only this checker lists an anomaly for each key that has one.
         let has_key = |it: &Anomaly| it.evidence.key == anomaly.evidence.key;
-        let may_be_old = UNCAUSED.contains(&anomaly.kind.as_str())
-            || matches!(anomaly.kind.as_str(), "nonlinearizable" | "stale-snapshot-read");
+        let kind = anomaly.kind.as_str();
+        let is_of_one_read = matches!(kind, "garbage-read" | "stale-snapshot-read");
+        let may_be_old = UNCAUSED.contains(&kind) || is_of_one_read || kind == "nonlinearizable";
+        let needs_subject = is_of_one_read && anomaly.evidence.subject.is_some();
         self.kinds.contains(&anomaly.kind)
             && (anomaly.checker != linearizable::CHECKER || self.anomalies.iter().any(has_key))
-            && (anomaly.kind != "garbage-read" || self.anomalies.iter().any(has_subject))
+            && (!needs_subject || self.anomalies.iter().any(has_subject))
             && (self.blames(history, anomaly) || !may_be_old)
     }
 
@@ -509,8 +511,9 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Set, Stack, UnorderedQueue};
     let is_any = |kinds: &[ModelKind]| objects.iter().any(|kind| kinds.contains(kind));
     let has_lists = has_appends(history);
+    let is_empty = |it: &Value| matches!(it.as_items(), Some([])) || it.as_str() == Some("");
     let clears = |(f, _, value): (&str, Option<&Value>, &Value)| match f {
-        "write" => value.is_null() || has_lists && matches!(value.as_items(), Some([])),
+        "write" => value.is_null() || has_lists && is_empty(value),
         "cas" => matches!(value.as_list(), Some([_, Value::Null])),
         _ => matches!(f, "dequeue" | "drain"),
     };

@@ -174,6 +174,16 @@ impl<'a> Feed<'a> {
         self.sightings.chunk_by(|a, b| (a.position, a.event) == (b.position, b.event))
     }
 
+    /// Returns whether a poll without a position may have continued where an earlier one ended.
+    pub(super) fn may_have_cursor(&self) -> bool {
+        let first = self.entries().next().unwrap_or_default();
+        let mut later = self.polls.iter().skip_while(|poll| poll.last == poll.after).skip(1);
+        later.any(|Poll { op, .. }| {
+            op.input().is_null()
+                && first.binary_search_by_key(&op.position, |it| it.op.position).is_err()
+        })
+    }
+
     /// Returns the lag of each of [`Feed::views`]: for how long the oldest event after its position
     /// had been acknowledged when the read began.
     pub fn lags(&self) -> Vec<Nanos> {

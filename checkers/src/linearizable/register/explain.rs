@@ -254,7 +254,7 @@ impl<'a> Explainer<'a, '_, '_> {
         let text = if old.ends == NONE {
             let uses = match (stale(old), self.id(old.begins)) {
                 (true, INITIAL) => "returned",
-                (true, _) => "returned a value that compare-and-sets derived from",
+                (true, _) => "returned a value derived from",
                 (false, _) => "depends on",
             };
             format!(
