@@ -113,7 +113,7 @@ pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
     let mut models = BTreeMap::new();
     let mut anomalies = Vec::new();
     let (mut details, mut figures) = (serde_json::Map::new(), Figures::default());
-    details.insert("sessions".into(), sessions.len().into());
+    details.insert("sessions".into(), sessions.steps().len().into());
     details.insert("reads".into(), sessions.reads().into());
     details.insert("writes".into(), sessions.writes().into());
     let mut broken = Vec::new();

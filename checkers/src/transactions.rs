@@ -54,7 +54,7 @@ pub use intern::Interner;
 pub use kind::{AnomalyKind, KindSet};
 pub use options::{CHECKER, IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 pub use parse::{Malformed, best_event, is_transactional, request, steps};
-pub(crate) use parse::{is_transaction, row_key, row_keys};
+pub(crate) use parse::{is_transaction, outcome, row_key, row_keys};
 pub use predicate::Predicate;
 pub use table::{
     Action, KeyId, ListId, MicroOp, Outcome, RowsId, Session, Table, Txn, TxnId, ValueId,

@@ -59,7 +59,6 @@ use crate::run::link_traffic::LinkTraffic;
 use crate::run::messages::Message;
 use crate::text;
 use crate::why::explanation::Explanation;
-use document::Document;
 use maud::html;
 use quorate_checkers::history::{EventType, History};
 use quorate_checkers::invariants::feed;
@@ -142,9 +141,7 @@ pub fn render(sources: &Sources<'_>) -> String {
         Some(plan) => format!("{sentence} · {}", plan.workload),
         None => sentence,
     };
-    let script = timeline::script();
-    let script = Some(script.as_str());
-    document::render(&Document { title: &title, version, style: STYLE, script, body: &body })
+    document::render(&title, version, STYLE, Some(timeline::SCRIPT), &body)
 }
 
 /// Returns the report for a history without a plan. If it has no times, all axes count its events.

@@ -87,12 +87,8 @@ pub fn explain(
     }
     let witness = history.ops_at(&anomaly.ops).iter().map(|op| op.invoke.time().0).max();
     // The event at which an invariant breaks is the violation itself, and not its cause.
-    let omissions = omissions::try_each(
-        &mut experiment,
-        events::between(&events, 0, at_ns.saturating_sub(1)),
-        &jumps,
-        witness,
-    );
+    let earlier = events::between(&events, 0, at_ns.saturating_sub(1));
+    let omissions = omissions::try_each(&mut experiment, earlier, &jumps, witness);
     let (violation, runs) = (anomaly.kind.clone(), experiment.runs);
     let description = anomaly.explanation.lines().next().unwrap_or_default().to_owned();
     Ok(Explanation { violation, description, at_ns, seeds, runs, points, jumps, omissions })

@@ -31,7 +31,7 @@ impl Seed {
 }
 
 /// The 64-bit FNV-1a hash: short, stable, and good enough to distinguish names.
-fn fnv1a(bytes: &[u8]) -> u64 {
+pub fn fnv1a(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     })

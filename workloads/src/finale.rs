@@ -79,6 +79,7 @@ struct OpenTask {
 }
 
 /// The generator of the final phase.
+#[derive(Default)]
 pub struct FinalPhase {
     recovery: Duration,
     /// The tasks of each stage. A stage begins when the one before it is over.
@@ -103,19 +104,7 @@ pub struct FinalPhase {
 impl FinalPhase {
     /// Creates a phase that completes these tasks, stage by stage.
     pub fn new(stages: Vec<Vec<Box<dyn Task>>>) -> FinalPhase {
-        FinalPhase {
-            recovery: RECOVERY,
-            stages: stages.into(),
-            open: BTreeMap::new(),
-            due: BTreeSet::new(),
-            clients: BTreeMap::new(),
-            offered: None,
-            in_flight: BTreeMap::new(),
-            turn: RoundRobin::default(),
-            progress: Nanos(0),
-            begun: 0,
-            given_up: 0,
-        }
+        FinalPhase { recovery: RECOVERY, stages: stages.into(), ..FinalPhase::default() }
     }
 
     /// Runs each operation on each node until it succeeds there.

@@ -9,7 +9,7 @@
 
 use crate::history::{EventType, History, OpIndex, OpView, Process};
 use crate::linearizable::{no_other_value, old_and_new, refusal, same_initial};
-use crate::transactions::{Action, KeyId, Outcome, Table, ValueId};
+use crate::transactions::{Action, KeyId, Outcome, Table, ValueId, outcome};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
 /// The operations of a history on registers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Operations {
     /// One row per operation, in the order of invocations.
     pub table: Table,
@@ -61,15 +61,8 @@ impl Operations {
     /// Like [`Operations::of`], but a write of the initial value is no error.
     pub(crate) fn despite_clears(history: &History) -> Result<Operations, String> {
         same_initial(history)?;
-        let mut operations = Operations {
-            table: Table::with_initial(history.initial()),
-            refusals_without_value: 0,
-            crashed_cas: 0,
-            contradiction: None,
-            impossible: BTreeSet::new(),
-            cleared: None,
-            omits_reads: false,
-        };
+        let table = Table::with_initial(history.initial());
+        let mut operations = Operations { table, ..Operations::default() };
         let mut rows: Vec<Row> = Vec::with_capacity(history.operations().len());
         for op in history.ops() {
             operations.read(&op, &mut rows)?;
@@ -93,11 +86,7 @@ impl Operations {
 
     fn read(&mut self, op: &OpView<'_>, rows: &mut Vec<Row>) -> Result<(), String> {
         let key = self.table.key_id(op.key().unwrap_or(&Value::Null));
-        let outcome = match op.outcome {
-            EventType::Ok => Outcome::Ok,
-            EventType::Fail => Outcome::Fail,
-            _ => Outcome::Info,
-        };
+        let outcome = outcome(op);
         let position = op.position as u32;
         let row = Row { position, key, read: None, write: None, outcome, seen: false };
         match op.verb() {

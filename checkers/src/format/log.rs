@@ -77,20 +77,16 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
             continue;
         };
         is_other = false;
-        match line_draft(at, line, skip, &mut names) {
-            Ok(mut draft) => {
-                // The line counts, because logs that people write by hand often end like this.
-                if !whole && draft.kind == EventType::Ok && !line.ends_with([']', ')', '}', '"']) {
-                    notes.add("the last line has no line break; remove it if it was cut off");
-                    may_be_cut = true;
-                }
-                let is_porcupine = line[..skip].split_whitespace().eq(["INFO", MARK, "-"]);
-                assumes_refusals |= apply_conventions(&mut draft, &mut open, is_porcupine);
-                add_fields(&mut draft, fields.take().as_ref(), &mut names);
-                drafts.push(draft);
-            }
-            Err((offset, fault)) => return Err((at + offset, fault)),
+        let mut draft = line_draft(at, line, skip, &mut names)?;
+        // The line counts, because logs that people write by hand often end like this.
+        if !whole && draft.kind == EventType::Ok && !line.ends_with([']', ')', '}', '"']) {
+            notes.add("the last line has no line break; remove it if it was cut off");
+            may_be_cut = true;
         }
+        let is_porcupine = line[..skip].split_whitespace().eq(["INFO", MARK, "-"]);
+        assumes_refusals |= apply_conventions(&mut draft, &mut open, is_porcupine);
+        add_fields(&mut draft, fields.take().as_ref(), &mut names);
+        drafts.push(draft);
     }
     for (at, error) in long_errors {
         drafts[at].error = Some(error.into());
@@ -151,13 +147,12 @@ fn line_draft(
     let mut form = |field: &'static str| -> Result<Value, (usize, ReadErrorKind)> {
         let fault = |error: EdnError| {
             let field = Some(field.to_string());
-            (error.at, ReadErrorKind::Syntax { column: 0, field, problem: error.problem })
+            (at + error.at, ReadErrorKind::Syntax { column: 0, field, problem: error.problem })
         };
         let missing = ReadErrorKind::Missing { field, expected: "a line `process type f value`" };
-        let next = scanner.next().map_err(fault)?;
-        next.ok_or((0, missing))
+        scanner.next().map_err(fault)?.ok_or((at, missing))
     };
-    let fault = |fault| (0, fault);
+    let fault = |fault| (at, fault);
     let process = fields::process(&form("process")?).map_err(fault)?;
     let kind = fields::kind(&form("type")?).map_err(fault)?;
     let f = jepsen_maps::operation_name(&form("f")?, Some(process), names).map_err(fault)?;

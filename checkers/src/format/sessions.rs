@@ -22,7 +22,7 @@ use crate::value::{Name, Packer, Value};
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
 use smol_str::SmolStr;
-use std::io::{self, Read};
+use std::io::{ErrorKind::UnexpectedEof, Read};
 
 /// The value that represents the initial value in these formats.
 const INITIAL: i128 = 0;
@@ -141,9 +141,12 @@ struct Bytes<R> {
 }
 
 impl<R: Read> Bytes<R> {
-    fn array<const N: usize>(&mut self, what: &'static str) -> ParseResult<[u8; N]> {
+    fn array<const N: usize>(&mut self, field: &'static str) -> ParseResult<[u8; N]> {
         let mut bytes = [0; N];
-        self.input.read_exact(&mut bytes).map_err(|error| (self.at, missing_bytes(error, what)))?;
+        self.input.read_exact(&mut bytes).map_err(|error| match error.kind() {
+            UnexpectedEof => (self.at, ReadErrorKind::Missing { field, expected: "more bytes" }),
+            _ => (self.at, ReadErrorKind::Io(error)),
+        })?;
         self.at += N as u64;
         Ok(bytes)
     }
@@ -159,14 +162,5 @@ impl<R: Read> Bytes<R> {
 
     fn problem(&self, problem: String) -> (u64, ReadErrorKind) {
         (self.at, ReadErrorKind::Binary { at: self.at, problem })
-    }
-}
-
-fn missing_bytes(error: io::Error, what: &'static str) -> ReadErrorKind {
-    match error.kind() {
-        io::ErrorKind::UnexpectedEof => {
-            ReadErrorKind::Missing { field: what, expected: "more bytes" }
-        }
-        _ => ReadErrorKind::Io(error),
     }
 }

@@ -122,24 +122,17 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
     for read in context.group.ops() {
         let seen = read.output().and_then(items).filter(|_| read.verb() == "read");
         let Some(seen) = seen else { continue };
+        let wrong = |kind: &str, ops: &[OpView<'_>], text: &str| {
+            Some(context.anomaly(kind, ops, &format!("{} {text}.", describe(&read))))
+        };
         for element in seen {
-            match appends.get(element) {
-                None => {
-                    let text = format!(
-                        "{} contains {element}, which was never appended.",
-                        describe(&read)
-                    );
-                    return Some(context.anomaly("thin-air-read", &[read], &text));
-                }
-                Some(append) if outcome(append) == EventType::Fail => {
-                    let text = format!(
-                        "{} contains {element}, but {} failed.",
-                        describe(&read),
-                        describe(append)
-                    );
-                    return Some(context.anomaly("aborted-read", &[*append, read], &text));
-                }
-                Some(_) => {}
+            let Some(append) = appends.get(element) else {
+                let text = format!("contains {element}, which was never appended");
+                return wrong("thin-air-read", &[read], &text);
+            };
+            if outcome(append) == EventType::Fail {
+                let text = format!("contains {element}, but {} failed", describe(append));
+                return wrong("aborted-read", &[*append, read], &text);
             }
         }
         let earlier = |op: &&OpView<'_>| outcome(op) == EventType::Ok && op.precedes(&read);
@@ -150,13 +143,9 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
         let lacks =
             appends.values().filter(earlier).filter(|append| !found.contains(append.input()));
         if let Some(append) = lacks.min_by_key(|append| append.invoke.index) {
-            let element = append.input();
-            let text = format!(
-                "{} lacks {element}, although {} had ended before it began.",
-                describe(&read),
-                describe(append)
-            );
-            return Some(context.anomaly("stale-read", &[*append, read], &text));
+            let (element, words) = (append.input(), describe(append));
+            let text = format!("lacks {element}, although {words} had ended before it began");
+            return wrong("stale-read", &[*append, read], &text);
         }
         let in_order = seen.iter().filter_map(|element| appends.get(element).copied());
         if let Some(anomaly) = wrong_order(context, read, in_order) {
@@ -231,14 +220,11 @@ fn duplicate(context: &KeyContext<'_, '_>, read: u32) -> Option<Anomaly> {
 
 fn incompatible(context: &KeyContext<'_, '_>, first: u32, second: u32) -> Anomaly {
     let ops = [first, second].map(|op| context.op(op as usize));
+    let [one, other] = ops.map(|op| describe(&op));
     let text = if first == second {
-        format!("{} contains an element twice.", describe(&ops[0]))
+        format!("{one} contains an element twice.")
     } else {
-        format!(
-            "{} and {} contain the same element after different predecessors.",
-            describe(&ops[0]),
-            describe(&ops[1])
-        )
+        format!("{one} and {other} contain the same element after different predecessors.")
     };
     context.anomaly("incompatible-order", &ops, &text)
 }

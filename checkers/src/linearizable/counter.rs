@@ -277,14 +277,7 @@ fn too_few(levels: &[Level], steps: &[Step], placed: &[Vec<usize>], filled: u64)
         let before = reach.last().copied().unwrap_or(0);
         reach.push(placed.iter().map(|at| steps[*at].last).fold(before, usize::max));
     }
-    let mut first = placed.len();
-    loop {
-        let movable = reach.partition_point(|reach| *reach < first);
-        if movable >= first {
-            break;
-        }
-        first = movable;
-    }
+    let first = (1..=placed.len()).rfind(|gap| reach[*gap - 1] < *gap).unwrap_or(0);
     Violation::TooFew {
         after: first.checked_sub(1).map(|level| levels[level].last_begin.call),
         before: levels[placed.len()].first_end.call,

@@ -41,13 +41,9 @@ pub(crate) fn anomaly<'a, S>(
         longest_prefix: Some(dead_end),
         ..Evidence::default()
     };
-    Anomaly {
-        kind: pattern(group, failure, &culprit, &op).into(),
-        checker: CHECKER.into(),
-        explanation: sentence(group, &culprit, &states, failure.order.len()),
-        ops: events([culprit]),
-        evidence,
-    }
+    let kind = pattern(group, failure, &culprit, &op);
+    let text = sentence(group, &culprit, &states, failure.order.len());
+    Anomaly { evidence, ..Anomaly::of(CHECKER, kind, text, events([culprit])) }
 }
 
 /// Returns the type of the anomaly if it follows from the operation that could not be

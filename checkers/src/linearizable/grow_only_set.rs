@@ -22,7 +22,7 @@
 
 use super::by_model::{ModelCalls, interval, malformed_output, unsupported};
 use super::describe::{describe, had_ended, success};
-use super::key::{Algorithm, KeyContext, KeyReport, decided};
+use super::key::{Algorithm, KeyContext, KeyReport, Violation, decided};
 use super::objects::{bit, name, numeric_functions};
 use super::options::Unknown;
 use super::values::Numbers;
@@ -105,9 +105,6 @@ fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let element = |number: &u32| Json::from(numbers.values[*number as usize]);
     Ok(calls.search(context, &GrowingSet, |set| set.iter().map(element).collect()))
 }
-
-/// An anomaly type, the operations that show it, and an explanation.
-type Violation = (&'static str, Vec<u32>, String);
 
 /// Returns a violation, if there is one without the additions that are `ignored`.
 fn decide(
@@ -192,11 +189,12 @@ fn in_order(
     let reads = reads.map(|((_, op), level)| (level * 2 + 1, std::slice::from_ref(op)));
     let mut places: Vec<(u32, &[u32])> = adds.chain(reads).collect();
     places.sort_unstable();
+    let begin = |op: u32| context.op(op as usize).invoke.index.0;
     // The operation that began last, among those that must take effect at earlier positions.
     let mut latest: Option<u32> = None;
     for here in places.chunk_by(|a, b| a.0 == b.0) {
         let (earlier, is_unseen) = (latest, here[0].0 == UNSEEN);
-        let in_time = |op: &u32| earlier.is_none_or(|at| end(context, *op) >= begin(context, at));
+        let in_time = |op: &u32| earlier.is_none_or(|at| end(context, *op) >= begin(at));
         let ops = here.iter().flat_map(|(_, ops)| ops.iter().copied());
         let completed = ops.filter(|op| interval(&context.group, *op).1.is_some());
         if let Some(early) = completed.filter(|op| !in_time(op)).min_by_key(|op| end(context, *op))
@@ -211,11 +209,6 @@ fn in_order(
         }
     }
     None
-}
-
-/// Returns the event at which an operation began.
-fn begin(context: &KeyContext<'_, '_>, op: u32) -> u32 {
-    context.op(op as usize).invoke.index.0
 }
 
 /// Returns the last event at which an operation may take effect.

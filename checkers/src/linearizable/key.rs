@@ -44,6 +44,9 @@ pub(crate) struct KeyReport {
     pub(crate) anomaly: Option<Anomaly>,
 }
 
+/// An anomaly type, the operations that show it, and an explanation.
+pub(super) type Violation = (&'static str, Vec<u32>, String);
+
 /// Returns the report of an algorithm that decided: it found this anomaly, or there is none.
 pub(crate) fn decided(algorithm: Algorithm, anomaly: Option<Anomaly>) -> KeyReport {
     let outcome = if anomaly.is_some() { Outcome::Violation } else { Outcome::Linearizable };
@@ -91,13 +94,9 @@ impl<'a> KeyContext<'a, '_> {
 
     /// Creates an anomaly that these operations show. The explanation is `text` and the key.
     pub(crate) fn anomaly(&self, kind: &str, ops: &[OpView<'_>], text: &str) -> Anomaly {
-        Anomaly {
-            kind: kind.into(),
-            checker: CHECKER.into(),
-            explanation: format!("{text}{}", on_key(self.group.key)),
-            ops: events(ops.iter().copied()),
-            evidence: Evidence::of_operations(self.group.key, ops),
-        }
+        let text = format!("{text}{}", on_key(self.group.key));
+        let evidence = Evidence::of_operations(self.group.key, ops);
+        Anomaly { evidence, ..Anomaly::of(CHECKER, kind, text, events(ops.iter().copied())) }
     }
 
     /// Returns the last event at which the operation at this position may take effect, if it

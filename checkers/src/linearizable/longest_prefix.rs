@@ -36,11 +36,11 @@ pub fn longest_prefix(
     let group = partition.groups().find(|group| group.key == key)?;
     let options =
         Options { steps, bytes: BYTES_MAX, threads: 1, stop: Some(stop), ..Options::default() };
-    if let Some(evidence) = searched(history, group, kind, &options) {
+    if let Some(evidence) = searched(group, kind, &options) {
         return Some(evidence);
     }
     let core = minimize::core(history, &group, kind, stop)?;
-    let mut evidence = searched(history, group.only(&core), kind, &options)?;
+    let mut evidence = searched(group.only(&core), kind, &options)?;
     if let Some(dead_end) = &mut evidence.longest_prefix {
         dead_end.left_out = Some(group.positions.len() - core.len());
     }
@@ -48,14 +48,10 @@ pub fn longest_prefix(
 }
 
 /// Returns the evidence of the search, if it finishes and finds no order.
-fn searched(
-    history: &History,
-    group: KeyGroup<'_>,
-    kind: ModelKind,
-    options: &Options<'_>,
-) -> Option<Evidence> {
+fn searched(group: KeyGroup<'_>, kind: ModelKind, options: &Options<'_>) -> Option<Evidence> {
     let (budget, returns) = (SharedBudget::new(options), &OnceLock::new());
     let meter = Meter::new(options, &budget, options.bytes);
+    let history = group.history();
     let mut context =
         KeyContext { history, group, meter, deadlines: None, must_search: true, returns };
     let evidence = check_key(&mut context, kind).anomaly?.evidence;

@@ -1,7 +1,7 @@
 //! Budgets: counts the steps and bytes that a check uses.
 
 use super::options::{Options, Unknown};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The number of steps between two checks of the stop signal and the shared budget.
 const CHUNK: u64 = 1024;
@@ -68,11 +68,7 @@ impl<'a> Meter<'a> {
         if self.steps >= self.steps_max {
             return Err(Unknown::Steps(self.steps));
         }
-        let before = self.budget.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
-            Some(left.saturating_sub(CHUNK))
-        });
-        // The closure always returns a value, so both variants hold the previous one.
-        let (Ok(before) | Err(before)) = before;
+        let before = self.budget.left.update(Relaxed, Relaxed, |left| left.saturating_sub(CHUNK));
         self.reserved = before.min(CHUNK);
         if self.reserved == 0 { Err(Unknown::Steps(self.budget.total)) } else { Ok(()) }
     }
@@ -81,6 +77,6 @@ impl<'a> Meter<'a> {
 /// Returns the steps that were not used to the shared budget.
 impl Drop for Meter<'_> {
     fn drop(&mut self) {
-        self.budget.left.fetch_add(self.reserved, Ordering::Relaxed);
+        self.budget.left.fetch_add(self.reserved, Relaxed);
     }
 }

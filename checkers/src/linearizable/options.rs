@@ -73,21 +73,28 @@ impl fmt::Debug for Options<'_> {
 }
 
 /// The reason why there is no verdict.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unknown {
     /// The search visited the maximum number of configurations.
+    #[error("the search gave up after {0} configurations")]
     Steps(u64),
     /// The search used the maximum number of bytes.
+    #[error("the search gave up after using {} MiB", .0 >> 20)]
     Bytes(usize),
     /// The caller's `stop` returned `true`.
+    #[error("the check reached its time limit")]
     Stopped,
     /// More operations were open at once than the search supports.
+    #[error("{0} operations are open at once, too many for the search")]
     Open(usize),
     /// The model broke its contract: a call that it declares to only observe changed the state.
+    #[error("the model declares {0} read-only, but it changed the state")]
     Model(String),
     /// The history contains something that the model does not support.
+    #[error("{0}")]
     Input(String),
     /// A part of the history could not be decided, for this reason.
+    #[error("{}", in_segment(.0))]
     Segment(Box<(Span, Unknown)>),
 }
 
@@ -115,30 +122,8 @@ impl Unknown {
     }
 }
 
-impl fmt::Display for Unknown {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Unknown::Steps(steps) => write!(f, "the search gave up after {steps} configurations"),
-            Unknown::Bytes(bytes) => {
-                write!(f, "the search gave up after using {} MiB", bytes >> 20)
-            }
-            Unknown::Stopped => f.write_str("the check reached its time limit"),
-            Unknown::Open(open) => {
-                write!(f, "{open} operations are open at once, too many for the search")
-            }
-            Unknown::Model(call) => {
-                write!(f, "the model declares {call} read-only, but it changed the state")
-            }
-            Unknown::Input(what) => f.write_str(what),
-            Unknown::Segment(part) => {
-                let (span, why) = &**part;
-                let Span { first, last, calls, .. } = span;
-                write!(f, "{why}, in the {calls} operations from {first} to {last}")?;
-                if let Some((from, to)) = span.times {
-                    write!(f, " ({} to {})", Millis(from), Millis(to))?;
-                }
-                Ok(())
-            }
-        }
-    }
+fn in_segment((span, why): &(Span, Unknown)) -> String {
+    let Span { first, last, calls, times } = *span;
+    let times = times.map(|(from, to)| format!(" ({} to {})", Millis(from), Millis(to)));
+    format!("{why}, in the {calls} operations from {first} to {last}{}", times.unwrap_or_default())
 }

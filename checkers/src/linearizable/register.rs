@@ -43,12 +43,8 @@ pub(super) fn unique(
     context: &KeyContext<'_, '_>,
     register: &RegisterCalls<'_>,
 ) -> Option<KeyReport> {
-    let settled = context.deadlines.map(|_| deadlines::settle(context, register));
-    let register = match &settled {
-        None => register,
-        Some(Some(settled)) => settled,
-        Some(None) => return None,
-    };
+    let has_deadlines = context.deadlines.is_some();
+    let register = if has_deadlines { &deadlines::settle(context, register)? } else { register };
     let explainer = Explainer { context, register };
     // Prefer a stale read, because it is the easiest violation to understand.
     let anomaly = by_zones(register)?.err().map(|conflict| match stale::first(register) {

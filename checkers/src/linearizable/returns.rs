@@ -25,16 +25,17 @@ pub(crate) fn returns(history: &History) -> BTreeMap<Name, Returns> {
     let mut seen = BTreeMap::new();
     for op in history.ops().filter(|op| op.verb() == "add") {
         let Some(result) = op.output().and_then(Value::as_int) else { continue };
-        let (least, most, differs) = seen.entry(op.f()).or_insert((result, result, [false; 3]));
+        let (least, most, all) = seen.entry(op.f()).or_insert((result, result, [true; 3]));
         (*least, *most) = (result.min(*least), result.max(*most));
         let amount = op.input().as_int().unwrap_or(1);
-        let found = [result != amount, Some(result) != amount.checked_neg()];
-        *differs = [differs[0] | found[0], differs[1] | found[1], differs[2] | found[0] & found[1]];
+        let (is_same, is_negated) = (result == amount, Some(result) == amount.checked_neg());
+        // Whether all results are the amount, all are its negative, or all are one of the two.
+        *all = [all[0] && is_same, all[1] && is_negated, all[2] && (is_same || is_negated)];
     }
     let meaning = |results: (i64, i64, [bool; 3])| match results {
-        (_, _, [false, ..] | [_, false, _]) => Returns::Amounts,
+        (_, _, [true, ..] | [_, true, _]) => Returns::Amounts,
         (least, most, _) if least == most => Returns::Constant,
-        (0, 1, _) | (_, _, [.., false]) => Returns::Bits,
+        (0, 1, _) | (_, _, [.., true]) => Returns::Bits,
         _ => Returns::Sums,
     };
     seen.into_iter().map(|(f, results)| (f.clone(), meaning(results))).collect()

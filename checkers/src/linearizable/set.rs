@@ -14,7 +14,7 @@ use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
 use super::objects::{bit, name, numeric_functions, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
-use crate::history::OpView;
+use crate::history::{EventView, OpView};
 use crate::model::{Membership, MembershipInput, MembershipOutput};
 use std::cell::LazyCell;
 
@@ -67,7 +67,7 @@ fn check_with(
     elements.sort_by_key(|element| {
         let end = context.op(element.ops[0] as usize).complete;
         let is_old = element.calls[0].output == Some(MembershipOutput::Present)
-            || end.is_some_and(|end| end.is_synthetic());
+            || end.is_some_and(EventView::is_synthetic);
         (is_old, element.calls.last().map(|call| call.invoke))
     });
     let state = |present: &bool| if *present { "in the set" } else { "not in the set" }.into();

@@ -21,7 +21,8 @@
 //! numbers contradict the number of clients.
 
 use crate::history::{
-    EventType, History, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME, OpIndex, OpView, Process,
+    EventType, EventView, History, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME, OpIndex,
+    OpView, Process,
 };
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -173,7 +174,7 @@ fn is_part(history: &History) -> bool {
 /// A selection of operations may lack the crash, but a contiguous excerpt does not.
 fn is_numbered_for(history: &History, clients: u64) -> bool {
     // Assumed earlier writes belong to no client, and make any excerpt look like a selection.
-    let is_assumed = |op: OpView<'_>| op.complete.is_some_and(|it| it.is_synthetic());
+    let is_assumed = |op: OpView<'_>| op.complete.is_some_and(EventView::is_synthetic);
     let is_selection = history.skips_events() && !history.ops().any(is_assumed);
     let mut latest: BTreeMap<u64, OpView<'_>> = BTreeMap::new();
     history.ops().filter(|op| op.complete.is_some() && !is_assumed(*op)).all(|op| {

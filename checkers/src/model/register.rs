@@ -48,12 +48,7 @@ impl<V: Clone + Eq + Hash + Debug + Send + Sync> Model for Register<V> {
         self.initial.clone()
     }
 
-    fn step(
-        &self,
-        state: &V,
-        input: &RegisterInput<V>,
-        output: Option<&RegisterOutput<V>>,
-    ) -> Option<V> {
+    fn step(&self, state: &V, input: &Self::Input, output: Option<&Self::Output>) -> Option<V> {
         use RegisterInput::{Cas, Read, Write};
         use RegisterOutput::{Done, Refused, Seen};
         match (input, output) {

@@ -94,12 +94,7 @@ impl Model for Counter {
         0
     }
 
-    fn step(
-        &self,
-        state: &i128,
-        input: &CounterInput,
-        output: Option<&Option<i64>>,
-    ) -> Option<i128> {
+    fn step(&self, state: &i128, input: &CounterInput, output: Option<&Option<i64>>) -> Self::Next {
         let after = match input {
             // No history is long enough for 64-bit steps to exceed 128 bits.
             CounterInput::Add(delta) => state.checked_add(i128::from(*delta))?,

@@ -151,10 +151,6 @@ impl<'a> Sessions<'a> {
         Ok(())
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.steps.len()
-    }
-
     pub(super) fn reads(&self) -> usize {
         self.horizons.len()
     }
@@ -240,7 +236,7 @@ fn accesses<'a>(op: &OpView<'a>, impossible: &BTreeSet<usize>) -> Result<Accesse
             let Some([old, new]) = op.input().as_list() else {
                 return Err(format!("the cas at index {} is not [old, new]", op.invoke.index));
             };
-            match refusal(&op).filter(|_| failed) {
+            match refusal(op).filter(|_| failed) {
                 Some(Some(seen)) if seen == old => {
                     return Err(format!(
                         "the cas at index {} was refused although it found the expected value",

@@ -140,12 +140,8 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
             // Real time implies the order of each session.
             let weaker = goal(*model).and_then(|goal| goal.weaker().nth(1)).map(Goal::model);
             let found = weaker.map(|weaker| one(&registers, weaker, options).0);
-            (
-                found
-                    .filter(|it| it.valid() == Valid::False)
-                    .unwrap_or_else(|| Conclusion::unknown(why)),
-                None,
-            )
+            let violated = found.filter(|it| it.valid() == Valid::False);
+            (violated.unwrap_or_else(|| Conclusion::unknown(why)), None)
         } else {
             one(&registers, *model, options)
         };

@@ -374,7 +374,7 @@ fn repeats(input: &Value, items: &[Value]) -> bool {
 }
 
 /// Returns the outcome of a transaction.
-fn outcome(op: &OpView<'_>) -> Outcome {
+pub(crate) fn outcome(op: &OpView<'_>) -> Outcome {
     match op.outcome {
         EventType::Ok => Outcome::Ok,
         EventType::Fail => Outcome::Fail,

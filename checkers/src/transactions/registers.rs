@@ -20,7 +20,6 @@ mod build;
 mod open;
 mod text;
 
-pub(super) use text::anomaly;
 pub use text::{CHECKER, CycleStep};
 
 use super::{Table, TxnId, ValueId};

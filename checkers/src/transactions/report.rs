@@ -325,7 +325,8 @@ impl Report<'_, '_> {
         if self.options.keys.reads_before_writes {
             let is_sure =
                 |it: &Model| it.implies(Model::ReadCommitted) && holds.of(*it) == Valid::True;
-            holds.only_implied_by(&Vec::from_iter(Family::Transactions.models().filter(is_sure)));
+            let sure: Vec<_> = Family::Transactions.models().filter(is_sure).collect();
+            holds.only_implied_by(&sure);
         }
         let named = self.options.named_kinds();
         let registers = (!named.is_empty()).then(|| ReadsFrom::new(self.table));
@@ -334,7 +335,7 @@ impl Report<'_, '_> {
                 && anomalies.iter().all(|known| known.kind != flaw.kind)
         };
         let new = registers.iter().flat_map(|it| it.flaws(true)).filter(is_new);
-        anomalies.extend(Vec::from_iter(new.cloned()));
+        anomalies.extend(new.cloned().collect::<Vec<_>>());
     }
 
     /// Reopens the models that may hold only for an order that the rules for keys contradict,

@@ -312,12 +312,11 @@ type Decision = Solution<Vec<Node>>;
 
 /// Runs saturation and search, without the checks that come before them.
 fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Decision, Effort) {
-    let stop = &|| options.must_stop();
-    if stop() {
+    if options.must_stop() {
         return (Decision::Open, Effort::default());
     }
     let mut problem = Problem::new(registers, goal);
-    let saturated = saturate::saturate(&mut problem, stop);
+    let saturated = saturate::saturate(&mut problem, options);
     let mut effort = Effort { links: problem.links.len(), ..Effort::default() };
     let blamed = match saturated {
         Saturation::Acyclic => None,

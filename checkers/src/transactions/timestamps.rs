@@ -119,17 +119,13 @@ fn times(history: &History, table: &Table) -> Times {
     for id in table.ids().filter(|id| table.txn(*id).outcome != Outcome::Fail) {
         let event = table.txn(id).complete.map(|at| history.event(at));
         let field = |name: &str| field(event?, name);
-        let writes = table.ops(id).iter().filter_map(|op| match op.action {
-            Action::Write(value) => Some((op.key, value)),
-            _ => None,
-        });
-        let commit =
-            if writes.clone().next().is_some() { field(COMMIT).map(Some) } else { Some(None) };
+        let is_writer = table.writes(id).next().is_some();
+        let commit = if is_writer { field(COMMIT).map(Some) } else { Some(None) };
         let committed = table.txn(id).outcome == Outcome::Ok;
         times.of[id.0 as usize] = field(START).zip(commit).filter(|_| committed);
         if times.of[id.0 as usize].is_none() {
             times.missing += usize::from(committed);
-            times.doubtful.extend(writes);
+            times.doubtful.extend(table.writes(id));
             let is_odd =
                 |name: &str| event.is_some_and(|end| has(end, name)) && field(name).is_none();
             if committed && (is_odd(START) || is_odd(COMMIT)) {
@@ -264,12 +260,8 @@ fn versions(table: &Table, times: &Times) -> Versions {
     let mut versions = Versions::new();
     for (time, kind, id) in moments(table, times).into_iter().filter(|at| at.1 != STARTS) {
         let mut written = BTreeSet::new();
-        for op in table.ops(id).iter().rev() {
-            if let Action::Write(value) = op.action
-                && written.insert(op.key)
-            {
-                versions.entry((op.key, time, kind)).or_default().insert((value, id));
-            }
+        for (key, value) in table.writes(id).rev().filter(|(key, _)| written.insert(*key)) {
+            versions.entry((key, time, kind)).or_default().insert((value, id));
         }
     }
     versions

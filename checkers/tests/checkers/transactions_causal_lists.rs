@@ -82,7 +82,7 @@ fn notation(txns: &[Txn]) -> String {
     let line = |(number, txn): (usize, &Txn)| {
         let step = |(at, Step { key, read }): (usize, &Step)| match read {
             Some(list) => {
-                format!(r#"["r",{key},{:?}]"#, Vec::from_iter(list.iter().copied().map(value)))
+                format!(r#"["r",{key},{:?}]"#, list.iter().copied().map(value).collect::<Vec<_>>())
             }
             None => format!(r#"["append",{key},{}]"#, value((number, at))),
         };

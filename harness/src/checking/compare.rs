@@ -172,8 +172,7 @@ impl Comparison {
     /// Returns the content of the table as JSON.
     pub fn to_json(&self) -> Value {
         let model = |row: &Model| {
-            let cell =
-                |column: &Column| Some((column.name.clone(), column.cells.get(row)?.to_json()));
+            let cell = |it: &Column| Some((it.name.clone(), json!(it.cells.get(row)?)));
             let cells: Map<String, Value> = self.columns.iter().filter_map(cell).collect();
             let weaker = row.next().filter(|weaker| self.rows.contains(weaker));
             let weaker: Vec<&str> = weaker.map(Model::name).collect();

@@ -11,7 +11,7 @@ pub(super) use models::{doubt_other_models, violates};
 
 use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
 use quorate_checkers::final_phase::{self, FINAL_PHASE, RUN_ENDED};
-use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
+use quorate_checkers::history::{ADDS, EventType, EventView, History, OpView, TAKES};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Family, Model};
@@ -226,7 +226,7 @@ fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let what =
         if names_event { format!("{}. See it with `--minimal -`.", first.kind) } else { finding };
     let mut ends = reading.ops().filter_map(|op| op.complete);
-    let has_assumed = !names_event && ends.any(|end| end.is_synthetic());
+    let has_assumed = !names_event && ends.any(EventView::is_synthetic);
     Some(format!("The violation that remains{}: {what}", if has_assumed { ASSUMED } else { "" }))
 }
 

@@ -387,26 +387,22 @@ fn print_coverage(tally: &Tally, style: Style) {
 
 fn as_json(findings: &Findings, saved: &[SavedFailure], record: Option<&Record>) -> Value {
     let Findings { tally, took, incomplete } = findings;
-    let found: Vec<Value> = tally
-        .failures
-        .iter()
-        .map(|run| {
-            let saved = saved.iter().find(|saved| saved.number == run.number);
-            let shrunk = saved.and_then(|saved| saved.shrunk.as_ref());
-            json!({
-                "run": run.number + 1,
-                "seed": run.plan.seed,
-                "reason": run.failure.reason,
-                "anomaly_types": run.failure.anomaly_types,
-                "why": run.failure.why,
-                "at_ns": run.failure.at,
-                "command": run.plan.command,
-                "folder": saved.map(|saved| saved.folder.display().to_string()),
-                "before": shrunk.map(|s| s.before),
-                "shrunk": shrunk.map(|s| s.after),
-            })
+    let describe = |run: &FailedRun| {
+        let saved = saved.iter().find(|saved| saved.number == run.number);
+        let shrunk = saved.and_then(|saved| saved.shrunk.as_ref());
+        json!({
+            "run": run.number + 1,
+            "seed": run.plan.seed,
+            "reason": run.failure.reason,
+            "anomaly_types": run.failure.anomaly_types,
+            "why": run.failure.why,
+            "at_ns": run.failure.at,
+            "command": run.plan.command,
+            "folder": saved.map(|saved| saved.folder.display().to_string()),
+            "before": shrunk.map(|s| s.before),
+            "shrunk": shrunk.map(|s| s.after),
         })
-        .collect();
+    };
     json!({
         "runs": tally.runs,
         "undecided": tally.undecided,
@@ -415,7 +411,7 @@ fn as_json(findings: &Findings, saved: &[SavedFailure], record: Option<&Record>)
         "virtual_s": tally.virtual_ns as f64 / 1e9,
         "real_s": took.as_secs_f64(),
         "situations": tally.situations.len(),
-        "found": found,
+        "found": tally.failures.iter().map(describe).collect::<Vec<_>>(),
         "coverage": tally.coverage,
         "never": tally.never().collect::<Vec<_>>(),
         "incomplete": incomplete,

@@ -81,13 +81,8 @@ fn merge_messages(lines: Vec<Line>) -> Vec<Line> {
                         || (one.to == two.to && !one.from.contains(&two.from[0])))
             });
         match (same.and_then(|other| other.message.as_mut()), &line.message) {
-            (Some(route), Some(more)) => {
-                if route.from == more.from {
-                    route.to.extend(&more.to);
-                } else {
-                    route.from.extend(&more.from);
-                }
-            }
+            (Some(route), Some(more)) if route.from == more.from => route.to.extend(&more.to),
+            (Some(route), Some(more)) => route.from.extend(&more.from),
             _ => merged.push(line),
         }
     }
@@ -175,20 +170,20 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
         let Some(node) = entry.node else { continue };
         let text = entry.text.as_deref().map(readable).unwrap_or_default();
         let event = match entry.kind {
-            EventKind::Boot => Some(format!(
-                "{node} starts; its disk has {}",
-                text::count_plain(entry.number as usize, "record")
-            )),
+            EventKind::Boot => {
+                let records = text::count_plain(entry.number as usize, "record");
+                format!("{node} starts; its disk has {records}")
+            }
             EventKind::Crash => {
                 let lost = text::count_plain(entry.number as usize, "write");
                 let were = if entry.number == 1 { "was" } else { "were" };
-                Some(format!("{node} crashes; {lost} {were} not on its disk"))
+                format!("{node} crashes; {lost} {were} not on its disk")
             }
-            EventKind::Stop => Some(format!("{node} stops on its own")),
-            EventKind::Role => Some(format!("{node} is {text} in term {}", entry.number)),
+            EventKind::Stop => format!("{node} stops on its own"),
+            EventKind::Role => format!("{node} is {text} in term {}", entry.number),
             EventKind::Send => {
                 sent.insert(entry.number, text);
-                None
+                continue;
             }
             EventKind::Deliver | EventKind::Cut | EventKind::Lose => {
                 let Some(peer) = entry.peer else { continue };
@@ -203,20 +198,15 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
                 if shown.entry((from, to)).or_default().insert(form) {
                     let fate = if arrives { "" } else { "  (lost)" };
                     let route = Route { from: vec![from], to: vec![to] };
-                    lines.push(Line {
-                        time: entry.time.0,
-                        message: Some(route),
-                        text: format!("{}{fate}", cut(&text)),
-                    });
+                    let text = format!("{}{fate}", cut(&text));
+                    lines.push(Line { time: entry.time.0, message: Some(route), text });
                 }
-                None
+                continue;
             }
-            _ => None,
+            _ => continue,
         };
-        if let Some(text) = event {
-            shown.retain(|(from, to), _| *from != node && *to != node);
-            lines.push(Line { time: entry.time.0, message: None, text });
-        }
+        shown.retain(|(from, to), _| *from != node && *to != node);
+        lines.push(Line { time: entry.time.0, message: None, text: event });
     }
     lines
 }

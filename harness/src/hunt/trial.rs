@@ -17,6 +17,7 @@ use anyhow::{Result, bail};
 use quorate_checkers::history::{History, Nanos, Process};
 use quorate_checkers::recovery::{self, NODE_DIED};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
+use quorate_targets::seed::fnv1a;
 use quorate_targets::sim::{self, CoverageCounters, Detail, RoleChange, Trace};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -191,16 +192,9 @@ fn windows(history: &History, snapshots: &[Snapshot]) -> Vec<u64> {
         };
         let text =
             format!("{} {gap} {} {active:?} {errors:?}", snapshot.leaders, snapshot.silent.min(3));
-        hashes.push(hash(text.as_bytes()));
+        hashes.push(fnv1a(text.as_bytes()));
     }
     let pairs: Vec<u64> = hashes.windows(2).map(|pair| pair[0].rotate_left(17) ^ pair[1]).collect();
     hashes.extend(pairs);
     hashes
-}
-
-/// Returns the 64-bit FNV-1a hash.
-fn hash(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
-    })
 }

@@ -1,7 +1,7 @@
 //! Shows the table of isolation levels and anomalies, as text and as a page.
 
 use super::{Cell, Level, ScriptResult, StatementResult, StressResult, Table};
-use crate::report::document::{self, Document};
+use crate::report::document;
 use crate::text;
 use maud::{Markup, html};
 use std::fmt::Write;
@@ -163,7 +163,7 @@ pub fn page(table: &Table) -> String {
         }
     };
     let version = env!("CARGO_PKG_VERSION");
-    document::render(&Document { title: &title, version, style: STYLE, script: None, body: &body })
+    document::render(&title, version, STYLE, None, &body)
 }
 
 fn verdict(cell: &Cell) -> Markup {

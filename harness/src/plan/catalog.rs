@@ -173,14 +173,8 @@ fn external(argument: String, name: &str, file: TargetFile, text: String) -> Res
         }
         known.check_query(&rest).map_err(usage_error_from)?;
     }
-    let name = folder_name(name);
-    Ok(TargetChoice::External(Box::new(ExternalTarget {
-        argument,
-        name,
-        file,
-        text,
-        remote: None,
-    })))
+    let target = ExternalTarget { argument, name: folder_name(name), file, text, remote: None };
+    Ok(TargetChoice::External(Box::new(target)))
 }
 
 /// Converts a name to one that is safe as part of a path: words of plain characters, joined by

@@ -38,7 +38,6 @@ pub use slow::Slow;
 
 use quorate_targets::node::NodeId;
 use serde::de::Error as _;
-use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 
@@ -132,14 +131,10 @@ impl Action {
 
 impl Serialize for Action {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let fields = self.value();
+        let (f, fields) = (serde_json::Value::from(self.f()), self.value());
         let fields = fields.as_object().into_iter().flatten();
-        let mut map = serializer.serialize_map(None)?;
-        map.serialize_entry("f", self.f())?;
-        for (name, value) in fields {
-            map.serialize_entry(name, value)?;
-        }
-        map.end()
+        let fields = fields.map(|(name, value)| (name.as_str(), value));
+        serializer.collect_map([("f", &f)].into_iter().chain(fields))
     }
 }
 

@@ -187,12 +187,12 @@ fn distinct(names: impl Iterator<Item = String>) -> String {
 
 fn listing(history: &History, shown: &[OpView<'_>]) -> Markup {
     let columns = ["index", "client", "operation", "key", "node", "outcome", "from", "took"];
-    let rows = shown.iter().take(LISTED_MAX).map(|op| row(history, op));
+    let rows = html! { @for op in shown.iter().take(LISTED_MAX) { (row(history, op)) } };
     html! {
         @if !shown.is_empty() {
             details.operations {
                 summary { "Table of operations" }
-                div.scroll { (parts::table(&columns, rows)) }
+                div.scroll { (parts::table(&columns, &rows)) }
                 @if shown.len() > LISTED_MAX {
                     p.quiet { "The first " (LISTED_MAX) " of " (shown.len()) "." }
                 }

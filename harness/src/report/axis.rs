@@ -160,16 +160,8 @@ pub(super) fn percent(value: f64) -> String {
 /// Returns the smallest step of the form 1, 2 or 5 times a power of ten that fits into `span` at
 /// most `most` times.
 fn round_step(span: u64, most: u64) -> u64 {
-    let mut power = 1u64;
-    loop {
-        for factor in [1, 2, 5] {
-            let step = power.saturating_mul(factor);
-            if span / step <= most {
-                return step;
-            }
-        }
-        power = power.saturating_mul(10);
-    }
+    let mut steps = (0..=18).flat_map(|power| [1, 2, 5].map(|factor| factor * 10u64.pow(power)));
+    steps.find(|step: &u64| span / step <= most).unwrap_or(u64::MAX)
 }
 
 /// Formats a time with as many decimals as the step between labels requires.

@@ -5,7 +5,7 @@ use super::axis::{self, Frame, n, percent};
 use super::{Sources, lamport, parts, text};
 use crate::plan::Plan;
 use crate::plan::nemesis::windows::Window;
-use crate::why::explanation::{Cause, Explanation, Jump, Point};
+use crate::why::explanation::{Explanation, Jump, Point};
 use maud::{Markup, html};
 
 /// Renders the section. A simulated run that has not been explained yet gets the command for that.
@@ -26,11 +26,12 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window]) -> Markup {
 }
 
 fn causes(sources: &Sources<'_>, windows: &[Window], explanation: &Explanation) -> Markup {
-    let row = |(cause, fall): (&Cause, String)| {
-        let cells = [text::moment(cause.at_ns), text::visible(&cause.text), fall];
-        html! { tr { @for cell in cells { td { (cell) } } } }
+    let needed = html! {
+        @for (cause, fall) in explanation.needed() {
+            @let cells = [text::moment(cause.at_ns), text::visible(&cause.text), fall];
+            tr { @for cell in cells { td { (cell) } } }
+        }
     };
-    let needed: Vec<Markup> = explanation.needed().map(row).collect();
     html! {
         p.quiet { "The first violation, at " (text::moment(explanation.at_ns)) ": " (text::visible(&explanation.description)) }
         p { (text::visible(&explanation.conclusion())) }
@@ -54,8 +55,8 @@ fn causes(sources: &Sources<'_>, windows: &[Window], explanation: &Explanation) 
         }
         h3 { "Without one fault or message" }
         p { (explanation.describe_omissions()) }
-        @if !needed.is_empty() {
-            div.scroll { (parts::table(&["time", "omitted", "likelihood with other timing"], needed)) }
+        @if !needed.0.is_empty() {
+            div.scroll { (parts::table(&["time", "omitted", "likelihood with other timing"], &needed)) }
         }
     }
 }

@@ -64,12 +64,8 @@ impl Piece {
                 write!(words, ", drifts by {percent:+} % to {}", offset_label(self.at(self.end)));
         }
         if let Some((by, period)) = self.strobe {
-            let _ = write!(
-                words,
-                ", {} in every second interval of {}",
-                offset_label(by),
-                text::span(period)
-            );
+            let (by, period) = (offset_label(by), text::span(period));
+            let _ = write!(words, ", {by} in every second interval of {period}");
         }
         format!("{words}, {}", text::period(self.begin, self.end))
     }

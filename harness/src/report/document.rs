@@ -5,29 +5,22 @@ use crate::report::embed;
 use crate::text;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-/// The parts of a page.
-pub(crate) struct Document<'a> {
-    /// The title as plain text, which is escaped.
-    pub(crate) title: &'a str,
-    /// The version of Quorate.
-    pub(crate) version: &'a str,
-    /// The style sheet, inserted without escaping.
-    pub(crate) style: &'a str,
-    /// The script, inserted without escaping. Without one, the policy allows no scripts.
-    pub(crate) script: Option<&'a str>,
-    /// The visible content.
-    pub(crate) body: &'a Markup,
-}
-
-/// Renders the page.
-pub(crate) fn render(document: &Document<'_>) -> String {
-    let scripts = document
-        .script
-        .map_or_else(String::new, |script| format!("script-src {}; ", embed::csp_hash(script)));
+/// Renders a page with the visible content `body`, for this version of Quorate. The title is plain
+/// text, which is escaped. The style sheet and the script are inserted without escaping. Without a
+/// script, the policy allows none.
+pub(crate) fn render(
+    title: &str,
+    version: &str,
+    style: &str,
+    script: Option<&str>,
+    body: &Markup,
+) -> String {
+    let scripts =
+        script.map_or_else(String::new, |it| format!("script-src {}; ", embed::csp_hash(it)));
     let policy = format!(
         "default-src 'none'; style-src {}; {scripts}img-src data:; base-uri 'none'; \
          form-action 'none'",
-        embed::csp_hash(document.style)
+        embed::csp_hash(style)
     );
     html! {
         (DOCTYPE)
@@ -38,14 +31,14 @@ pub(crate) fn render(document: &Document<'_>) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 meta name="referrer" content="no-referrer";
-                meta name="generator" content={ "quorate " (text::label(document.version)) };
-                title { (text::visible(document.title)) }
+                meta name="generator" content={ "quorate " (text::label(version)) };
+                title { (text::visible(title)) }
                 link rel="icon" href="data:,";
-                style { (PreEscaped(document.style)) }
+                style { (PreEscaped(style)) }
             }
             body {
-                (document.body)
-                @if let Some(script) = document.script { script { (PreEscaped(script)) } }
+                (body)
+                @if let Some(script) = script { script { (PreEscaped(script)) } }
             }
         }
     }

@@ -134,18 +134,15 @@ pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
                 }
             }
             div.scroll.steps tabindex="0" role="group" aria-label="the linearization, step by step" {
-                table {
-                    (parts::head(&["step", "operation", "client", "began", "ended", "state after it"]))
-                    tbody {
-                        @for (at, step) in steps.iter().enumerate().skip(skipped) {
-                            @let number = earlier + at + 1;
-                            (step_row(history, &step.operation, Some((number, &step.state))))
-                        }
-                        @if let Some(failing_op) = &anomaly.evidence.operation {
-                            (step_row(history, failing_op, None))
-                        }
+                (parts::table(&["step", "operation", "client", "began", "ended", "state after it"], &html! {
+                    @for (at, step) in steps.iter().enumerate().skip(skipped) {
+                        @let number = earlier + at + 1;
+                        (step_row(history, &step.operation, Some((number, &step.state))))
                     }
-                }
+                    @if let Some(failing_op) = &anomaly.evidence.operation {
+                        (step_row(history, failing_op, None))
+                    }
+                }))
             }
             (alternatives(history, &dead_end.alternatives))
         }

@@ -50,7 +50,8 @@ fn checkers(sources: &Sources<'_>) -> Markup {
                             th scope="row" { (text::label(name)) }
                             td { (word(report.valid)) }
                             td { (summary::algorithms(&report.figures)) }
-                            td { (reason(report)) }
+                            @let why = text::visible(report.why.as_deref().unwrap_or_default());
+                            td { (text::cut(&why, 240)) }
                             td.code { (details(report)) }
                         }
                     }
@@ -97,18 +98,15 @@ fn operations(sources: &Sources<'_>) -> Markup {
         @if !by_f.is_empty() {
             h3 { "Operations" }
             div.scroll {
-                table {
-                    (parts::head(&["operation", "ok", "fail", "info", "median", "99 %", "longest"]))
-                    tbody {
-                        @for (f, (counts, spans)) in &by_f {
-                            tr {
-                                th scope="row" { (text::label(f)) }
-                                @for n in counts { td { (text::thousands(*n as u64)) } }
-                                @for span in spans.quantiles([0.5, 0.99, 1.0]) { td { (span.map_or("—".into(), text::span)) } }
-                            }
+                (parts::table(&["operation", "ok", "fail", "info", "median", "99 %", "longest"], &html! {
+                    @for (f, (counts, spans)) in &by_f {
+                        tr {
+                            th scope="row" { (text::label(f)) }
+                            @for n in counts { td { (text::thousands(*n as u64)) } }
+                            @for span in spans.quantiles([0.5, 0.99, 1.0]) { td { (span.map_or("—".into(), text::span)) } }
                         }
                     }
-                }
+                }))
             }
         }
     }
@@ -173,9 +171,4 @@ fn files(sources: &Sources<'_>) -> Markup {
             }
         }
     }
-}
-
-/// Returns the reason for a checker's verdict in one line.
-fn reason(report: &CheckerReport) -> String {
-    report.why.as_deref().map_or_else(String::new, |why| text::cut(&text::visible(why), 240))
 }

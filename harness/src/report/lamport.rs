@@ -210,10 +210,11 @@ fn changes(sources: &Sources<'_>) -> Vec<(u64, String)> {
 /// Renders the messages as a table, for readers who cannot see the drawing.
 fn table(messages: &[&Message]) -> Markup {
     let columns = ["sent", "from", "to", "kind", "outcome", "latency", "content"];
+    let rows = html! { @for message in messages { (row(message)) } };
     html! {
         details {
             summary { "Table of messages" }
-            div.scroll.steps { (parts::table(&columns, messages.iter().copied().map(row))) }
+            div.scroll.steps { (parts::table(&columns, &rows)) }
         }
     }
 }

@@ -98,18 +98,15 @@ pub(super) fn around(lines: &[LogLine], (begin, end): (u64, u64)) -> Markup {
             details {
                 summary { "Node logs at that time (" (text::count(near.len(), "line")) ")" }
                 div.scroll.logs tabindex="0" role="group" aria-label="the nodes' logs, merged by time" {
-                    table {
-                        (parts::head(&["time", "node", "line"]))
-                        tbody {
-                            @for line in shown {
-                                tr class={ @if (begin..=end).contains(&line.time) { "during" } } {
-                                    td { (text::precise_moment(line.time)) }
-                                    td { (text::label(&line.node)) }
-                                    td.code { (text::visible(&line.text)) }
-                                }
+                    (parts::table(&["time", "node", "line"], &html! {
+                        @for line in shown {
+                            tr class={ @if (begin..=end).contains(&line.time) { "during" } } {
+                                td { (text::precise_moment(line.time)) }
+                                td { (text::label(&line.node)) }
+                                td.code { (text::visible(&line.text)) }
                             }
                         }
-                    }
+                    }))
                 }
             }
         }

@@ -67,7 +67,7 @@ fn list(sagas: &Sagas<'_>) -> Markup {
             button type="reset" { "Clear" }
         }
         div.scroll.listing id="order-list" role="group" aria-label="Orders. Use the arrow keys to select one and Enter to open it." tabindex="0" hidden {
-            (parts::table(&columns, []))
+            (parts::table(&columns, &html! {}))
         }
         p.quiet id="order-more" hidden {}
         div.panel id="saga" hidden {}

@@ -54,8 +54,8 @@ pub(super) fn head(columns: &[&str]) -> Markup {
 }
 
 /// Renders a table.
-pub(super) fn table(columns: &[&str], rows: impl IntoIterator<Item = Markup>) -> Markup {
-    html! { table { (head(columns)) tbody { @for row in rows { (row) } } } }
+pub(super) fn table(columns: &[&str], rows: &Markup) -> Markup {
+    html! { table { (head(columns)) tbody { (rows) } } }
 }
 
 /// Describes the faults that were active between two times.

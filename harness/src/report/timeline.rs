@@ -18,7 +18,8 @@ const TEXTS_MAX: usize = 16_000_000;
 const FAULTS_MAX: usize = 30_000;
 
 /// The scripts, in order; they share one scope.
-const SCRIPTS: [&str; 15] = [
+pub(super) const SCRIPT: &str = concat!(
+    "(()=>{'use strict';\n",
     include_str!("../../assets/report/text.js"),
     include_str!("../../assets/report/data.js"),
     include_str!("../../assets/report/filter.js"),
@@ -34,7 +35,8 @@ const SCRIPTS: [&str; 15] = [
     include_str!("../../assets/report/orders.js"),
     include_str!("../../assets/report/print.js"),
     include_str!("../../assets/report/main.js"),
-];
+    "\n})();",
+);
 
 /// The data for the scripts, without the operations.
 #[derive(Serialize)]
@@ -65,11 +67,6 @@ struct Omitted {
     /// When the first one began, and when the next operation in the page began.
     begin: u64,
     end: u64,
-}
-
-/// Returns the script of the page.
-pub(super) fn script() -> String {
-    format!("(()=>{{'use strict';\n{}\n}})();", SCRIPTS.concat())
 }
 
 /// Renders the data blocks. Also returns the number of operations that they omit.

@@ -106,6 +106,7 @@ pub(super) struct RunState {
 }
 
 /// Follows the history of one run.
+#[derive(Default)]
 pub(super) struct Follower {
     pub(super) folder: PathBuf,
     /// The number of bytes read from the history, up to the last complete line.
@@ -128,15 +129,7 @@ impl Follower {
         let (target, workload) =
             plan.map_or_else(Default::default, |plan| (plan.target, plan.workload));
         let state = RunState { run, target, workload, going: true, ..RunState::default() };
-        Follower {
-            folder,
-            read: 0,
-            watch: object.map(LiveCheck::new),
-            open: BTreeMap::new(),
-            recent: VecDeque::new(),
-            faults: ActiveFaults::default(),
-            state,
-        }
+        Follower { folder, watch: object.map(LiveCheck::new), state, ..Follower::default() }
     }
 
     /// Reads the new events and returns the current state of the run.

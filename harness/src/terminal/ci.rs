@@ -94,12 +94,6 @@ impl Results {
         }
     }
 
-    /// Forgets all runs so far.
-    pub fn clear(&mut self) {
-        self.suites.clear();
-        self.summary.clear();
-    }
-
     /// Adds a sentence to the summary.
     pub fn note(&mut self, sentence: &str) {
         self.summary.push(format!("{}\n\n", plain(sentence)));

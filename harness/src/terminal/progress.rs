@@ -4,7 +4,7 @@
 use crate::errln;
 use crate::terminal::out;
 use crate::text;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use quorate_checkers::stats::Counts;
 use std::time::{Duration, Instant};
 
@@ -35,11 +35,7 @@ impl Progress {
         let shown = if quiet {
             ProgressOutput::Nothing
         } else if out::can_rewrite_lines() {
-            let bar = ProgressBar::new_spinner();
-            if let Ok(style) = ProgressStyle::with_template("{spinner} {msg}") {
-                bar.set_style(style);
-            }
-            ProgressOutput::Bar(bar)
+            ProgressOutput::Bar(ProgressBar::new_spinner())
         } else {
             ProgressOutput::Lines { next: now + LINE_INTERVAL }
         };

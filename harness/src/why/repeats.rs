@@ -138,13 +138,8 @@ fn differences(found: BTreeMap<String, Vec<u32>>, invalid: u32, valid: u32) -> V
         let cases = runs.partition_point(|place| *place < invalid) as u32;
         let controls = runs.len() as u32 - cases;
         let chance = fisher::chance((cases, invalid), (controls, valid));
-        Difference {
-            factors,
-            invalid: cases,
-            valid: controls,
-            chance,
-            is_significant: chance < level,
-        }
+        let is_significant = chance < level;
+        Difference { factors, invalid: cases, valid: controls, chance, is_significant }
     };
     let mut all: Vec<_> =
         groups.into_iter().map(difference).filter(|it| it.chance < fisher::LEVEL).collect();

@@ -46,13 +46,9 @@ impl Client {
                 }
                 None => ClientStep::Send(Rpc::committed(value.clone())),
             },
-            "poll" => ClientStep::Send(Rpc::poll(self.offsets())),
+            "poll" => ClientStep::Send(Rpc::poll(self.offsets.clone().into_iter().collect())),
             _ => ClientStep::Send(Rpc::of(&self.workload, invocation)),
         }
-    }
-
-    fn offsets(&self) -> Value {
-        Value::Map(self.offsets.iter().map(|(key, from)| (key.clone(), from.clone())).collect())
     }
 
     /// Completes an operation with the reply to its request. May also return a request that
@@ -67,42 +63,36 @@ impl Client {
         if completion.kind != EventType::Ok {
             return (completion, None);
         }
-        match invocation.f.as_str() {
+        let commit = match invocation.f.as_str() {
             "assign" => {
                 let committed = std::mem::replace(&mut completion.value, invocation.value.clone());
                 let before = std::mem::take(&mut self.offsets);
                 for key in invocation.value.as_list().unwrap_or_default() {
-                    let committed_offset = key.as_str().and_then(|name| committed.get(name));
-                    let committed_offset =
-                        committed_offset.filter(|offset| offset.as_int().is_some());
-                    let from =
-                        before.get(key).or(committed_offset).cloned().unwrap_or(Value::Int(0));
+                    let stored = key.as_str().and_then(|name| committed.get(name));
+                    let stored = stored.filter(|offset| offset.as_int().is_some());
+                    let from = before.get(key).or(stored).cloned().unwrap_or(Value::Int(0));
                     self.offsets.insert(key.clone(), from);
                 }
-                (completion, None)
+                None
             }
-            "poll" => {
-                let confirm = self.advance_offsets(&completion.value);
-                (completion, confirm)
-            }
-            _ => (completion, None),
-        }
+            "poll" => self.advance_offsets(&completion.value),
+            _ => None,
+        };
+        (completion, commit)
     }
 
     /// Moves the positions past the polled messages. Returns the request that commits them.
     fn advance_offsets(&mut self, polled: &Value) -> Option<Rpc> {
         let messages = polled.as_list()?.first()?.as_list()?.get(1)?.as_map()?;
         let offset = |pair: &Value| pair.as_list()?.first()?.as_int();
-        let last = messages.iter().filter_map(|(key, pairs)| {
-            Some((key.clone(), pairs.as_list()?.iter().filter_map(offset).max()?))
-        });
-        let last: Vec<(Value, i64)> = last.collect();
-        for (key, last) in &last {
-            self.offsets.insert(key.clone(), Value::Int(last.saturating_add(1)));
+        let mut commits = Vec::new();
+        for (key, pairs) in messages {
+            if let Some(last) = pairs.as_list().and_then(|it| it.iter().filter_map(offset).max()) {
+                self.offsets.insert(key.clone(), Value::Int(last.saturating_add(1)));
+                commits.push((key.clone(), Value::Int(last)));
+            }
         }
-        let last = last.into_iter().map(|(key, last)| (key, Value::Int(last)));
-        let last: Box<[(Value, Value)]> = last.collect();
-        (!last.is_empty()).then(|| Rpc::commit(Value::Map(last)))
+        (!commits.is_empty()).then(|| Rpc::commit(Value::Map(commits.into())))
     }
 }
 

@@ -102,8 +102,8 @@ impl Rpc {
     }
 
     /// Returns the request for messages from these offsets on.
-    pub(super) fn poll(offsets: Value) -> Rpc {
-        Rpc { kind: "poll", fields: vec![("offsets", offsets)], form: Form::Messages }
+    pub(super) fn poll(offsets: Box<[(Value, Value)]>) -> Rpc {
+        Rpc { kind: "poll", fields: vec![("offsets", Value::Map(offsets))], form: Form::Messages }
     }
 
     /// Returns the request for the committed offsets of logs.

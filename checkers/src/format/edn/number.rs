@@ -41,13 +41,8 @@ fn is_integer(text: &str) -> bool {
 /// writes `1.`.
 fn is_decimal(text: &str) -> bool {
     let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    let (mantissa, exponent) = match text.split_once(['e', 'E']) {
-        Some((mantissa, exponent)) => (mantissa, Some(exponent)),
-        None => (text, None),
-    };
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let exponent = exponent.map(|text| text.strip_prefix(['-', '+']).unwrap_or(text));
-    is_integer(whole)
-        && digits(fraction)
-        && exponent.is_none_or(|text| !text.is_empty() && digits(text))
+    let exponent = exponent.strip_prefix(['-', '+']).unwrap_or(exponent);
+    is_integer(whole) && digits(fraction) && !exponent.is_empty() && digits(exponent)
 }

@@ -36,20 +36,8 @@ pub(super) fn number(scanner: &mut Scanner<'_>) -> Result<Value, JsonError> {
         Some(b'0') => scanner.at += 1, // No digit follows a leading zero.
         _ => digits(scanner)?,
     }
-    if matches!(bytes.get(scanner.at), Some(b'.' | b'e' | b'E')) {
-        fraction(scanner)?;
-        let problem = Problem::Broken("a number whose exponent is too large");
-        let value = number_value(&text[begin..scanner.at]);
-        return value.ok_or(JsonError { at: begin, problem });
-    }
-    let text = &text[begin..scanner.at];
-    Ok(text.parse().map_or_else(|_| Value::BigInt(text.into()), Value::Int))
-}
-
-/// Consumes the rest of a number, from its point or its exponent on.
-fn fraction(scanner: &mut Scanner<'_>) -> Result<(), JsonError> {
-    let bytes = scanner.text.as_bytes();
-    if bytes[scanner.at] == b'.' {
+    let integer_end = scanner.at;
+    if bytes.get(scanner.at) == Some(&b'.') {
         scanner.at += 1;
         digits(scanner)?;
     }
@@ -58,7 +46,12 @@ fn fraction(scanner: &mut Scanner<'_>) -> Result<(), JsonError> {
         scanner.at += usize::from(matches!(bytes.get(scanner.at), Some(b'+' | b'-')));
         digits(scanner)?;
     }
-    Ok(())
+    let text = &text[begin..scanner.at];
+    if scanner.at == integer_end {
+        return Ok(text.parse().map_or_else(|_| Value::BigInt(text.into()), Value::Int));
+    }
+    let problem = Problem::Broken("a number whose exponent is too large");
+    number_value(text).ok_or(JsonError { at: begin, problem })
 }
 
 fn digits(scanner: &mut Scanner<'_>) -> Result<(), JsonError> {

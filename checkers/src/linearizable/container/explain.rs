@@ -5,7 +5,7 @@ use super::lifetimes::{Contradiction, Lifetime, NONE};
 use super::{ModelKind, calls_of};
 use crate::history::OpView;
 use crate::linearizable::describe::describe;
-use crate::linearizable::key::KeyContext;
+use crate::linearizable::key::{KeyContext, Violation};
 use crate::verdict::Anomaly;
 
 /// Turns a contradiction in a container into an anomaly.
@@ -68,11 +68,7 @@ pub(super) fn explain(
 }
 
 /// Each of the items must come before the other, directly or through others.
-fn cycle(
-    one: &Lifetime,
-    other: &Lifetime,
-    item: &impl Fn(u32) -> String,
-) -> (&'static str, Vec<u32>, String) {
+fn cycle(one: &Lifetime, other: &Lifetime, item: &impl Fn(u32) -> String) -> Violation {
     let text = format!(
         "The items cannot be put into one order: together with others, {} and {} must each come \
          before the other, because of the order in which they were added, seen and taken.",
@@ -89,7 +85,7 @@ fn order(
     kind: ModelKind,
     words: &impl Fn(u32) -> String,
     item: &impl Fn(u32) -> String,
-) -> (&'static str, Vec<u32>, String) {
+) -> Violation {
     let calls = calls_of(first).chain(calls_of(second)).collect();
     let (one, other) = (item(first.add), item(second.add));
     // A peek can show that an item was added before its add ended.
@@ -115,11 +111,7 @@ fn order(
 }
 
 /// Between the two items the stack was never empty, but no item can have been at the bottom.
-fn no_bottom(
-    first: &Lifetime,
-    last: &Lifetime,
-    words: &impl Fn(u32) -> String,
-) -> (&'static str, Vec<u32>, String) {
+fn no_bottom(first: &Lifetime, last: &Lifetime, words: &impl Fn(u32) -> String) -> Violation {
     let calls = calls_of(first).chain(calls_of(last)).collect();
     let until = match last.take {
         NONE => "the end".to_string(),
@@ -139,7 +131,7 @@ fn outranked(
     greater: &Lifetime,
     words: &impl Fn(u32) -> String,
     item: &impl Fn(u32) -> String,
-) -> (&'static str, Vec<u32>, String) {
+) -> Violation {
     let calls = calls_of(taken).chain(calls_of(greater)).collect();
     let text = format!(
         "{} found {}, but there was always a greater item during that time, at first {}.",

@@ -6,7 +6,7 @@ use super::zones::{Conflict, NONE, Zone};
 use crate::final_phase::key_text;
 use crate::history::{EventType, Nanos, OpView};
 use crate::linearizable::describe::{ShortDuration, describe};
-use crate::linearizable::key::KeyContext;
+use crate::linearizable::key::{KeyContext, Violation};
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use std::collections::BTreeSet;
@@ -141,7 +141,7 @@ impl<'a> Explainer<'a, '_, '_> {
         }
     }
 
-    fn thin_air(&self, call: u32) -> (&'static str, Vec<u32>, String) {
+    fn thin_air(&self, call: u32) -> Violation {
         let value = self.observed(call);
         let observed = match self.action(call) {
             Action::Read(_) if self.op(call).outcome == EventType::Ok => {
@@ -168,7 +168,7 @@ impl<'a> Explainer<'a, '_, '_> {
         }
     }
 
-    fn refusal(&self, call: u32, before: u32, after: u32) -> (&'static str, Vec<u32>, String) {
+    fn refusal(&self, call: u32, before: u32, after: u32) -> Violation {
         let value = self.observed(call);
         let since = if before == NONE {
             format!("{value} was the initial value")
@@ -186,13 +186,7 @@ impl<'a> Explainer<'a, '_, '_> {
 
     /// `observer` saw a value although `between` shows that it had been replaced. The write of
     /// that value had taken effect when `seen` ended.
-    fn overwritten(
-        &self,
-        observer: u32,
-        installer: u32,
-        seen: u32,
-        between: u32,
-    ) -> (&'static str, Vec<u32>, String) {
+    fn overwritten(&self, observer: u32, installer: u32, seen: u32, between: u32) -> Violation {
         let value = self.observed(observer);
         let last = if installer == NONE {
             format!("{value} was only the initial value")
@@ -213,7 +207,7 @@ impl<'a> Explainer<'a, '_, '_> {
     }
 
     /// By its value, `before` must come before `after`, but it began after `after` had ended.
-    fn inside(&self, before: u32, after: u32) -> (&'static str, Vec<u32>, String) {
+    fn inside(&self, before: u32, after: u32) -> Violation {
         let (early, late) = (self.words(after), self.words(before));
         let value = self.subject(before);
         let (kind, text) = if installs(self.action(before)).is_none() {
@@ -232,7 +226,7 @@ impl<'a> Explainer<'a, '_, '_> {
     }
 
     /// Each of the two zones has a call that ended before a call of the other began.
-    fn between(&self, first: &Zone, second: &Zone) -> (&'static str, Vec<u32>, String) {
+    fn between(&self, first: &Zone, second: &Zone) -> Violation {
         let stale = |zone: &Zone| {
             zone.begins != NONE && matches!(self.action(zone.begins), Action::Read(_))
         };

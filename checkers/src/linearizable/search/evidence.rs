@@ -91,6 +91,7 @@ struct Node {
 
 /// The steps that led to every configuration, as a tree. The part common to all is stored
 /// separately.
+#[derive(Default)]
 pub(super) struct Trail {
     nodes: Vec<Node>,
     /// The steps common to all configurations.
@@ -100,10 +101,6 @@ pub(super) struct Trail {
 impl Trail {
     /// The node from which all configurations start.
     pub(super) const START: u32 = u32::MAX;
-
-    pub(super) fn new() -> Trail {
-        Trail { nodes: Vec::new(), trunk: Vec::new() }
-    }
 
     pub(super) fn push(&mut self, parent: u32, call: u32, at: u32, state: u32) -> u32 {
         self.nodes.push(Node { parent, call, at, state });

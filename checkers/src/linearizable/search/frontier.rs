@@ -70,6 +70,7 @@ impl<const N: usize> DominanceKey<N> {
 }
 
 /// The configurations after an event, without those that another one dominates.
+#[derive(Default)]
 pub(super) struct Frontier<const N: usize> {
     reached: Vec<Option<ReachedConfig<N>>>,
     known: HashSet<Config<N>, FxBuildHasher>,
@@ -81,15 +82,6 @@ pub(super) struct Frontier<const N: usize> {
 }
 
 impl<const N: usize> Frontier<N> {
-    pub(super) fn new() -> Self {
-        Frontier {
-            reached: Vec::new(),
-            known: HashSet::default(),
-            by_state: HashMap::default(),
-            buckets: Vec::new(),
-        }
-    }
-
     /// Adds a configuration unless it is already present or dominated. Returns its index if it
     /// was added.
     pub(super) fn insert(

@@ -179,7 +179,7 @@ impl ReadsFrom<'_> {
             return;
         }
         let ops = self.table.events(rows.iter().map(|row| row.0));
-        self.flaws.push(anomaly(kind, explanation, ops));
+        self.flaws.push(Anomaly::of(CHECKER, kind, explanation, ops));
     }
 
     /// Reports a read that does not return what its own transaction wrote before.
@@ -231,13 +231,4 @@ impl ReadsFrom<'_> {
         let rows: Vec<TxnId> = writer.filter(|row| *row != id).into_iter().chain([id]).collect();
         self.flaw(kind, format!("{name} reads a value {which}: {saw}"), &rows);
     }
-}
-
-/// Returns an anomaly of this checker, without further evidence.
-pub(in crate::transactions) fn anomaly(
-    kind: &str,
-    explanation: String,
-    ops: Vec<OpIndex>,
-) -> Anomaly {
-    Anomaly::of(CHECKER, kind, explanation, ops)
 }

@@ -5,7 +5,7 @@ use super::problem::{Cause, Link, Problem};
 use super::saturate::{Saturation, saturate};
 use super::search::Search;
 use super::{Goal, Options};
-use crate::transactions::registers::{CycleStep, INITIAL, Node, ReadsFrom, anomaly};
+use crate::transactions::registers::{CHECKER, CycleStep, INITIAL, Node, ReadsFrom};
 use crate::transactions::solver::{Choice, Solver};
 use crate::verdict::Anomaly;
 
@@ -28,7 +28,7 @@ pub(super) fn lost_update(
         registers.describe(first),
         registers.describe(second),
     );
-    anomaly("lost-update", explanation, registers.events([first, second]))
+    Anomaly::of(CHECKER, "lost-update", explanation, registers.events([first, second]))
 }
 
 /// Reports that `part` has no order. Its rows are the nodes `rows` of `whole`, and `model` is the
@@ -38,10 +38,10 @@ pub(super) fn impossible(
     part: &ReadsFrom<'_>,
     rows: &[Node],
     model: Goal,
-    stop: &(dyn Fn() -> bool + Sync),
+    options: &Options<'_>,
 ) -> Anomaly {
     let mut problem = Problem::new(part, model);
-    let proof = prove(&mut problem, model, 0, stop);
+    let proof = prove(&mut problem, model, 0, options);
     let transactions: Vec<String> = part.by_row().iter().map(|node| part.describe(*node)).collect();
     let subject = match model {
         Goal::SnapshotIsolation => "No order of snapshots and commits",
@@ -64,7 +64,8 @@ pub(super) fn impossible(
     let shown = (!proof.cycle.is_empty()).then(|| part.cycle_evidence(&proof.cycle));
     let mut evidence = shown.unwrap_or_default();
     evidence.more.insert("transactions".into(), rows.len().into());
-    Anomaly { evidence, ..anomaly(&proof.kind, explanation, whole.events(rows.iter().copied())) }
+    let ops = whole.events(rows.iter().copied());
+    Anomaly { evidence, ..Anomaly::of(CHECKER, &proof.kind, explanation, ops) }
 }
 
 struct Proof {
@@ -82,14 +83,9 @@ impl Proof {
 }
 
 /// Proves that a problem has no solution, by a cycle or by cases that each lead to one.
-fn prove(
-    problem: &mut Problem<'_, '_>,
-    model: Goal,
-    depth: usize,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Proof {
+fn prove(problem: &mut Problem<'_, '_>, model: Goal, depth: usize, options: &Options<'_>) -> Proof {
     let beyond = || Proof::no_order("All orders were tried.".into());
-    match saturate(problem, stop) {
+    match saturate(problem, options) {
         Saturation::Cycle(found) => {
             let cycle = cycle_steps(problem, &shown_links(problem, &found));
             Proof {
@@ -107,8 +103,8 @@ fn prove(
                 problem.registers.key_text(read.key)
             ))
         }
-        Saturation::Acyclic if depth < DEPTH_MAX && !stop() => {
-            split(problem, model, depth, stop).unwrap_or_else(beyond)
+        Saturation::Acyclic if depth < DEPTH_MAX && !options.must_stop() => {
+            split(problem, model, depth, options).unwrap_or_else(beyond)
         }
         Saturation::Acyclic => beyond(),
     }
@@ -135,10 +131,10 @@ fn split(
     problem: &Problem<'_, '_>,
     model: Goal,
     depth: usize,
-    stop: &(dyn Fn() -> bool + Sync),
+    options: &Options<'_>,
 ) -> Option<Proof> {
     let mut solver = Solver::default();
-    solver.solve(&mut Search::new(problem, Options { steps: 10_000, stop: Some(stop) }));
+    solver.solve(&mut Search::new(problem, Options { steps: 10_000, ..*options }));
     let (first, second) = solver.choices.iter().find_map(|choice| match choice {
         Choice::Before(first, second) => Some((*first, *second)),
         _ => None,
@@ -152,10 +148,8 @@ fn split(
             case.links.extend(readers.map(|reader| problem.anti(*reader, key, first, second)));
         }
         let (a, b) = (problem.registers.name(first), problem.registers.name(second));
-        texts.push(format!(
-            "If {a} came before {b}: {}",
-            prove(&mut case, model, depth + 1, stop).text
-        ));
+        let proof = prove(&mut case, model, depth + 1, options);
+        texts.push(format!("If {a} came before {b}: {}", proof.text));
     }
     Some(Proof::no_order(texts.join(" ")))
 }

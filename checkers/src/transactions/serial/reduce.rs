@@ -90,7 +90,7 @@ impl Parts<'_, '_, '_> {
         let small = ReadsFrom::new(&table);
         let model = self.model.weaker().find(|model| self.has_no_order(&small, *model));
         let model = model.unwrap_or(self.model);
-        explain::impossible(self.registers, &small, &rows, model, &|| self.options.must_stop())
+        explain::impossible(self.registers, &small, &rows, model, self.options)
     }
 
     fn items(&self, nodes: &[Node]) -> Vec<Item> {

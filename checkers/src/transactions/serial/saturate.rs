@@ -11,6 +11,7 @@
 //! O(reads × sessions): in each session, only the last writer before a reader and the first one
 //! after a writer need a link.
 
+use super::Options;
 use super::clocks::{Clocks, Cycle, find_cycle};
 use super::problem::{Cause, Link, Point, Problem};
 use crate::transactions::registers::{INITIAL, Node};
@@ -30,11 +31,9 @@ pub(super) enum Saturation {
 const ROUNDS_MAX: usize = 100;
 
 /// Adds links to a problem until no more follow.
-pub(super) fn saturate(
-    problem: &mut Problem<'_, '_>,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Saturation {
-    let stop = &Stop::when(stop);
+pub(super) fn saturate(problem: &mut Problem<'_, '_>, options: &Options<'_>) -> Saturation {
+    let must_stop = || options.must_stop();
+    let stop = &Stop::when(&must_stop);
     let rounds = if Clocks::fit(problem) { ROUNDS_MAX } else { 0 };
     for _ in 0..rounds {
         let clocks = match Clocks::new(problem) {

@@ -29,15 +29,6 @@ impl<'a> Graph<'a> {
         let part = || arcs.iter().zip(0_u32..).filter(|(arc, _)| is_part(arc));
         Graph { arcs, out: Grouped::new(nodes, || part().map(|(arc, at)| (arc.from, at))) }
     }
-
-    fn nodes(&self) -> usize {
-        self.out.count()
-    }
-
-    #[inline]
-    fn of(&self, node: u32) -> &[u32] {
-        self.out.of(node)
-    }
 }
 
 /// Returns cycles that the rule forbids; the list is empty if there are none. `written` has the
@@ -56,7 +47,8 @@ pub(super) fn forbidden(
     }
     let all = Graph::new(nodes, arcs, |arc| relevant.contains(arc.kind));
     take(steps, all.out.items().len())?;
-    let whole = components_of(nodes, |node| all.of(node).iter().map(|at| arcs[*at as usize].to));
+    let targets = |node| all.out.of(node).iter().map(|at| arcs[*at as usize].to);
+    let whole = components_of(nodes, targets);
     if whole.count == nodes {
         return Some(Vec::new());
     }
@@ -87,21 +79,21 @@ fn take(steps: &mut u64, count: usize) -> Option<()> {
 fn walks(graph: &Graph<'_>, rule: Rule, steps: &mut u64) -> Option<Vec<Cycle>> {
     // Each node has two states: the odd one means that the walk arrived by seeing a transaction.
     let edges = |state: u32| {
-        graph.of(state / 2).iter().filter_map(move |at| {
+        graph.out.of(state / 2).iter().filter_map(move |at| {
             let arc = &graph.arcs[*at as usize];
             Some((2 * arc.to + u32::from(rule.step(state % 2 == 1, arc.kind)?), *at))
         })
     };
     take(steps, 2 * graph.out.items().len())?;
-    let split = components_of(2 * graph.nodes(), |state| edges(state).map(|(next, _)| next));
+    let split = components_of(2 * graph.out.count(), |state| edges(state).map(|(next, _)| next));
     let mut found = Vec::new();
-    let mut paths = Paths::new(2 * graph.nodes());
+    let mut paths = Paths::new(2 * graph.out.count());
     for members in split.members().groups().filter(|members| members.len() > 1) {
         let mut cycles: Vec<Cycle> = Vec::new();
         for start in members.iter().step_by(members.len().div_ceil(STARTS_MAX)) {
             let mut visited = 0;
             let inside = |state: u32| {
-                visited += graph.of(state / 2).len() + 1;
+                visited += graph.out.of(state / 2).len() + 1;
                 edges(state).filter(|(next, _)| split.same(*next, *start))
             };
             let mut cycle = paths.shortest((*start, *start), usize::MAX, inside)?;
@@ -129,7 +121,7 @@ fn missed(all: &Graph<'_>, graph: &Graph<'_>, rule: Rule, steps: &mut u64) -> Op
     let misses = misses.filter(|at| rule.anti_dependencies.contains(graph.arcs[*at as usize].kind));
     let direct = matches!(rule.scope, Scope::Seen | Scope::Key);
     let limit = if direct { 1 } else { usize::MAX };
-    let mut paths = Paths::new(graph.nodes());
+    let mut paths = Paths::new(graph.out.count());
     let mut found = Vec::new();
     for at in misses {
         let miss = &graph.arcs[at as usize];
@@ -140,8 +132,8 @@ fn missed(all: &Graph<'_>, graph: &Graph<'_>, rule: Rule, steps: &mut u64) -> Op
         };
         let mut visited = 0;
         let back = paths.shortest((miss.to, miss.from), limit, |node| {
-            visited += graph.of(node).len() + 1;
-            graph.of(node).iter().filter_map(by_sight)
+            visited += graph.out.of(node).len() + 1;
+            graph.out.of(node).iter().filter_map(by_sight)
         });
         take(steps, visited)?;
         if let Some(back) = back {

@@ -1,7 +1,7 @@
 //! Explains the cycle that violates a level, edge by edge.
 
 use super::{Edge, Graph, Level, infer};
-use crate::transactions::registers::{CycleStep, INITIAL, Node, ReadsFrom, anomaly};
+use crate::transactions::registers::{CHECKER, CycleStep, INITIAL, Node, ReadsFrom};
 use crate::transactions::stop::Stop;
 use crate::verdict::Anomaly;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,7 +51,7 @@ pub(super) fn explain(
     let reasons = registers.reasons(&steps).join(", and ");
     let explanation = format!("{}. But {reasons}: a cycle.", who.join("; "));
     let evidence = registers.cycle_evidence(&steps);
-    Anomaly { evidence, ..anomaly(kind, explanation, registers.events(nodes)) }
+    Anomaly { evidence, ..Anomaly::of(CHECKER, kind, explanation, registers.events(nodes)) }
 }
 
 /// Explains an edge into the initial state: the reader saw a writer, but missed its write.

@@ -3,11 +3,11 @@
 use quorate_checkers::consistency::{self, ModelResult};
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::verdict::{Anomaly, Valid};
-use serde_json::{Value, json};
+use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// The result for one model.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Cell {
     /// Whether the history satisfies the model.
     pub valid: Valid,
@@ -60,15 +60,5 @@ impl Cell {
                 (many, unit) => format!("no ({many} {unit}s)"),
             },
         }
-    }
-
-    pub(super) fn to_json(&self) -> Value {
-        json!({
-            "valid": self.valid,
-            "violations": self.violations,
-            "unit": self.unit,
-            "why": self.why,
-            "implied_by": self.implied_by.map(Model::name),
-        })
     }
 }

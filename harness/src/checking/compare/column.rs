@@ -18,6 +18,7 @@ use quorate_checkers::models::{DecidedBy, Family, Model, deduce};
 use quorate_checkers::session;
 use quorate_checkers::transactions::Table;
 use quorate_checkers::verdict::{Anomaly, Valid};
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -28,13 +29,14 @@ use std::time::Duration;
 const ATOMICITY_STEPS_MAX: u64 = 200_000;
 
 /// The evidence that a history violates a model.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Evidence {
     /// The violated model.
     pub model: Model,
     /// The anomaly that violates it.
     pub anomaly: Anomaly,
     /// The operations of the anomaly, one per line.
+    #[serde(skip)]
     pub operations: Vec<String>,
 }
 
@@ -171,17 +173,12 @@ impl Column {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let evidence: Vec<Value> = self
-            .evidence
-            .iter()
-            .map(|evidence| json!({"model": evidence.model.name(), "anomaly": evidence.anomaly}))
-            .collect();
         json!({
             "name": self.name,
             "source": self.source,
             "operations": self.operations,
             "strongest": self.strongest_names(),
-            "evidence": evidence,
+            "evidence": self.evidence,
             "k_atomicity": self.staleness.as_ref().map(|(versions, _)| versions.to_json()),
             "staleness": self.staleness.as_ref().map(|(_, time)| time.to_json()),
             "service": self.service,

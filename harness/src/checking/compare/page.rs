@@ -9,7 +9,7 @@ use super::service::{Outage, Service};
 use super::text::{share_words, shares};
 use super::{Comparison, TableRow};
 use crate::checking::headline::{satisfies, violates};
-use crate::report::document::{self, Document};
+use crate::report::document;
 use crate::text;
 use maud::{Markup, html};
 use quorate_checkers::models::Model;
@@ -48,7 +48,7 @@ pub fn render(comparison: &Comparison) -> String {
         }
         (document::footer(version))
     };
-    document::render(&Document { title: &title, version, style: STYLE, script: None, body: &body })
+    document::render(&title, version, STYLE, None, &body)
 }
 
 /// Names the difference, or else what the columns have in common.

@@ -265,33 +265,26 @@ pub(in crate::cli) fn concurrency(text: &str, nodes: u16) -> Result<usize> {
         Some(number) => (number, usize::from(nodes.max(1))),
         None => (text, 1),
     };
-    number
-        .parse::<usize>()
-        .ok()
-        .and_then(|number| number.checked_mul(factor))
-        .filter(|number| (1..=CONCURRENCY_MAX).contains(number))
-        .ok_or_else(|| {
-            usage_error(format!(
-                "--concurrency {text:?} is not valid: use a number of clients from 1 to \
-                 {CONCURRENCY_MAX}, such as 10, or 2n for two per node"
-            ))
-        })
+    let total = number.parse::<usize>().ok().and_then(|number| number.checked_mul(factor));
+    total.filter(|total| (1..=CONCURRENCY_MAX).contains(total)).ok_or_else(|| {
+        usage_error(format!(
+            "--concurrency {text:?} is not valid: use a number of clients from 1 to \
+             {CONCURRENCY_MAX}, such as 10, or 2n for two per node"
+        ))
+    })
 }
 
 /// Parses arguments of the form `K=V`.
 pub(in crate::cli) fn pairs(flag: &str, given: &[String]) -> Result<BTreeMap<String, String>> {
     let mut pairs = BTreeMap::new();
     for pair in given {
-        match pair.split_once('=') {
-            Some((key, value)) if !key.is_empty() => {
-                if let Some(other) = pairs.insert(key.to_owned(), value.to_owned()) {
-                    let [other, value] = [&other, value].map(|it| secret::hide_option(key, it));
-                    return Err(usage_error(format!(
-                        "{flag} sets {key} twice: to {other:?} and to {value:?}"
-                    )));
-                }
-            }
-            _ => return Err(usage_error(format!("{flag} {:?}: expected K=V", secret::hide(pair)))),
+        let Some((key, value)) = pair.split_once('=').filter(|(key, _)| !key.is_empty()) else {
+            return Err(usage_error(format!("{flag} {:?}: expected K=V", secret::hide(pair))));
+        };
+        if let Some(other) = pairs.insert(key.to_owned(), value.to_owned()) {
+            let [other, value] = [&other, value].map(|it| secret::hide_option(key, it));
+            let why = format!("{flag} sets {key} twice: to {other:?} and to {value:?}");
+            return Err(usage_error(why));
         }
     }
     Ok(pairs)

@@ -166,7 +166,7 @@ pub(super) fn main(args: &Args, limit: Limit, results: &mut ci::Results) -> Resu
         };
         let name = format!("run {}{of}, seed {seed}", tally.runs.len() + 1);
         if tally.add(&name, &done, options.output.format) {
-            results.clear();
+            *results = ci::Results::default();
             results.add(&done.plan.name(), &done.plan, &done);
         }
         args.keep(&done)?;

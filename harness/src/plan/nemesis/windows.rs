@@ -118,15 +118,11 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
         let first = announced.take().filter(|first| first.f() == event.f()).unwrap_or(event);
         match fault_event(event.f()) {
             FaultEvent::Begins(kind) if outcome != "skipped" => {
-                let label = affected_nodes(if event.value().is_null() {
-                    first.value()
-                } else {
-                    event.value()
-                });
+                let nodes = if event.value().is_null() { first.value() } else { event.value() };
                 open.push(windows.len());
                 windows.push(Window {
                     hue: hue(&kind),
-                    label,
+                    label: affected_nodes(nodes),
                     kind,
                     begin: first.time().0,
                     end: last,
@@ -179,11 +175,8 @@ impl ActiveFaults {
 /// kinds are derived from their names.
 fn hue(kind: &str) -> usize {
     let own = FaultKind::ALL.iter().position(|known| known.name() == kind);
-    own.unwrap_or_else(|| {
-        let sum =
-            kind.bytes().fold(0usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        sum % HUES
-    }) % HUES
+    let sum = kind.bytes().fold(0usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+    own.unwrap_or(sum) % HUES
 }
 
 /// Returns the time of the last event in nanoseconds, but at least 1.

@@ -147,8 +147,7 @@ impl Client {
                 match self.gateway.txn(&txn).await? {
                     (true, _) => Ok(kv::Response::Done),
                     (false, found) => {
-                        let seen = found.into_iter().flatten().next();
-                        let seen = seen.map_or(Value::Null, |seen| seen.value);
+                        let seen = found.into_iter().next().map_or(Value::Null, |seen| seen.value);
                         Ok(kv::Response::Mismatch { seen: Some(seen) })
                     }
                 }
@@ -192,7 +191,7 @@ impl Client {
         let reads = Txn { success: ranges, ..Txn::default() };
         // This step only reads, so a failure has no effect.
         let read = self.gateway.txn(&reads).await.map_err(CallError::into_refused);
-        for found in read?.1.into_iter().flatten() {
+        for found in read?.1 {
             keys.insert(found.key.clone(), found);
         }
         let compare = keys.iter().map(|(key, found)| has_revision(key, found.revision)).collect();

@@ -18,7 +18,7 @@ pub(super) struct Journal {
     /// The number of messages that clients sent or received.
     clients: u64,
     /// The messages between nodes and services, ordered by number. Numbers have gaps.
-    messages: VecDeque<Message>,
+    pub(super) messages: VecDeque<Message>,
 }
 
 impl Journal {
@@ -58,11 +58,6 @@ impl Journal {
         } else if fate == Fate::Delivered {
             message.again = Some(now.0);
         }
-    }
-
-    /// Returns the recorded messages.
-    pub(super) fn messages(&self) -> Vec<Message> {
-        self.messages.iter().cloned().collect()
     }
 
     /// Returns the number of messages so far, as a value for the history.

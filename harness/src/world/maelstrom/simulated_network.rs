@@ -256,7 +256,7 @@ impl SimulatedNetwork {
 
     /// Returns the recorded messages.
     pub(in crate::world) fn messages(&self) -> Vec<Message> {
-        self.lock().journal.messages()
+        self.lock().journal.messages.clone().into()
     }
 }
 

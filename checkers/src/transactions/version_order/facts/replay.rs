@@ -12,7 +12,8 @@
 //! and corrects the mistakes of the replay.
 
 use super::{NO_WRITER, Observation, VersionFacts};
-use crate::transactions::table::{Outcome, Table};
+use crate::transactions::order::Intervals;
+use crate::transactions::table::Table;
 
 /// The maximum number of observations that are compared with the state. After that, the remaining
 /// transactions take effect when they end.
@@ -59,14 +60,11 @@ struct Replay<'a> {
 /// Returns the position of each transaction in the order. With `snapshots`, this is the position
 /// at which it writes; it may have read earlier.
 pub(super) fn replay(facts: &VersionFacts, table: &Table, snapshots: bool) -> Vec<u32> {
-    let ends = table.txns().iter().map(|txn| match txn.complete {
-        Some(event) if txn.outcome == Outcome::Ok => event.0,
-        _ => u32::MAX,
-    });
+    let Intervals { begin: begins, end: ends } = Intervals::of(table, |_| true);
     let mut replay = Replay {
         facts,
         writes: vec![Vec::new(); table.len()],
-        ends: ends.collect(),
+        ends,
         stages: vec![Stage::Future; table.len()],
         snapshots,
         has_read: vec![false; table.len()],
@@ -85,10 +83,9 @@ pub(super) fn replay(facts: &VersionFacts, table: &Table, snapshots: bool) -> Ve
         }
     }
     if !facts.assumed.ranks.is_empty() {
-        replay.note_last_reads(table);
+        replay.note_last_reads(&begins);
     }
-    let begins = (0..).zip(table.txns());
-    let begins = begins.map(|(at, txn)| (txn.invoke.map_or(0, |event| event.0), false, at));
+    let begins = (0..).zip(begins).map(|(at, begin)| (begin, false, at));
     let ends = (0..).zip(&replay.ends).map(|(at, end)| (*end, true, at));
     let mut events: Vec<(u32, bool, u32)> = begins.chain(ends).collect();
     events.sort_unstable();
@@ -101,14 +98,13 @@ pub(super) fn replay(facts: &VersionFacts, table: &Table, snapshots: bool) -> Ve
 }
 
 impl Replay<'_> {
-    fn note_last_reads(&mut self, table: &Table) {
+    fn note_last_reads(&mut self, begins: &[u32]) {
         let facts = self.facts;
         for observation in &facts.observations {
             let (key, &[writer]) = facts.seen(observation) else { continue };
-            let begin = table.txns()[observation.reader as usize].invoke.map_or(0, |event| event.0);
             let Some(own) = self.writes.get_mut(writer as usize) else { continue };
             if let Ok(at) = own.binary_search_by_key(&key, |write| write.key) {
-                own[at].last_read = own[at].last_read.max(begin);
+                own[at].last_read = own[at].last_read.max(begins[observation.reader as usize]);
             }
         }
     }

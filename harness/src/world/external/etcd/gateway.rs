@@ -131,10 +131,6 @@ impl Pair {
     }
 }
 
-fn all(pairs: &[Pair]) -> Result<Vec<KeyValue>, CallError> {
-    pairs.iter().map(Pair::decode).collect()
-}
-
 impl Gateway {
     pub(super) fn new(url: &Url) -> Result<Gateway, CallError> {
         let http = reqwest::Client::builder()
@@ -190,7 +186,8 @@ impl Gateway {
         end: Option<&str>,
         serializable: bool,
     ) -> Result<Vec<KeyValue>, CallError> {
-        all(&self.post("kv/range", &range_of(key, end, serializable)).await?.kvs)
+        let answer = self.post("kv/range", &range_of(key, end, serializable)).await?;
+        answer.kvs.iter().map(Pair::decode).collect()
     }
 
     pub(super) async fn delete(&self, key: &str, end: Option<&str>) -> Result<(), CallError> {
@@ -198,13 +195,12 @@ impl Gateway {
         self.post("kv/deleterange", &range).await.map(drop)
     }
 
-    /// Runs a transaction. Returns whether its comparisons succeeded, and the result of each
-    /// `range`.
-    pub(super) async fn txn(&self, txn: &Txn) -> Result<(bool, Vec<Vec<KeyValue>>), CallError> {
+    /// Runs a transaction. Returns whether its comparisons succeeded, and the keys that it found.
+    pub(super) async fn txn(&self, txn: &Txn) -> Result<(bool, Vec<KeyValue>), CallError> {
         let answer = self.post("kv/txn", txn).await?;
         let ranges = answer.responses.iter().filter_map(|part| part.response_range.as_ref());
-        let found = ranges.map(|range| all(&range.kvs)).collect::<Result<_, _>>()?;
-        Ok((answer.succeeded, found))
+        let found = ranges.flat_map(|range| &range.kvs).map(Pair::decode);
+        Ok((answer.succeeded, found.collect::<Result<_, _>>()?))
     }
 
     /// Runs a transaction of writes and returns its revision.

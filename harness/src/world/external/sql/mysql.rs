@@ -48,21 +48,17 @@ impl Driver for Conn {
 
     fn find<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, Rows> {
         Box::pin(async move {
-            let rows: Vec<Row> = self.exec(sql, parameters(texts)).await?;
+            let rows: Vec<Row> = self.exec(sql, texts.to_vec()).await?;
             Ok(rows.into_iter().map(columns).collect())
         })
     }
 
     fn change<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, u64> {
         Box::pin(async move {
-            self.exec_drop(sql, parameters(texts)).await?;
+            self.exec_drop(sql, texts.to_vec()).await?;
             Ok(self.affected_rows())
         })
     }
-}
-
-fn parameters(texts: &[&str]) -> Vec<Value> {
-    texts.iter().map(|text| Value::from(*text)).collect()
 }
 
 fn columns(row: Row) -> Vec<String> {
