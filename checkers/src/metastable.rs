@@ -158,9 +158,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let mut named = BTreeSet::new();
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
-    let actions = events.iter().filter(|event| !is_result(**event));
-    let with_actions: BTreeSet<_> =
-        actions.filter_map(|it| Some(kind_of(it.f(), restarts).ok()?.0)).collect();
+    let known = events.iter().flat_map(|event| keys_of_result(*event)).collect();
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
         let has_outcome =
@@ -184,8 +182,12 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         let is_repeated = just_ended.take() == Some(f)
             && outcome.is_none()
             && first_pair.is_some_and(|first| first + 1 < at);
+        if events.get(at + 1).is_some_and(|next| is_more_exact(*next, *event, &known)) {
+            begin = begin.or(begins.then_some(event.time().0));
+            continue;
+        }
         let action = events[..at].last().filter(|before| is_result_of(*event, **before));
-        let targets = nodes(*action.unwrap_or(event), !with_actions.contains(kind));
+        let targets = nodes(*action.unwrap_or(event), &known);
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
             let is_node = |node: &Option<String>| node.as_deref().is_some_and(|name| name != "all");
@@ -228,20 +230,39 @@ fn kind_of(f: &str, restarts: bool) -> Result<(&str, bool), String> {
     })
 }
 
-/// Returns the nodes that an event of the nemesis may name, or only `None` if it names none. The
-/// keys of its value may be nodes if the history `has_only_results` for its kind of fault.
-fn nodes(event: EventView<'_>, has_only_results: bool) -> Vec<Option<String>> {
+/// Returns the nodes that an event of the nemesis may name, or only `None` if it names none.
+fn nodes(event: EventView<'_>, known: &BTreeSet<String>) -> Vec<Option<String>> {
     let value = event.value();
     let places = [value.get("node"), value.get("nodes"), Some(value)];
     let mut nodes: Vec<_> = places.into_iter().flat_map(names).chain(hosts_of(event)).collect();
-    let results = value.as_map().filter(|_| has_only_results && nodes.is_empty());
-    nodes.extend(results.into_iter().flatten().map(|(node, _)| final_phase::key_text(node)));
+    let results = value.as_map().filter(|_| nodes.is_empty()).into_iter().flatten();
+    // Other keys may be parameters, such as a delay.
+    nodes.extend(results.map(|it| final_phase::key_text(&it.0)).filter(|key| known.contains(key)));
     if nodes.is_empty() { vec![None] } else { nodes.into_iter().map(Some).collect() }
 }
 
-/// Checks whether an event has a word for each key, like Jepsen's result `{"n1":"killed"}`.
-fn is_result(event: EventView<'_>) -> bool {
-    event.value().as_map().is_some_and(|map| map.iter().all(|(_, word)| word.as_str().is_some()))
+/// Returns the nodes in a result of Jepsen that has the same word for each, or `killed` for one.
+fn keys_of_result(event: EventView<'_>) -> impl Iterator<Item = String> {
+    let is_result = |map: &&[(Value, Value)]| {
+        map.iter().all(|(_, word)| word.as_str().is_some() && *word == map[0].1)
+            || map.iter().any(|(_, word)| word.as_str() == Some("killed"))
+    };
+    event
+        .value()
+        .as_map()
+        .filter(is_result)
+        .into_iter()
+        .flatten()
+        .map(|it| final_phase::key_text(&it.0))
+}
+
+/// Checks whether a result names the nodes of an `action` that has none, or a word such as `all`.
+fn is_more_exact(result: EventView<'_>, action: EventView<'_>, known: &BTreeSet<String>) -> bool {
+    result.f() == action.f()
+        && keys_of_result(result).next().is_some()
+        && action.value().as_map().is_none()
+        && hosts_of(action).next().is_none()
+        && names(Some(action.value())).is_disjoint(known)
 }
 
 /// Returns the names in the field `node`. The reader of a file moves a list to another field.
@@ -261,7 +282,7 @@ fn names(value: Option<&Value>) -> BTreeSet<String> {
 fn is_result_of(event: EventView<'_>, action: EventView<'_>) -> bool {
     let results = event.value().as_map().unwrap_or_default();
     let named: BTreeSet<_> = results.iter().map(|it| Some(final_phase::key_text(&it.0))).collect();
-    let targets: BTreeSet<_> = nodes(action, false).into_iter().collect();
+    let targets: BTreeSet<_> = nodes(action, &BTreeSet::new()).into_iter().collect();
     event.f() == action.f() && named == targets
 }
 

@@ -398,10 +398,9 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
         }
         places.push((*time, if ends { 2 } else { u8::from(turns) }));
     }
-    // At the end, a final phase without a time makes no read final.
+    // Nothing shows where such a final phase began.
     for at in marks {
-        drafts[at].time = places.iter().filter_map(|(time, _)| *time).max();
-        places[at] = (drafts[at].time, 3);
+        drafts[at].f = "final-phase-without-time".into();
     }
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
     placed.sort_by_key(|(place, _)| *place);

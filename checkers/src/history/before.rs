@@ -372,9 +372,14 @@ fn collect<'a>(
             }
         }
         "txn" | "init" => {
+            let mut own = BTreeSet::new();
             for (name, key, value) in steps(op, is_seen)? {
                 match name {
-                    "w" | "write" | "insert" | "delete" => add(Some(key), value, true),
+                    "w" | "write" | "insert" | "delete" => {
+                        own.insert((key, value));
+                        add(Some(key), value, true);
+                    }
+                    "r" | "read" if value.as_items().is_none() && own.contains(&(key, value)) => {}
                     "rp" => {
                         for (name, value) in value.as_map().unwrap_or_default() {
                             add(Some(row(name)), value, false);

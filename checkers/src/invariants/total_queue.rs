@@ -162,6 +162,9 @@ impl<'a> Queue<'a> {
         let Some(&null) = self.numbers.get(&Value::Null) else { return };
         let first = self.sent.iter().find(|(number, _)| *number == null);
         let is_initial = (null as usize) < self.initial.len();
+        if first.is_none() && !is_initial {
+            return;
+        }
         let since = first.filter(|_| !is_initial).map(|(_, op)| op.invoke.index);
         let is_null = |op: &mut OpView<'_>| op.verb() == "dequeue" && op.outcome == EventType::Ok;
         let taken = self.empty.extract_if(.., is_null).filter(|op| Some(end(op)) > since);

@@ -269,9 +269,9 @@ fn may_rest_on_retries(report: &CheckerReport, table: &Table, options: &Options)
     use AnomalyKind::{CyclicVersions, DirtyUpdate, DuplicateElements, FutureRead, G1a, G1b};
     let forbidden = options.forbidden();
     let has = |kind: AnomalyKind| report.figures.found.contains_key(kind.name());
-    // Whether its value is among the `last` writes of an aborted transaction to its key.
+    // Whether its value may be among the `last` writes of an aborted transaction to its key.
     let is_aborted = |anomaly: &Anomaly, last: usize| {
-        let Some((key, value)) = &anomaly.evidence.subject else { return false };
+        let Some((key, value)) = &anomaly.evidence.subject else { return true };
         table.ids().filter(|id| table.txn(*id).outcome == Outcome::Fail).any(|id| {
             let writes = table.writes(id).rev().filter(|it| table.key_json(it.0) == *key);
             writes.take(last).any(|it| table.value_json(it.1) == *value)

@@ -330,8 +330,12 @@ impl Report<'_, '_> {
         }
         let named = self.options.named_kinds();
         let registers = (!named.is_empty()).then(|| ReadsFrom::new(self.table));
+        // What looks like a later write of the reader may be an intermediate one of another.
+        let forbids_those = self.options.forbidden().contains(AnomalyKind::G1b);
+        let is_certain =
+            |kind| named.contains(kind) && (forbids_those || kind != AnomalyKind::FutureRead);
         let is_new = |flaw: &&Anomaly| {
-            AnomalyKind::of(flaw).is_some_and(|kind| named.contains(kind))
+            AnomalyKind::of(flaw).is_some_and(is_certain)
                 && anomalies.iter().all(|known| known.kind != flaw.kind)
         };
         let new = registers.iter().flat_map(|it| it.flaws(true)).filter(is_new);

@@ -102,7 +102,10 @@ fn check_key(
     scratch.entry(ValueId::NIL).place = 0;
     let intermediate = match Accesses::find_writers(table, accesses, scratch) {
         Ok(intermediate) => intermediate,
-        Err(twice) => return registers.findings.record_twice(table, id, twice, "written"),
+        Err(twice) => {
+            reads::garbage(table, id, accesses, registers);
+            return registers.findings.record_twice(table, id, twice, "written");
+        }
     };
     let mut key = Key {
         table,

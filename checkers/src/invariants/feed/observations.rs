@@ -4,6 +4,7 @@ use crate::history::{EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::collections::BTreeSet;
 
 /// What clients observed of one feed.
 #[derive(Debug, Default)]
@@ -176,12 +177,20 @@ impl<'a> Feed<'a> {
 
     /// Returns whether a poll without a position may have continued where an earlier one ended.
     pub(super) fn may_have_cursor(&self) -> bool {
+        // A client that continues with a position meant the beginning by `null`.
+        let mut ends = BTreeSet::new();
+        for Poll { op, after, last } in &self.polls {
+            if op.input().is_null() {
+                ends.extend((*last > 0).then_some((op.process(), *last)));
+            } else if ends.contains(&(op.process(), *after)) {
+                return false;
+            }
+        }
         let first = self.entries().next().unwrap_or_default();
-        let mut later = self.polls.iter().skip_while(|poll| poll.last == poll.after).skip(1);
-        later.any(|Poll { op, .. }| {
-            op.input().is_null()
-                && first.binary_search_by_key(&op.position, |it| it.op.position).is_err()
-        })
+        let lacks_first = |at| first.binary_search_by_key(&at, |it| it.op.position).is_err();
+        let mut later = self.polls.iter().skip_while(|poll| poll.last == poll.after);
+        self.polls.len() > 1
+            && later.any(|it| it.op.input().is_null() && lacks_first(it.op.position))
     }
 
     /// Returns the lag of each of [`Feed::views`]: for how long the oldest event after its position

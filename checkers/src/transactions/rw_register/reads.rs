@@ -1,11 +1,13 @@
 //! Reports wrong reads of registers, and lost updates.
 
+use super::Registers;
 use super::key::Key;
 use crate::transactions::access::Access;
 use crate::transactions::finding::{Findings, WrongRead};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::scratch::{NONE, Scratch};
-use crate::transactions::table::{Action, Outcome, ValueId};
+use crate::transactions::table::{Action, KeyId, Outcome, Table, ValueId};
+use std::collections::BTreeSet;
 
 /// Checks the accesses of one transaction to one key, in their order.
 pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &mut Scratch) {
@@ -40,8 +42,7 @@ fn check_read(
 ) {
     let (table, writer) = (key.table, scratch.entry(shown.value).writer);
     if writer == NONE {
-        let rest = || ", but no transaction wrote it".to_owned();
-        return findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
+        return add_garbage(shown, findings);
     }
     let write = key.accesses[writer as usize];
     if write.txn == access.txn {
@@ -73,4 +74,26 @@ pub(super) fn lost_updates(key: &Key<'_>, findings: &mut Findings) {
         let value = key.versions[version as usize].value;
         (table.value_text(value), table.value_json(value))
     });
+}
+
+/// Reports the reads of values that nobody wrote, which are wrong even if other values repeat.
+pub(super) fn garbage(table: &Table, key: KeyId, accesses: &[Access], registers: &mut Registers) {
+    let written = accesses.iter().filter_map(|access| match access.action {
+        Action::Write(value) => Some(value),
+        _ => None,
+    });
+    let known: BTreeSet<_> = written.chain([ValueId::NIL]).collect();
+    for Access { txn, action, .. } in accesses {
+        if let Action::Read(value) = *action
+            && !known.contains(&value)
+            && registers.committed.contains(*txn)
+        {
+            add_garbage(WrongRead { table, key, value, reader: *txn }, &mut registers.findings);
+        }
+    }
+}
+
+fn add_garbage(shown: WrongRead<'_>, findings: &mut Findings) {
+    let rest = || ", but no transaction wrote it".to_owned();
+    findings.add_read(AnomalyKind::GarbageRead, shown, None, rest);
 }
