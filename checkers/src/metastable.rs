@@ -182,7 +182,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         let is_repeated = just_ended.take() == Some(f)
             && outcome.is_none()
             && first_pair.is_some_and(|first| first + 1 < at);
-        if events.get(at + 1).is_some_and(|next| is_more_exact(*next, *event, &known)) {
+        if is_superseded(&events[at..], begins, &known) {
             begin = begin.or(begins.then_some(event.time().0));
             continue;
         }
@@ -256,9 +256,13 @@ fn keys_of_result(event: EventView<'_>) -> impl Iterator<Item = String> {
         .map(|it| final_phase::key_text(&it.0))
 }
 
-/// Checks whether a result names the nodes of an `action` that has none, or a word such as `all`.
-fn is_more_exact(result: EventView<'_>, action: EventView<'_>, known: &BTreeSet<String>) -> bool {
-    result.f() == action.f()
+/// Checks whether the first event is an action that names no node, and the second one its result,
+/// which does. An action that ends all faults counts anyway.
+fn is_superseded(events: &[EventView<'_>], begins: bool, known: &BTreeSet<String>) -> bool {
+    let [action, result, ..] = *events else { return false };
+    let is_all = action.value().is_null() || action.value().as_str() == Some("all");
+    (begins || !is_all)
+        && result.f() == action.f()
         && keys_of_result(result).next().is_some()
         && action.value().as_map().is_none()
         && hosts_of(action).next().is_none()

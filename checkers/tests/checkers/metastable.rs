@@ -15,6 +15,7 @@ const SECOND: u64 = 1_000_000_000;
 /// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!TEXT` have an error. With
 /// `==`, the nodes are the keys of a map, and with `=@`, the field `node` of a map. `=A+B` sets
 /// its fields `node` and `nodes`, and `=#` makes a set. `/NODE` sets the node of the event itself.
+/// `=null` gives no value.
 fn history(seconds: &[(u64, u64)], nemesis: &str) -> History {
     history_with_error(seconds, nemesis, Some("timeout"))
 }
@@ -31,6 +32,7 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
             word.split_once('!').map_or((word, None), |it| (it.0, Some(Value::str(it.1))));
         let (word, nodes) = word.split_once('=').unwrap_or((word, ""));
         let value = match nodes.strip_prefix('=') {
+            None if nodes == "null" => Value::Null,
             Some(keys) => Value::object(keys.split(',').map(|node| (node, "done"))),
             None if nodes.starts_with('@') => Value::object([("node", &nodes[1..])]),
             None if nodes.contains('+') => {
@@ -106,6 +108,7 @@ fn only_faults_that_have_ended_count() {
         ("4:kill==n1 4:kill==n2 5:start==n1", "\"kill\" never ended"),
         ("4:kill==n1 4:kill==n2 5:start==n1,n2", "fell"),
         ("4:kill 4:kill==n1 5:start=n1 5:start==n1", "fell"),
+        ("4:kill==n1 4:kill=one 5:start=null 5:start==n1", "fell"),
         ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1 5:start=all 5:start==n1 19:start=all 19:start==n1", "fell"),

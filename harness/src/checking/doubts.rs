@@ -568,7 +568,7 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
              appends them, or check the whole history"
                 .to_owned()
         }
-        Value::List(_) if history.ops().all(|op| op.verb() != "write") => {
+        Value::List(_) if has_appends(history) || history.ops().all(|op| op.verb() != "write") => {
             "Then list all of them in --initial, or check the whole history".to_owned()
         }
         _ if history.ops().any(|op| op.verb() == "add") => {

@@ -4,7 +4,7 @@ use crate::history::{EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// What clients observed of one feed.
 #[derive(Debug, Default)]
@@ -177,20 +177,21 @@ impl<'a> Feed<'a> {
 
     /// Returns whether a poll without a position may have continued where an earlier one ended.
     pub(super) fn may_have_cursor(&self) -> bool {
-        // A client that continues with a position meant the beginning by `null`.
-        let mut ends = BTreeSet::new();
+        // A client that continues its first batch with a position meant the beginning by `null`.
+        let (mut ends, mut continues) = (BTreeMap::new(), BTreeMap::new());
         for Poll { op, after, last } in &self.polls {
-            if op.input().is_null() {
-                ends.extend((*last > 0).then_some((op.process(), *last)));
-            } else if ends.contains(&(op.process(), *after)) {
-                return false;
+            if let Some(end) = ends.get(&op.process()) {
+                continues.entry(op.process()).or_insert(after == end);
+            } else if last > after && op.input().is_null() {
+                ends.insert(op.process(), *last);
             }
         }
         let first = self.entries().next().unwrap_or_default();
         let lacks_first = |at| first.binary_search_by_key(&at, |it| it.op.position).is_err();
         let mut later = self.polls.iter().skip_while(|poll| poll.last == poll.after);
-        self.polls.len() > 1
-            && later.any(|it| it.op.input().is_null() && lacks_first(it.op.position))
+        let is_bare =
+            |op: OpView<'_>| op.input().is_null() && continues.get(&op.process()) != Some(&true);
+        self.polls.len() > 1 && later.any(|it| is_bare(it.op) && lacks_first(it.op.position))
     }
 
     /// Returns the lag of each of [`Feed::views`]: for how long the oldest event after its position
