@@ -3,7 +3,8 @@
 //! overlapping last reads.
 
 use super::overlap::{
-    Operation, agreed, final_reads, history, interval, last_answers, rng, shape, unless_silent,
+    Operation, agreed, final_reads, history, interval, is_read_too_early, last_answers, rng, shape,
+    unless_silent,
 };
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
@@ -76,6 +77,26 @@ impl Tally {
             self.expect(seed, Valid::Unknown, report, history);
         } else {
             self.compare(seed, expected, report, history);
+        }
+    }
+
+    /// Counts a verdict on replicas like [`Self::compare_late`]. "Valid" must become "unknown" if a
+    /// node [`is_read_too_early`], unless there was nothing to lose.
+    fn compare_replicas(
+        &mut self,
+        seed: u64,
+        expected: Option<bool>,
+        excused: &[bool],
+        report: &CheckerReport,
+        history: &History,
+    ) {
+        let fills = |op: OpView<'_>| {
+            matches!(op.f().as_str(), "add" | "write") && op.outcome != EventType::Fail
+        };
+        if expected == Some(true) && is_read_too_early(history) && history.ops().any(fills) {
+            self.expect(seed, Valid::Unknown, report, history);
+        } else {
+            self.compare_late(seed, unless_silent(history, expected), excused, report, history);
         }
     }
 
@@ -285,13 +306,7 @@ fn sets_agree_with_all_orders_in_real_time() {
             .iter()
             .map(|last| all.iter().all(|element| is_excused(&history, element, last)))
             .collect();
-        tally.compare_late(
-            seed,
-            unless_silent(&history, set(&history, &all)),
-            &excused,
-            &report,
-            &history,
-        );
+        tally.compare_replicas(seed, set(&history, &all), &excused, &report, &history);
     }
     tally.check(3_000);
 }
@@ -409,13 +424,7 @@ fn convergence_agrees_with_all_last_reads() {
                 _ => false,
             })
             .collect();
-        tally.compare_late(
-            seed,
-            unless_silent(&history, converged(&history)),
-            &excused,
-            &report,
-            &history,
-        );
+        tally.compare_replicas(seed, converged(&history), &excused, &report, &history);
     }
     tally.check(500);
 }

@@ -124,6 +124,18 @@ pub(crate) fn unless_silent(history: &History, valid: Option<bool>) -> Option<bo
     valid.filter(|valid| !valid || final_attempts(history).all(has_answered))
 }
 
+/// Returns whether the reads of a node after the healing all began before the last change had
+/// ended. Nothing then shows the final state of that node.
+pub(crate) fn is_read_too_early(history: &History) -> bool {
+    let Some(healed) = history.nemesis().next_back() else { return false };
+    let mut reads = history.ops().filter(|op| op.f().as_str() == "read");
+    reads.any(|op| {
+        op.invoke.index > healed.index
+            && op.invoke.node().is_some()
+            && final_attempts(history).all(|last| last.invoke.node() != op.invoke.node())
+    })
+}
+
 /// Returns for each node the results that may be its last ones: no read at this node began after
 /// they were returned.
 pub(crate) fn last_answers(reads: &[OpView<'_>]) -> Vec<Vec<Value>> {
