@@ -79,7 +79,8 @@ pub fn check(history: &History) -> CheckerReport {
         folds::check(&feed, final_phase, &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {
-            let why = "record as the value of each poll the position after which it reads";
+            let why = "a poll without a position may have continued an earlier one; record as \
+                       the value of each poll the position after which it reads";
             findings.give_up(why.to_owned());
         }
     }

@@ -30,13 +30,14 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     let worst = worst(reports, |report| &report.outcome);
     let mut report = worst.unwrap_or(decided(Algorithm::Search, None));
     // The type shows that operations before an excerpt, or other initial values, may explain it.
-    let is_part = context.history.lacks_beginning() || context.history.has_gaps();
-    let initial = if is_part { context.history.initial() } else { &initial };
     if let Some(anomaly) = &mut report.anomaly
         && let Some(op) = anomaly.ops.first().and_then(|at| context.history.op_at(*at))
-        && sources(context, op).iter().any(|op| reads_thin_air(op, &groups, initial))
     {
-        anomaly.kind = "thin-air-read".into();
+        let is_part = context.history.lacks_beginning() || context.history.has_gaps();
+        let initial = if is_part { context.history.initial() } else { &initial };
+        if sources(context, op).iter().any(|op| reads_thin_air(op, &groups, initial)) {
+            anomaly.kind = "thin-air-read".into();
+        }
     }
     Ok(report)
 }
