@@ -154,8 +154,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     // Jepsen's simple nemeses have `start` and `stop`. Elsewhere, `start` follows `kill`.
     let restarts = has("kill") && !has("stop");
     let (mut active, mut begin, mut end) = (BTreeSet::new(), None, 0);
-    let (mut first_events, mut just_ended) = (BTreeMap::new(), None);
-    let mut named = BTreeSet::new();
+    let (mut first_events, mut just_ended, mut named) = (BTreeMap::new(), None, BTreeSet::new());
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
     let known = events.iter().flat_map(|event| keys_of_result(*event)).collect();
@@ -182,11 +181,12 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         let is_repeated = just_ended.take() == Some(f)
             && outcome.is_none()
             && first_pair.is_some_and(|first| first + 1 < at);
-        if is_superseded(&events[at..], begins, &known) {
+        if events.get(at + 1).is_some_and(|next| is_more_exact(*next, *event, &known)) {
             begin = begin.or(begins.then_some(event.time().0));
             continue;
         }
-        let action = events[..at].last().filter(|before| is_result_of(*event, **before));
+        let ends_all = |action| !begins && meant_all(action, *event, (kind, &active), &known);
+        let action = events[..at].last().filter(|it| is_result_of(*event, **it) || ends_all(**it));
         let targets = nodes(*action.unwrap_or(event), &known);
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
@@ -256,13 +256,24 @@ fn keys_of_result(event: EventView<'_>) -> impl Iterator<Item = String> {
         .map(|it| final_phase::key_text(&it.0))
 }
 
-/// Checks whether the first event is an action that names no node, and the second one its result,
-/// which does. An action that ends all faults counts anyway.
-fn is_superseded(events: &[EventView<'_>], begins: bool, known: &BTreeSet<String>) -> bool {
-    let [action, result, ..] = *events else { return false };
-    let is_all = action.value().is_null() || action.value().as_str() == Some("all");
-    (begins || !is_all)
-        && result.f() == action.f()
+/// Checks whether an action with this result meant all nodes. In Jepsen, `null` chooses some at
+/// random, so the result must then name each node that has an active fault of its kind.
+fn meant_all(
+    action: EventView<'_>,
+    result: EventView<'_>,
+    (kind, active): (&str, &BTreeSet<(&str, Option<String>)>),
+    known: &BTreeSet<String>,
+) -> bool {
+    let hit = active.iter().filter(|it| it.0 == kind).filter_map(|it| it.1.as_ref());
+    let mut hit = hit.filter(|node| known.contains(*node));
+    let is_complete = hit.all(|node| keys_of_result(result).any(|key| key == *node));
+    is_more_exact(result, action, known)
+        && (action.value().as_str() == Some("all") || action.value().is_null() && is_complete)
+}
+
+/// Checks whether a result names the nodes of an `action` that has none, or a word such as `all`.
+fn is_more_exact(result: EventView<'_>, action: EventView<'_>, known: &BTreeSet<String>) -> bool {
+    result.f() == action.f()
         && keys_of_result(result).next().is_some()
         && action.value().as_map().is_none()
         && hosts_of(action).next().is_none()

@@ -73,8 +73,8 @@ pub fn check(history: &History) -> CheckerReport {
     let answers: BTreeMap<_, _> =
         done.map(|op| (final_phase::node(&op), op.invoke.index)).collect();
     // Single tries of several requests count only if the node answered no later one.
-    let latest =
-        |node: &str| if node.is_empty() { answers.values().max() } else { answers.get(node) };
+    let last_answer = answers.values().max();
+    let latest = |node: &str| if node.is_empty() { last_answer } else { answers.get(node) };
     let is_silent = |it: &Request<'_>| sent[it.node] > 1 && latest(it.node) < Some(&it.last);
     let (unanswered, in_doubt): (Vec<_>, Vec<_>) =
         unanswered.iter().partition(|it| it.sent > 1 || is_silent(it));

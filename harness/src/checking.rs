@@ -223,7 +223,8 @@ fn likely_beginnings(
     if is_shared && value.as_items().is_none() && !history.ops().any(accumulates) {
         let mut assumed = history.clone();
         assumed.set_initial(value.clone());
-        likely.push((assumed, format!("assumed --initial {value}, as some reads suggest")));
+        let word = crate::plan::command::quote(&value.to_string());
+        likely.push((assumed, format!("assumed --initial {word}, as some reads suggest")));
     }
     let note = format!("ignored the reads of values that may be initial ones, such as {value}");
     likely.extend(rest.filter(|_| !needs_reads).map(|rest| (rest, note)));

@@ -405,7 +405,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
     placed.sort_by_key(|(place, _)| *place);
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));
-    notes.add("the file lists operations one after the other, so events were sorted by time");
+    notes.add("the order of the lines hides overlaps, so events were sorted by time");
     has_ties
 }
 

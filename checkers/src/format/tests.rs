@@ -396,6 +396,6 @@ fn one_incomplete_part_makes_an_excerpt() {
             }
         }
         let history = load(&lines.concat(), Format::Edn).history;
-        assert_eq!(history.lacks_beginning() || history.has_gaps(), is_excerpt, "{clients}");
+        assert_eq!(history.is_excerpt(), is_excerpt, "{clients}");
     }
 }

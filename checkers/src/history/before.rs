@@ -37,6 +37,12 @@ impl History {
             && !self.is_run()
     }
 
+    /// Returns whether the history [lacks its beginning](History::lacks_beginning) or
+    /// [has gaps](History::has_gaps). Takes linear time.
+    pub fn is_excerpt(&self) -> bool {
+        self.lacks_beginning() || self.has_gaps()
+    }
+
     /// Returns whether the history shows the beginning of a run, when all objects are empty.
     pub fn is_run(&self) -> bool {
         self.nemesis().any(|event| event.f().as_str() == MAIN_PHASE)

@@ -74,7 +74,7 @@ impl History {
         let is_prefix = !is_open && last.index.0 as usize + 1 == events.len();
         // The indices of a prefix do not show that anything is missing.
         let lacks_end = is_open || is_part && first.index.0 <= 1;
-        let is_whole = whole_key && !self.lacks_beginning() && !self.has_gaps();
+        let is_whole = whole_key && !self.is_excerpt();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
         let declarations = [
             (REAL_TIME, self.declared(REAL_TIME)),

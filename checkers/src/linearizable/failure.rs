@@ -81,8 +81,9 @@ fn pattern<'a, S>(
             };
             if placed.any(wrote) { "stale-read" } else { "nonlinearizable" }
         }
-        ("contains" | "remove" | "delete", _)
-            if failure.order.is_empty() && success(culprit) == Some(true) =>
+        (f @ ("contains" | "remove" | "delete" | "add" | "insert"), _)
+            if failure.order.is_empty()
+                && success(culprit) == Some(!matches!(f, "add" | "insert")) =>
         {
             "phantom"
         }

@@ -82,11 +82,22 @@ pub(crate) struct KeyContext<'a, 'b> {
     pub(crate) deadlines: Option<&'a Deadlines>,
     /// Whether to skip the special algorithms, because only the search finds the longest prefix.
     pub(crate) must_search: bool,
-    /// What the additions of counters return. The first key that needs this finds it out.
-    pub(crate) returns: &'a OnceLock<BTreeMap<Name, Returns>>,
+    pub(crate) shared: &'a SharedFacts,
+}
+
+/// Facts about the whole history. The first key that needs one finds it out.
+#[derive(Default)]
+pub(crate) struct SharedFacts {
+    /// What the additions of counters return.
+    pub(crate) returns: OnceLock<BTreeMap<Name, Returns>>,
+    is_excerpt: OnceLock<bool>,
 }
 
 impl<'a> KeyContext<'a, '_> {
+    pub(crate) fn is_excerpt(&self) -> bool {
+        *self.shared.is_excerpt.get_or_init(|| self.history.is_excerpt())
+    }
+
     /// Returns the operation at this position among those of the key.
     pub(crate) fn op(&self, at: usize) -> OpView<'a> {
         self.history.op(self.group.positions[at] as usize)

@@ -4,7 +4,7 @@
 //! The search stops at the shortest failing prefix. If its budget does not suffice to get there,
 //! the search runs again on a few operations that fail on their own ([`minimize`]).
 
-use super::key::KeyContext;
+use super::key::{KeyContext, SharedFacts};
 use super::kind::ModelKind;
 use super::meter::{Meter, SharedBudget};
 use super::options::Options;
@@ -13,7 +13,6 @@ use super::{initial, minimize};
 use crate::evidence::Evidence;
 use crate::history::{History, KeyGroup};
 use crate::value::Value;
-use std::sync::OnceLock;
 
 /// The memory limit of the search. Containers with many items have large states.
 const BYTES_MAX: usize = 256 << 20;
@@ -49,11 +48,11 @@ pub fn longest_prefix(
 
 /// Returns the evidence of the search, if it finishes and finds no order.
 fn searched(group: KeyGroup<'_>, kind: ModelKind, options: &Options<'_>) -> Option<Evidence> {
-    let (budget, returns) = (SharedBudget::new(options), &OnceLock::new());
+    let (budget, shared) = (SharedBudget::new(options), &SharedFacts::default());
     let meter = Meter::new(options, &budget, options.bytes);
     let history = group.history();
     let mut context =
-        KeyContext { history, group, meter, deadlines: None, must_search: true, returns };
+        KeyContext { history, group, meter, deadlines: None, must_search: true, shared };
     let evidence = check_key(&mut context, kind).anomaly?.evidence;
     evidence.longest_prefix.is_some().then_some(evidence)
 }

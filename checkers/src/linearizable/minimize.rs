@@ -74,7 +74,7 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
         smaller.attempt(part);
     }
     // Its parts would otherwise be excerpts, in which an initial 0 is in doubt.
-    if kind == ModelKind::MultiRegister && !history.lacks_beginning() && !history.has_gaps() {
+    if kind == ModelKind::MultiRegister && !history.is_excerpt() {
         let initial = initial_value(history, smaller.best.ops());
         smaller.best.set_initial(initial);
     }
@@ -487,7 +487,7 @@ fn contents<'a>(op: &OpView<'a>, kind: ModelKind, writes: bool) -> Vec<&'a [Valu
         let (name, rest) = step.as_list()?.split_first()?;
         (name.as_str()?.starts_with('w') == writes).then_some(rest)
     };
-    match (kind, op.output().unwrap_or(op.input()).as_list()) {
+    match (kind, op.output().and_then(Value::as_list).or(op.input().as_list())) {
         (ModelKind::Set, _) if has_element => vec![std::slice::from_ref(op.input())],
         (GrowOnlySet | AppendList, _) if writes && adds => vec![std::slice::from_ref(op.input())],
         (GrowOnlySet | AppendList, _) if !adds && writes == (op.verb() == "write") => {

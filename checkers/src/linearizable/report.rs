@@ -1,7 +1,7 @@
 //! Checks a recorded history: splits it by key, decides each key, and merges the results.
 
 use super::describe::{CHECKER, of_key, on_key};
-use super::key::{Algorithm, KeyContext, KeyReport, undecided};
+use super::key::{Algorithm, KeyContext, KeyReport, SharedFacts, undecided};
 use super::kind::ModelKind;
 use super::lock::with_tokens;
 use super::meter::{Meter, SharedBudget};
@@ -17,7 +17,6 @@ use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
 
 /// The steps that each key may take before any key may take more.
 const FIRST_ROUND_STEPS: u64 = 1 << 18;
@@ -113,7 +112,7 @@ fn check_until(
         return report;
     }
     let partition = history.by_key();
-    let (budget, returns) = (SharedBudget::new(options), &OnceLock::new());
+    let (budget, shared) = (SharedBudget::new(options), &SharedFacts::default());
     let groups: Vec<KeyGroup<'_>> = partition.groups().collect();
     let decide = |at: usize, bytes: usize, steps_max: u64| {
         let mut meter = Meter::new(options, &budget, bytes);
@@ -122,7 +121,7 @@ fn check_until(
         let has_one =
             |all: &&Deadlines| group.positions.iter().any(|at| all.get(*at as usize).is_some());
         let deadlines = deadlines.filter(has_one);
-        let mut key = KeyContext { history, group, meter, deadlines, must_search: false, returns };
+        let mut key = KeyContext { history, group, meter, deadlines, must_search: false, shared };
         check_key(&mut key, kind)
     };
     let all = (0..groups.len()).collect();

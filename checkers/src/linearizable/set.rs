@@ -33,7 +33,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     }
     let Some(first) = group.ops().find(|op| likely(op).is_some()) else { return Ok(report) };
     // Only true and false show which elements an excerpt began with.
-    let is_whole = !context.history.lacks_beginning() && !context.history.has_gaps();
+    let is_whole = !context.is_excerpt();
     for success in [true, false] {
         let certain = |op: &OpView<'_>| match likely(op).filter(|_| is_whole) {
             found if name(op) == "contains" => found,

@@ -33,8 +33,7 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     if let Some(anomaly) = &mut report.anomaly
         && let Some(op) = anomaly.ops.first().and_then(|at| context.history.op_at(*at))
     {
-        let is_part = context.history.lacks_beginning() || context.history.has_gaps();
-        let initial = if is_part { context.history.initial() } else { &initial };
+        let initial = if context.is_excerpt() { context.history.initial() } else { &initial };
         if sources(context, op).iter().any(|op| reads_thin_air(op, &groups, initial)) {
             anomaly.kind = "thin-air-read".into();
         }
@@ -106,7 +105,10 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknow
             continue;
         }
         let (accesses, _) = micro_operations(&op, op.input())?;
-        let (done, output) = op.output().map(|it| micro_operations(&op, it)).transpose()?.unzip();
+        let only_writes =
+            !accesses.is_empty() && accesses.iter().all(|it| matches!(it, Access::Write(..)));
+        let result = op.output().filter(|result| !(only_writes && result.is_null()));
+        let (done, output) = result.map(|it| micro_operations(&op, it)).transpose()?.unzip();
         // A crashed transaction may list its steps only at its end, or only those it reached.
         let listed = || micro_operations(&op, op.complete?.value()).ok().map(|it| it.0);
         let listed = || listed().filter(|steps| !accesses.starts_with(steps));

@@ -165,7 +165,7 @@ pub(super) struct OrderHistory<'h> {
 impl<'h> OrderHistory<'h> {
     /// Collects the facts. An error describes a result that the workload does not write.
     pub(super) fn of(history: &'h History) -> Result<OrderHistory<'h>, String> {
-        let is_excerpt = history.lacks_beginning() || history.has_gaps();
+        let is_excerpt = history.is_excerpt();
         let mut facts = OrderHistory { is_excerpt, ..OrderHistory::default() };
         // Each audit returns the whole ledger, so only the last one of each service counts.
         let mut audits: BTreeMap<Option<&str>, OpView<'_>> = BTreeMap::new();

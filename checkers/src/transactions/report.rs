@@ -323,10 +323,7 @@ impl Report<'_, '_> {
     /// anomalies in their reads, and below read committed, an order need not obey `--wfr-keys`.
     fn allow_for_unchecked_keys(&self, holds: &mut ModelVerdicts, anomalies: &mut Vec<Anomaly>) {
         if self.options.keys.reads_before_writes {
-            let is_sure =
-                |it: &Model| it.implies(Model::ReadCommitted) && holds.of(*it) == Valid::True;
-            let sure: Vec<_> = Family::Transactions.models().filter(is_sure).collect();
-            holds.only_implied_by(&sure);
+            holds.keep_if(|model| model.implies(Model::ReadCommitted));
         }
         let named = self.options.named_kinds();
         let registers = (!named.is_empty()).then(|| ReadsFrom::new(self.table));
@@ -355,13 +352,10 @@ impl Report<'_, '_> {
             None => return true,
         };
         // Models without anti-dependencies are decided by the cycles of the known dependencies.
-        let is_sure = |model: &Model| {
-            holds.of(*model) == Valid::True
-                && (least.is_some_and(|least| model.implies(least))
-                    || is_complete && Model::StrongReadCommitted.implies(*model))
-        };
-        let sure: Vec<Model> = Family::Transactions.models().filter(is_sure).collect();
-        holds.only_implied_by(&sure);
+        holds.keep_if(|model| {
+            least.is_some_and(|least| model.implies(least))
+                || is_complete && Model::StrongReadCommitted.implies(model)
+        });
         is_complete
     }
 

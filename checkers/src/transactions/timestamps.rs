@@ -23,7 +23,7 @@ use super::{Action, KeyId, Outcome, Table, TxnId, ValueId, Workload, parse};
 use crate::history::{EventType, EventView, History};
 use crate::value::Number;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
-use serde_json::{Map, json};
+use serde_json::{Map, Value as Json, json};
 use std::cell::{LazyCell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -407,19 +407,31 @@ impl<'t> Replay<'t> {
             ("stale-snapshot-read", "its snapshot contains")
         };
         let text = format!("{} reads {key} = {value}, but {place} {there}", self.table.name(id));
-        let listed = self.anomalies.len();
-        self.anomaly(kind, text, &[id]);
         // Another initial value of this key may explain it.
-        if let Some(new) = self.anomalies.get_mut(listed).filter(|_| !mine && there.is_null()) {
-            new.evidence.subject = Some((key.into(), value.into()));
-        }
+        let subject = (!mine && there.is_null()).then(|| (key.into(), value.into()));
+        self.anomaly_about(subject, kind, text, &[id]);
     }
 
     fn anomaly(&mut self, kind: &str, explanation: String, ids: &[TxnId]) {
+        self.anomaly_about(None, kind, explanation, ids);
+    }
+
+    /// Anomalies with a subject have their own limit, so that they cannot crowd out certain ones.
+    fn anomaly_about(
+        &mut self,
+        subject: Option<(Json, Json)>,
+        kind: &str,
+        explanation: String,
+        ids: &[TxnId],
+    ) {
         self.count += 1;
-        if self.anomalies.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
+        let is_alike =
+            |it: &&Anomaly| it.kind == kind && it.evidence.subject.is_some() == subject.is_some();
+        if self.anomalies.iter().filter(is_alike).count() < REPORTED_MAX {
             let ops = self.table.events(ids.iter().map(|id| id.0));
-            self.anomalies.push(Anomaly::of(CHECKER, kind, explanation, ops));
+            let mut anomaly = Anomaly::of(CHECKER, kind, explanation, ops);
+            anomaly.evidence.subject = subject;
+            self.anomalies.push(anomaly);
         }
     }
 

@@ -108,6 +108,12 @@ impl ModelVerdicts {
         }
     }
 
+    /// Reopens all models except those that hold and are `sure`, and those that they imply.
+    pub(super) fn keep_if(&mut self, sure: impl Fn(Model) -> bool) {
+        let kept = self.verdicts.iter().filter(|it| *it.1 == Valid::True && sure(*it.0));
+        self.only_implied_by(&kept.map(|it| *it.0).collect::<Vec<_>>());
+    }
+
     /// Reopens monotonic atomic view if only repeatable read proves it, which ignores predicates.
     pub(super) fn allow_for_predicates(&mut self) {
         let view = Model::MonotonicAtomicView;

@@ -109,6 +109,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill==n1 4:kill==n2 5:start==n1,n2", "fell"),
         ("4:kill 4:kill==n1 5:start=n1 5:start==n1", "fell"),
         ("4:kill==n1 4:kill=one 5:start=null 5:start==n1", "fell"),
+        ("4:kill=null 4:kill==n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
+        ("4:kill=n1 5:start=null 6:start==n1", "not 14.0 s"),
         ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1 5:start=all 5:start==n1 19:start=all 19:start==n1", "fell"),

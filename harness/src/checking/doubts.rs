@@ -4,23 +4,23 @@
 //! events with equal times. A violation counts only if it remains in every reading. In an excerpt,
 //! a value may also come from an operation that began before it and took effect at any later time.
 
+mod excerpts;
 mod models;
 mod shapes;
 
+pub(super) use excerpts::{is_excerpt, of_excerpt};
 pub(super) use models::{doubt_other_models, violates};
 
+use crate::plan::command::quote;
 use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
-use quorate_checkers::final_phase::{self, FINAL_PHASE, RUN_ENDED};
-use quorate_checkers::history::{ADDS, EventType, EventView, History, OpView, TAKES};
+use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::transactions::{self, Workload, is_transactional, request};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::mem::discriminant;
 use std::slice;
 
 const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
@@ -36,19 +36,6 @@ const REFUSALS: &str = "The log does not say why a cas failed, and the history m
                         :precondition-failed";
 const CUT: &str = "The last line may be cut off, and the history may be right without it. If the \
                    line is complete, end it with a line break";
-const AMOUNTS: &str = "Operations lack their invocations, so their values may be tokens or sums \
-                       instead of their arguments. Check the whole history";
-const STATUSES: &str = "An operation lacks its invocation, and its result may be a status instead \
-                        of the item that it added. Check the whole history, with invocations";
-const EXCERPT: &str = "The history is an excerpt, and may show effects of operations that it does \
-                       not contain. Check the whole history. If no change is missing, say with \
-                       --initial what the database held (`null` for nothing)";
-const PAIRS: &str = "The history has gaps, and a completion has another value than its invocation, \
-                     so it may be that of a later operation. Check the whole history";
-const NUMBER: &str = "The history is an excerpt, so the count is unknown. Check the whole \
-                      history, or give the initial count with --initial";
-const STEPS: &str = "A transaction lists no steps, or an `init` no rows, and may have made the \
-                     changes that were read. Record them, even if it fails or times out";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
                       recorded, but another violation remains";
 const ASSUMED: &str = " (initial values appear as operations before the history)";
@@ -73,15 +60,6 @@ pub(super) const UNCAUSED: [&str; 17] = [
     "unexpected-row",
     "version-gap",
     "wrong-fold",
-];
-
-/// The types of anomaly that later reads of the final phase can refute.
-const OF_LAST_READS: [&str; 5] = [
-    "diverged",
-    "lost-element",
-    "missing-element",
-    "resurrected-element",
-    "unavailable-after-heal",
 ];
 
 /// The violations that remain in a reading. Operations are known by their contents, because
@@ -220,13 +198,16 @@ pub(super) fn substitute(
 /// a finding that names an event or a transaction is replaced by its type.
 fn without_positions(reading: &History, certain: &Verdict) -> Option<String> {
     let first = certain.anomalies.first()?;
+    let is_assumed = |op: &OpView<'_>| op.complete.is_some_and(EventView::is_synthetic);
+    if first.kind == "G1b" && reading.ops_at(&first.ops).iter().any(is_assumed) {
+        return Some("The violation that remains: reads need different initial lists.".to_owned());
+    }
     let finding = super::finding::finding(first);
     let names_event = is_transactional(reading) && first.kind != "garbage-read"
         || ["index ", "event "].iter().any(|it| finding.contains(it));
     let what =
         if names_event { format!("{}. See it with `--minimal -`.", first.kind) } else { finding };
-    let mut ends = reading.ops().filter_map(|op| op.complete);
-    let has_assumed = !names_event && ends.any(EventView::is_synthetic);
+    let has_assumed = !names_event && reading.ops().any(|op| is_assumed(&op));
     Some(format!("The violation that remains{}: {what}", if has_assumed { ASSUMED } else { "" }))
 }
 
@@ -239,169 +220,6 @@ pub(super) fn undeclared(
     let others = readings(history, &Claims::default());
     let mut all = [history].into_iter().chain(others.iter().map(|(reading, _)| reading));
     all.find_map(|reading| linearizable::undeclared(reading, objects, options)).map(str::to_owned)
-}
-
-/// Returns why the operations that an excerpt lacks may explain its violations. `found` are their
-/// types, and `certain` those that remain in every reading.
-pub(super) fn of_excerpt(
-    history: &History,
-    objects: &[ModelKind],
-    found: &[String],
-    certain: &[String],
-) -> Option<String> {
-    // The checker of timestamps reports the same read again.
-    let is_same = |kind: &String| is_garbage(kind) || kind == "stale-snapshot-read";
-    let needs_write = found.iter().any(|kind| is_garbage(kind)) && certain.iter().all(is_same);
-    // A delete leaves no value that would show it.
-    let has_rows = LazyCell::new(|| Workload::guess(history) == Ok(Workload::ClosedPredicate));
-    let may_explain = |op: OpView<'_>| needs_write || op.outcome != EventType::Fail && *has_rows;
-    if history.ops().any(|op| lacks_steps(op) && may_explain(op)) {
-        return Some(STEPS.to_owned());
-    }
-    let lacks_amount = |op: OpView<'_>| {
-        let has_amount = op.verb() == "add" || op.verb() == "acquire" && !op.input().is_null();
-        op.lacks_invocation() && has_amount && op.outcome != EventType::Fail
-    };
-    let counts = objects.contains(&ModelKind::Counter) || objects.contains(&ModelKind::Semaphore);
-    let has_token = |op: OpView<'_>| op.short_result().is_some_and(Value::is_number);
-    let is_granted = |op: &OpView<'_>| op.output().is_some_and(|it| *it != Value::Bool(false));
-    let mut granted = history.ops().filter(|op| op.verb() == "acquire").filter(is_granted);
-    let has_tokens = objects.contains(&ModelKind::OwnedLock)
-        && (history.ops().any(has_token)
-            || granted.all(|op| op.lacks_invocation() && op.input().is_number()));
-    if (counts || has_tokens) && history.ops().any(lacks_amount) {
-        return Some(AMOUNTS.to_owned());
-    }
-    if may_lack_item(history) || may_lack_value(history) {
-        return Some(STATUSES.to_owned());
-    }
-    // No earlier operation explains a transaction that contradicts itself.
-    if !is_excerpt(history) || certain.iter().any(|kind| kind == "internal") {
-        return None;
-    }
-    if counts {
-        return Some(NUMBER.to_owned());
-    }
-    if history.has_gaps() && history.ops().any(|op| changes_argument(&op)) {
-        return Some(PAIRS.to_owned());
-    }
-    let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
-    if has(FINAL_PHASE) && !has(RUN_ENDED) {
-        return Some("The excerpt ends within the final phase. Check the whole history".to_owned());
-    }
-    // The last reads may be in the gaps, or after the end.
-    let lacks_reads = history.has_gaps() || final_phase::begin(history).is_none();
-    let is_uncaused = |kind: &String| {
-        UNCAUSED.contains(&kind.as_str()) || lacks_reads && OF_LAST_READS.contains(&kind.as_str())
-    };
-    // Such an effect may also come between the last reads of two replicas, or before a snapshot.
-    let may_follow = |kind: &String| {
-        is_uncaused(kind) || matches!(kind.as_str(), "diverged" | "stale-snapshot-read")
-    };
-    let lacks_causes = found.iter().any(is_uncaused) && certain.iter().all(may_follow);
-    (lacks_causes || may_lack_takes(history, objects) || may_repeat_earlier_writes(history))
-        .then(|| EXCERPT.to_owned())
-}
-
-/// Checks whether operations may be missing. That is also so if a change of unknown outcome lacks
-/// its invocation: its completion may have a message such as `timed-out` in place of the argument.
-pub(super) fn is_excerpt(history: &History) -> bool {
-    let hides = |op: OpView<'_>| {
-        op.outcome == EventType::Info && op.verb() != "read" && op.lacks_invocation()
-    };
-    history.lacks_beginning() || history.has_gaps() || history.ops().any(hides)
-}
-
-/// Checks whether a completion that usually repeats the argument has another value of its type. A
-/// gap may have hidden the end of one operation and the beginning of the next.
-fn changes_argument(op: &OpView<'_>) -> bool {
-    let repeats = op.outcome == EventType::Fail || ADDS.contains(&op.verb());
-    let differs = |it: &Value| it != op.input() && discriminant(it) == discriminant(op.input());
-    repeats && op.complete.is_some_and(|end| differs(end.value()))
-}
-
-/// Checks whether an invocation that the reader added may have a status in place of its item. The
-/// results of its kind count as items if they repeat the arguments. Without any argument, they must
-/// differ from each other, and another operation must have found one of them. A boolean or `null`
-/// is never an item.
-fn may_lack_item(history: &History) -> bool {
-    let done = || history.ops().filter(|op| op.outcome == EventType::Ok);
-    let of_rows = linearizable::has_rows(history).then_some("write");
-    ADDS.into_iter().chain(of_rows).any(|f| {
-        let (cut, whole): (Vec<_>, Vec<_>) =
-            done().filter(|op| op.verb() == f).partition(OpView::lacks_invocation);
-        if cut.iter().any(|op| matches!(op.input(), Value::Bool(_) | Value::Null)) {
-            return true;
-        }
-        if cut.is_empty() || !whole.is_empty() {
-            return !cut.is_empty() && whole.iter().any(|op| op.output() != Some(op.input()));
-        }
-        let results: BTreeSet<_> = cut.iter().map(|op| (op.key(), op.input())).collect();
-        let finds = |op: OpView<'_>| {
-            let found = op.output().unwrap_or(op.input());
-            let items = found.as_items().unwrap_or_default().iter();
-            items.chain([found, op.input()]).any(|item| results.contains(&(op.key(), item)))
-        };
-        results.len() < cut.len() || !done().filter(|op| op.verb() != f).any(finds)
-    })
-}
-
-/// Checks whether the writes of registers may have a status in place of their values: none has an
-/// invocation, all have the same result, and reads found only other values. A single write counts
-/// only if its result is of another type.
-fn may_lack_value(history: &History) -> bool {
-    let done = |f| history.ops().filter(move |op| op.outcome == EventType::Ok && op.verb() == f);
-    let Some(status) = done("write").next().map(|op| op.input()) else { return false };
-    let found = || done("read").filter_map(|op| op.output()).filter(|value| !value.is_null());
-    let repeats = done("write").nth(1).is_some();
-    done("write").all(|op| op.lacks_invocation() && op.input() == status)
-        && found().all(|value| value != status && value.as_items().is_none())
-        && found().any(|value| repeats || value.kind() != status.kind())
-}
-
-/// Checks whether an excerpt tries to write a value that it has tried or read before, or has a list
-/// with the same element twice. If values repeat, any read may have seen a write from before the
-/// excerpt. That also holds if the indices have gaps: unless they are marked `from-start`, all
-/// operations of one key look the same as its last ones.
-fn may_repeat_earlier_writes(history: &History) -> bool {
-    let has_lists = has_appends(history) || history.ops().any(|op| op.verb() == "add");
-    let has_takes = has_takes(history);
-    let mut seen = BTreeSet::new();
-    for event in history.events() {
-        let Some(op) = history.op_at(event.index) else { continue };
-        let steps = if event.kind() == EventType::Invoke { request(&op) } else { event.value() };
-        for (f, key, value) in accesses(&op, steps) {
-            let one = slice::from_ref(value);
-            let values = match (event.kind(), f) {
-                (EventType::Invoke, "enqueue" | "push" | "insert") if !value.is_null() => one,
-                (EventType::Invoke, "add" | "append" | "send")
-                | (EventType::Ok, "dequeue" | "pop" | "poll") => one,
-                (EventType::Invoke, "write" | "w") | (EventType::Ok, "read" | "r") => {
-                    value.as_items().filter(|_| has_lists).unwrap_or(one)
-                }
-                (EventType::Invoke, "cas") => {
-                    value.as_list().and_then(|both| both.get(1..)).unwrap_or_default()
-                }
-                _ => continue,
-            };
-            if BTreeSet::from_iter(values).len() < values.len() {
-                return true;
-            }
-            let (writes, own) = (event.kind() == EventType::Invoke, Some(op.process()));
-            for value in values {
-                let entry = |client| (op.key(), key, value, client);
-                if writes && (seen.contains(&entry(None)) || seen.contains(&entry(own))) {
-                    return true;
-                }
-                // If nothing is removed, a second add of an element changes nothing.
-                if f != "add" || has_takes {
-                    // Without real time, only a client's own reads precede its writes.
-                    seen.insert(entry(own.filter(|_| !writes && !history.has_real_time())));
-                }
-            }
-        }
-    }
-    false
 }
 
 /// Returns the name, key and value of each step in the `value` of a transaction. Any other
@@ -500,38 +318,6 @@ fn initial_item(history: &History, objects: &[ModelKind]) -> Option<(History, St
     })
 }
 
-/// Checks whether an operation takes items out of an object.
-fn has_takes(history: &History) -> bool {
-    history.ops().any(|op| TAKES.contains(&op.verb()))
-}
-
-/// Checks whether an operation that an excerpt lacks may have taken something away. No later read
-/// names such an operation, as it would name a write.
-fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
-    use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Set, Stack, UnorderedQueue};
-    let is_any = |kinds: &[ModelKind]| objects.iter().any(|kind| kinds.contains(kind));
-    let has_lists = has_appends(history);
-    let is_empty = |it: &Value| matches!(it.as_items(), Some([])) || it.as_str() == Some("");
-    let clears = |(f, _, value): (&str, Option<&Value>, &Value)| match f {
-        "write" => value.is_null() || has_lists && is_empty(value),
-        "cas" => matches!(value.as_list(), Some([_, Value::Null])),
-        _ => matches!(f, "dequeue" | "drain"),
-    };
-    // These take whatever they find, so even one from before the excerpt may take what it added.
-    let takes_blindly = is_any(&[PriorityQueue, Queue, Stack, UnorderedQueue])
-        || history.ops().any(|op| accesses(&op, op.input()).any(clears))
-        || Workload::guess(history) == Ok(Workload::ClosedPredicate);
-    // Without the invocation, the value may be a message or a status instead of what was removed.
-    let hides_item =
-        |op: OpView<'_>| matches!(op.verb(), "delete" | "remove") && op.outcome != EventType::Fail;
-    let takes = is_any(&[Mutex, OwnedLock, Set])
-        || has_takes(history)
-        || history.ops().any(|op| matches!(op.verb(), "watch" | "range"));
-    takes_blindly
-        || takes && history.has_gaps()
-        || history.ops().filter(OpView::lacks_invocation).any(hides_item)
-}
-
 /// Checks whether an operation or a step of a transaction appends.
 fn has_appends(history: &History) -> bool {
     history.ops().any(|op| accesses(&op, request(&op)).any(|(f, ..)| f == "append"))
@@ -569,14 +355,17 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
                 .to_owned()
         }
         Value::List(_) if has_appends(history) || history.ops().all(|op| op.verb() != "write") => {
-            "Then list all of them in --initial, or check the whole history".to_owned()
+            let each = history.ops().any(|op| op.key().is_some());
+            let each = if each { " if all keys had the same" } else { "" };
+            format!("Then list all of them in --initial{each}, or check the whole history")
         }
         _ if history.ops().any(|op| op.verb() == "add") => {
             "Then say with --initial what it held before the first add".to_owned()
         }
         _ => format!(
-            "Then say what it held, as in --initial {value} if all keys had the same, begin with \
-             a write to each key, or check the whole history"
+            "Then say what it held, as in --initial {} if all keys had the same, begin with a \
+             write to each key, or check the whole history",
+            quote(&value.to_string())
         ),
     };
     let why = format!(
@@ -646,83 +435,6 @@ mod tests {
             let claims = Claims { objects: vec![ModelKind::Register], ..Claims::default() };
             let request = Request { starts_empty: false, ..claims.into() };
             assert_eq!(check(&read.history, &request).valid, valid, "{text}");
-        }
-    }
-
-    #[test]
-    fn a_token_is_no_number_of_permits() {
-        let options = Options { synthesise: true, ..Options::default() };
-        let read = format::read(&b"0 :ok :acquire 9\n"[..], "test", Format::JepsenLog, options);
-        let why = of_excerpt(&read.unwrap().history, &[ModelKind::Semaphore], &[], &[]);
-        assert_eq!(why.as_deref(), Some(AMOUNTS));
-    }
-
-    #[test]
-    fn a_status_is_no_item() {
-        for (adds, seen, is_doubted) in [
-            ("1 :ok :add true\n0 :invoke :add 1\n0 :ok :add true", "[1]", true),
-            ("1 :ok :enqueue 7\n0 :invoke :enqueue 1\n0 :ok :enqueue 8", "[1]", true),
-            ("1 :ok :write true\n0 :invoke :write 1\n0 :ok :write true", "[1]", true),
-            ("1 :ok :add 2\n0 :invoke :add 1\n0 :ok :add 1", "[]", false),
-            ("0 :invoke :add 1\n0 :ok :add true", "[]", false),
-            ("1 :ok :add false\n0 :invoke :add 1\n0 :ok :add 1", "[1]", true),
-            ("1 :ok :broadcast :ok", "[3]", true),
-            ("1 :ok :append 1\n2 :ok :append 1", "[1 2]", true),
-            ("1 :ok :add 1\n2 :ok :add 2", "[1]", false),
-        ] {
-            let text = format!("{adds}\n0 :invoke :read nil\n0 :ok :read {seen}\n");
-            let options = Options { synthesise: true, ..Options::default() };
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
-            assert_eq!(may_lack_item(&read.unwrap().history), is_doubted, "{text}");
-        }
-    }
-
-    #[test]
-    fn a_status_is_no_value() {
-        for (written, seen, is_doubted) in [
-            ("true true", "2", true),
-            ("1 1", "2", true),
-            ("true", "2", true),
-            ("1", "2", false),
-            ("1 3", "2", false),
-            ("true true", "nil", false),
-        ] {
-            let writes = written.split(' ').flat_map(|value| ["0 :ok :write ", value, "\n"]);
-            let text = writes.chain(["0 :ok :read ", seen, "\n"]).collect::<String>();
-            let options = Options { synthesise: true, ..Options::default() };
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options);
-            assert_eq!(may_lack_value(&read.unwrap().history), is_doubted, "{text}");
-        }
-    }
-
-    #[test]
-    fn only_an_invocation_says_what_was_removed() {
-        for (remove, is_doubted) in [
-            (r#":info :remove "no-answer""#, true),
-            (r#":ok :remove "OK""#, true),
-            (r#":fail :remove "busy""#, false),
-            (":ok :remove 2", true),
-        ] {
-            let rest = "0 :invoke :add 1\n0 :ok :add 1\n0 :invoke :read nil\n0 :ok :read []";
-            let text = format!("1 {remove}\n{rest}\n");
-            let options = Options { synthesise: true, ..Options::default() };
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
-            let kinds = ["nonlinearizable".to_owned()];
-            let why = of_excerpt(&read.history, &[], &kinds, &kinds);
-            assert_eq!(why.is_some(), is_doubted, "{text}");
-        }
-    }
-
-    #[test]
-    fn a_transaction_without_steps_may_have_written_anything() {
-        for (end, is_doubted) in
-            [(":info :txn []", true), (":info :txn [[:w 1 1]]", false), (":ok :txn []", false)]
-        {
-            let text = format!("0 :invoke :txn []\n0 {end}\n");
-            let read = format::read(text.as_bytes(), "test", Format::JepsenLog, Options::default());
-            let kinds = ["garbage-read".to_owned()];
-            let why = of_excerpt(&read.unwrap().history, &[], &kinds, &kinds);
-            assert_eq!(why.as_deref() == Some(STEPS), is_doubted, "{text}");
         }
     }
 

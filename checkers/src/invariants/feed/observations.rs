@@ -189,8 +189,10 @@ impl<'a> Feed<'a> {
         let first = self.entries().next().unwrap_or_default();
         let lacks_first = |at| first.binary_search_by_key(&at, |it| it.op.position).is_err();
         let mut later = self.polls.iter().skip_while(|poll| poll.last == poll.after);
-        let is_bare =
-            |op: OpView<'_>| op.input().is_null() && continues.get(&op.process()) != Some(&true);
+        let is_usual = continues.values().any(|it| *it);
+        let is_bare = |op: OpView<'_>| {
+            op.input().is_null() && !*continues.get(&op.process()).unwrap_or(&is_usual)
+        };
         self.polls.len() > 1 && later.any(|it| is_bare(it.op) && lacks_first(it.op.position))
     }
 

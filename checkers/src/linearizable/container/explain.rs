@@ -59,7 +59,7 @@ pub(super) fn explain(
             ),
         ),
         Contradiction::Order(first, second) => order(&first, &second, kind, &words, &item),
-        Contradiction::NoBottom(first, last) => no_bottom(&first, &last, &words),
+        Contradiction::NoBottom(first, last) => no_bottom(&first, &last, container.ranks, &words),
         Contradiction::Outranked(taken, greater) => outranked(&taken, &greater, &words, &item),
     };
     calls.dedup();
@@ -111,9 +111,15 @@ fn order(
 }
 
 /// Between the two items the stack was never empty, but no item can have been at the bottom.
-fn no_bottom(first: &Lifetime, last: &Lifetime, words: &impl Fn(u32) -> String) -> Violation {
+fn no_bottom(
+    first: &Lifetime,
+    last: &Lifetime,
+    end: u32,
+    words: &impl Fn(u32) -> String,
+) -> Violation {
     let calls = calls_of(first).chain(calls_of(last)).collect();
     let until = match last.take {
+        NONE if last.take_after < end => "a take of unknown outcome may have emptied it".into(),
         NONE => "the end".to_string(),
         take => format!("{} began", words(take)),
     };

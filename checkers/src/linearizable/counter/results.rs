@@ -25,7 +25,7 @@ pub(super) fn check(
     for (at, call) in calls.calls.iter().enumerate() {
         let CounterInput::Add(delta) = call.input else { continue };
         let Some(result) = op(at).output().and_then(Value::as_int) else { continue };
-        let meanings = context.returns.get_or_init(|| returns(context.history));
+        let meanings = context.shared.returns.get_or_init(|| returns(context.history));
         adds.extend(meanings.get(op(at).f()).map(|meaning| (at, delta, result, *meaning)));
     }
     let sums: Vec<_> = adds.iter().copied().filter(|add| add.3 == Returns::Sums).collect();
