@@ -157,7 +157,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let (mut first_events, mut just_ended, mut named) = (BTreeMap::new(), None, BTreeSet::new());
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
-    let known = events.iter().flat_map(|event| keys_of_result(*event)).collect();
+    let known = events.iter().filter(has_word_per_node).flat_map(|event| keys(*event)).collect();
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
         let has_outcome =
@@ -235,25 +235,25 @@ fn nodes(event: EventView<'_>, known: &BTreeSet<String>) -> Vec<Option<String>> 
     let value = event.value();
     let places = [value.get("node"), value.get("nodes"), Some(value)];
     let mut nodes: Vec<_> = places.into_iter().flat_map(names).chain(hosts_of(event)).collect();
-    let results = value.as_map().filter(|_| nodes.is_empty()).into_iter().flatten();
-    // Other keys may be parameters, such as a delay.
-    nodes.extend(results.map(|it| final_phase::key_text(&it.0)).filter(|key| known.contains(key)));
+    if nodes.is_empty() {
+        // Other keys may be parameters, such as a delay.
+        nodes.extend(keys(event).filter(|key| known.contains(key)));
+    }
     if nodes.is_empty() { vec![None] } else { nodes.into_iter().map(Some).collect() }
 }
 
-/// Returns the nodes in a result of Jepsen that has the same word for each, or `killed` for one.
-fn keys_of_result(event: EventView<'_>) -> impl Iterator<Item = String> {
-    let is_result = |map: &&[(Value, Value)]| {
-        map.iter().all(|(_, word)| word.as_str().is_some() && *word == map[0].1)
-            || map.iter().any(|(_, word)| word.as_str() == Some("killed"))
-    };
-    event
-        .value()
-        .as_map()
-        .filter(is_result)
-        .into_iter()
-        .flatten()
-        .map(|it| final_phase::key_text(&it.0))
+/// Returns the keys of the value of an event, if that is a map.
+fn keys(event: EventView<'_>) -> impl Iterator<Item = String> {
+    event.value().as_map().into_iter().flatten().map(|it| final_phase::key_text(&it.0))
+}
+
+/// Checks whether the keys of an event are nodes, as in a result of Jepsen: all have the same word,
+/// all are numbered, or one was `killed`.
+fn has_word_per_node(event: &&EventView<'_>) -> bool {
+    let map = event.value().as_map().unwrap_or_default();
+    let are_numbered = keys(**event).all(|key| key.contains(char::is_numeric));
+    map.iter().all(|(_, word)| word.as_str().is_some() && (are_numbered || *word == map[0].1))
+        || map.iter().any(|(_, word)| word.as_str() == Some("killed"))
 }
 
 /// Checks whether an action with this result meant all nodes. In Jepsen, `null` chooses some at
@@ -266,7 +266,7 @@ fn meant_all(
 ) -> bool {
     let hit = active.iter().filter(|it| it.0 == kind).filter_map(|it| it.1.as_ref());
     let mut hit = hit.filter(|node| known.contains(*node));
-    let is_complete = hit.all(|node| keys_of_result(result).any(|key| key == *node));
+    let is_complete = hit.all(|node| keys(result).any(|key| key == *node));
     is_more_exact(result, action, known)
         && (action.value().as_str() == Some("all") || action.value().is_null() && is_complete)
 }
@@ -274,7 +274,7 @@ fn meant_all(
 /// Checks whether a result names the nodes of an `action` that has none, or a word such as `all`.
 fn is_more_exact(result: EventView<'_>, action: EventView<'_>, known: &BTreeSet<String>) -> bool {
     result.f() == action.f()
-        && keys_of_result(result).next().is_some()
+        && keys(result).any(|key| known.contains(&key))
         && action.value().as_map().is_none()
         && hosts_of(action).next().is_none()
         && names(Some(action.value())).is_disjoint(known)
@@ -295,8 +295,7 @@ fn names(value: Option<&Value>) -> BTreeSet<String> {
 
 /// Checks whether an event repeats an action with a result for each of its nodes, as in Jepsen.
 fn is_result_of(event: EventView<'_>, action: EventView<'_>) -> bool {
-    let results = event.value().as_map().unwrap_or_default();
-    let named: BTreeSet<_> = results.iter().map(|it| Some(final_phase::key_text(&it.0))).collect();
+    let named: BTreeSet<_> = keys(event).map(Some).collect();
     let targets: BTreeSet<_> = nodes(action, &BTreeSet::new()).into_iter().collect();
     event.f() == action.f() && named == targets
 }

@@ -345,6 +345,9 @@ fn merge_by_index(drafts: &mut [Draft], notes: &mut Notes) {
     }
 }
 
+/// The new name of a `final-phase` if nothing shows when it began. No checker knows this name.
+const UNTIMED: &str = "final-phase-without-time";
+
 /// Sorts events by time if only their times show which operations overlapped. Either each
 /// completion directly follows its invocation, or time goes back furthest where the events of other
 /// processes begin, as in concatenated files. The order of such a file would claim that its parts
@@ -361,6 +364,9 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
         }
         last = draft.time;
     }
+    // Before all operations, such a mark is from a file of the nemesis that was put first.
+    let clients = drafts.iter().position(|draft| draft.process != Some(Process::Nemesis));
+    marks.iter().filter(|at| Some(**at) < clients).for_each(|at| drafts[*at].f = UNTIMED.into());
     if drafts.is_sorted_by_key(|draft| draft.time) {
         // Only the indices can show that a part begins at the time at which another ends.
         return drafts.iter().zip(drafts.iter().skip(1)).any(|(a, b)| {
@@ -398,10 +404,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
         }
         places.push((*time, if ends { 2 } else { u8::from(turns) }));
     }
-    // Nothing shows where such a final phase began.
-    for at in marks {
-        drafts[at].f = "final-phase-without-time".into();
-    }
+    marks.into_iter().for_each(|at| drafts[at].f = UNTIMED.into());
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
     placed.sort_by_key(|(place, _)| *place);
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));

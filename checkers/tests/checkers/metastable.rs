@@ -15,7 +15,7 @@ const SECOND: u64 = 1_000_000_000;
 /// `SECOND:F:OUTCOME`, or `SECOND:F=NODE,NODE`. Those that end with `!TEXT` have an error. With
 /// `==`, the nodes are the keys of a map, and with `=@`, the field `node` of a map. `=A+B` sets
 /// its fields `node` and `nodes`, and `=#` makes a set. `/NODE` sets the node of the event itself.
-/// `=null` gives no value.
+/// `=null` gives no value, and `==NODE-WORD` another result than `done`.
 fn history(seconds: &[(u64, u64)], nemesis: &str) -> History {
     history_with_error(seconds, nemesis, Some("timeout"))
 }
@@ -33,7 +33,9 @@ fn history_with_error(seconds: &[(u64, u64)], nemesis: &str, error: Option<&str>
         let (word, nodes) = word.split_once('=').unwrap_or((word, ""));
         let value = match nodes.strip_prefix('=') {
             None if nodes == "null" => Value::Null,
-            Some(keys) => Value::object(keys.split(',').map(|node| (node, "done"))),
+            Some(keys) => Value::object(
+                keys.split(',').map(|node| node.split_once('-').unwrap_or((node, "done"))),
+            ),
             None if nodes.starts_with('@') => Value::object([("node", &nodes[1..])]),
             None if nodes.contains('+') => {
                 Value::object(["node", "nodes"].into_iter().zip(nodes.split('+')))
@@ -110,6 +112,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill 4:kill==n1 5:start=n1 5:start==n1", "fell"),
         ("4:kill==n1 4:kill=one 5:start=null 5:start==n1", "fell"),
         ("4:kill=null 4:kill==n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
+        ("4:pause==n1,n2-already 5:resume==n1", "\"pause\" never ended"),
+        ("4:kill==n1,n2,n3 5:start=majority 5:start==n1,n2-running", "\"kill\" never ended"),
         ("4:kill=n1 5:start=null 6:start==n1", "not 14.0 s"),
         ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),
