@@ -42,7 +42,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ("dirty-read", "a client saw a change that an order later undid"),
     ("diverged", "replicas still disagree after writes stopped and all faults were healed"),
     ("duplicate", "a message is in a log or a feed twice"),
-    ("duplicate-effect", "a request, a step of an order or its compensation took effect twice"),
+    ("duplicate-effect", "something took effect twice, or a step was undone that never happened"),
     ("duplicate-increment", "two increments returned the same number"),
     ("duplicated", "an item is there, or was taken, more often than it was added"),
     ("duplicated-element", "a read shows an element more than once"),

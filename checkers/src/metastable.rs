@@ -147,8 +147,7 @@ pub fn measure(history: &History) -> Result<Measurement, String> {
 /// Returns the time from the first fault to the end of the last. An event that ends a fault ends
 /// all of its kind, as in Jepsen, unless it names only nodes that such faults have named.
 fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
-    let is_fault =
-        |event: &EventView<'_>| !final_phase::is_phase(*event) && event.f().as_str() != WORK;
+    let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
     let events: Vec<EventView<'_>> = history.nemesis().filter(is_fault).collect();
     let has = |f: &str| events.iter().any(|event| event.f().as_str() == f);
     // Jepsen's simple nemeses have `start` and `stop`. Elsewhere, `start` follows `kill`.
@@ -160,10 +159,9 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let known = events.iter().filter(has_word_per_node).flat_map(|event| keys(*event)).collect();
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
-        let has_outcome =
-            |next: &EventView<'_>| next.f() == event.f() && outcome_of(*next).is_some();
+        let next = events.get(at + 1).copied().filter(|next| next.f() == event.f());
         // Quorate announces an action, and then records its outcome.
-        if outcome.is_none() && events.get(at + 1).is_some_and(has_outcome) {
+        if outcome.is_none() && next.and_then(outcome_of).is_some() {
             continue;
         }
         let (kind, begins) = kind_of(f, restarts)?;
@@ -181,12 +179,14 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         let is_repeated = just_ended.take() == Some(f)
             && outcome.is_none()
             && first_pair.is_some_and(|first| first + 1 < at);
-        if events.get(at + 1).is_some_and(|next| is_more_exact(*next, *event, &known)) {
+        if next.is_some_and(|next| is_more_exact(next, *event, &known)) {
             begin = begin.or(begins.then_some(event.time().0));
             continue;
         }
-        let ends_all = |action| !begins && meant_all(action, *event, (kind, &active), &known);
-        let action = events[..at].last().filter(|it| is_result_of(*event, **it) || ends_all(**it));
+        let before = events[..at].last();
+        let is_second = before.is_some_and(|it| is_more_exact(*event, *it, &known));
+        let ends_all = |it| is_second && !begins && meant_all(it, *event, (kind, &active), &known);
+        let action = before.filter(|it| is_result_of(*event, **it) || ends_all(**it));
         let targets = nodes(*action.unwrap_or(event), &known);
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
@@ -203,7 +203,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
                 fault.0 != kind || stays && !faults.contains(fault)
             });
             if active.len() < count {
-                (end, just_ended) = (event.time().0, Some(f));
+                (end, just_ended) = (event.time().0, (!is_second).then_some(f));
             } else if is_repeated {
                 end = event.time().0;
             }
@@ -251,8 +251,8 @@ fn keys(event: EventView<'_>) -> impl Iterator<Item = String> {
 /// all are numbered, or one was `killed`.
 fn has_word_per_node(event: &&EventView<'_>) -> bool {
     let map = event.value().as_map().unwrap_or_default();
-    let are_numbered = keys(**event).all(|key| key.contains(char::is_numeric));
-    map.iter().all(|(_, word)| word.as_str().is_some() && (are_numbered || *word == map[0].1))
+    keys(**event).all(|key| key.contains(char::is_numeric))
+        || map.iter().all(|(_, word)| word.as_str().is_some() && *word == map[0].1)
         || map.iter().any(|(_, word)| word.as_str() == Some("killed"))
 }
 
@@ -265,10 +265,9 @@ fn meant_all(
     known: &BTreeSet<String>,
 ) -> bool {
     let hit = active.iter().filter(|it| it.0 == kind).filter_map(|it| it.1.as_ref());
-    let mut hit = hit.filter(|node| known.contains(*node));
-    let is_complete = hit.all(|node| keys(result).any(|key| key == *node));
-    is_more_exact(result, action, known)
-        && (action.value().as_str() == Some("all") || action.value().is_null() && is_complete)
+    let mut hit = hit.filter(|node| known.contains(*node) || node.contains(char::is_numeric));
+    action.value().as_str() == Some("all")
+        || action.value().is_null() && hit.all(|node| keys(result).any(|key| key == *node))
 }
 
 /// Checks whether a result names the nodes of an `action` that has none, or a word such as `all`.

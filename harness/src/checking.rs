@@ -27,6 +27,7 @@ mod model_options;
 mod run;
 pub mod share;
 mod simplest;
+mod spelling;
 pub mod statements;
 pub mod stopped;
 
@@ -35,6 +36,7 @@ pub use deadline::{Deadline, LATE};
 pub use longest_prefix::add_longest_prefixes;
 pub use minimize::minimize;
 pub use model_options::{ModelOptions, models};
+pub use spelling::as_recorded;
 
 use quorate_checkers::checker::{self, Case, Checker, Claims};
 use quorate_checkers::history::{EventType, History, OpView};

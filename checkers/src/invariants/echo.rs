@@ -5,6 +5,7 @@ use crate::final_phase::{disturbance, node};
 use crate::history::{EventView, History, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
+use std::cell::LazyCell;
 
 /// Events that excuse a node from answering.
 const EXCUSES: [&str; 3] = ["kill", "pause", "power-off"];
@@ -18,7 +19,7 @@ pub fn check(history: &History) -> CheckerReport {
         "" => "The node".to_owned(),
         node => node.to_owned(),
     };
-    let mut answered = 0;
+    let (mut answered, is_excerpt) = (0, LazyCell::new(|| history.is_excerpt()));
     for op in history.ops() {
         let request = op.input();
         match op.output() {
@@ -37,6 +38,9 @@ pub fn check(history: &History) -> CheckerReport {
             }
             // Without a completion, the history ended before the answer was due.
             None if excused || op.complete.is_none() => {}
+            None if *is_excerpt => findings.undecided(|| {
+                "an echo is missing, but the excerpt may lack a fault that excuses it".to_owned()
+            }),
             None => findings.add("no-echo", [op], || {
                 let why = op.complete.and_then(EventView::error);
                 let why = why.map_or_else(String::new, |why| format!(": {why}"));

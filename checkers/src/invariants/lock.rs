@@ -64,6 +64,11 @@ pub fn check(history: &History) -> CheckerReport {
     let mut findings =
         Findings::new("mutual-exclusion").only(history, &["acquire", "write", "release", "read"]);
     findings.need_real_time(history);
+    let named = |f| history.ops().filter(move |op| op.f().as_str() == f);
+    let locks: BTreeSet<_> = named("acquire").map(|op| op.key()).collect();
+    if named("write").any(|op| !locks.contains(&op.key())) && !history.is_excerpt() {
+        findings.undecided(|| "a `write` does not have the key of its lock".to_owned());
+    }
     let mut held = 0;
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();
     for (lock, mut sections) in sections(history, &mut findings) {

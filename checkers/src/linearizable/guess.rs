@@ -201,11 +201,10 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let may_name_holders = may_be_held
         && history.ops().any(|op| matches!(op.input(), Value::Int(2..)))
         && history.initial().as_int().is_none()
-        && !history.lacks_beginning()
-        && !history.has_gaps();
+        && !history.is_excerpt();
     let counts = history.ops().any(|op| !op.input().is_null());
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
-    let tries = history.ops().any(|op| matches!(op.output(), Some(Value::Bool(_))));
+    let tries = history.ops().any(|op| success(&op).is_some());
     let may_be_lock = may_name_holders || may_be_held && !counts;
     let is_lock = may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);

@@ -6,7 +6,7 @@
 
 use super::guess::fits_semaphore;
 use super::objects::{lock_input, token};
-use super::{ModelKind, Options, check};
+use super::{ModelKind, Options, check, success};
 use crate::history::{History, INITIAL, KeyGroup, OpView};
 use crate::model::MutexInput;
 use crate::value::Value;
@@ -35,8 +35,7 @@ pub fn undeclared(
         return None;
     }
     // The guess omits a semaphore that returns a status such as "OK", which only locks can check.
-    let counts_or_tries =
-        |op: OpView<'_>| !op.input().is_null() || matches!(op.output(), Some(Value::Bool(_)));
+    let counts_or_tries = |op: OpView<'_>| !op.input().is_null() || success(&op).is_some();
     let may_count = kinds.contains(&ModelKind::Mutex)
         && history.ops().all(|op| fits_semaphore(op) && token(&op).is_none_or(|n| n == op.input()))
         && history.ops().any(counts_or_tries);

@@ -406,9 +406,10 @@ impl<'t> Replay<'t> {
         } else {
             ("stale-snapshot-read", "its snapshot contains")
         };
-        let text = format!("{} reads {key} = {value}, but {place} {there}", self.table.name(id));
         // Another initial value of this key may explain it.
         let subject = (!mine && there.is_null()).then(|| (key.into(), value.into()));
+        let there = if subject.is_some() { "no write of it".into() } else { there.to_string() };
+        let text = format!("{} reads {key} = {value}, but {place} {there}", self.table.name(id));
         self.anomaly_about(subject, kind, text, &[id]);
     }
 

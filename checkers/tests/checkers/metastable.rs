@@ -114,6 +114,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=null 4:kill==n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
         ("4:pause==n1,n2-already 5:resume==n1", "\"pause\" never ended"),
         ("4:kill==n1,n2,n3 5:start=majority 5:start==n1,n2-running", "\"kill\" never ended"),
+        ("4:start=null 4:start==n1 5:stop=null 5:stop==n1 19:stop=null 19:stop=no", "fell"),
+        ("4:kill=n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
         ("4:kill=n1 5:start=null 6:start==n1", "not 14.0 s"),
         ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),

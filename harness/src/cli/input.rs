@@ -1,12 +1,12 @@
 //! The options that say what a history file leaves unsaid.
 
+use crate::checking::as_recorded;
 use crate::usage::usage_error;
 use anyhow::Result;
 use quorate_checkers::format::Format;
 use quorate_checkers::history::History;
 use quorate_checkers::value::Value;
 use quorate_targets::names::UnknownName;
-use std::collections::BTreeSet;
 
 // The options of all commands that check a file. A doc comment would replace their descriptions.
 #[derive(clap::Args, Debug)]
@@ -27,43 +27,6 @@ impl Input {
             history.set_initial(if is_null { Value::Null } else { as_recorded(&value, history) });
         }
         Ok(())
-    }
-}
-
-/// Returns the value as the history spells it: with the [`alias`] of each part, if only that occurs.
-fn as_recorded(value: &Value, history: &History) -> Value {
-    let mut absent = BTreeSet::new();
-    visit(value, &mut |part| absent.extend([part.clone(), alias(part)]));
-    history.events().iter().for_each(|event| visit(event.value(), &mut |it| _ = absent.remove(it)));
-    respell(value, &absent)
-}
-
-/// Returns what else a word of `--initial` may mean: JSON has no keywords, and shells remove quotes.
-fn alias(value: &Value) -> Value {
-    match value {
-        Value::Str(text) => Value::Keyword(text.strip_prefix(':').unwrap_or(text).into()),
-        Value::Int(number) => Value::str(number.to_string()),
-        other => other.clone(),
-    }
-}
-
-/// Calls `see` with each part of a value that is no collection, except the keys of maps.
-fn visit(value: &Value, see: &mut impl FnMut(&Value)) {
-    match (value.as_items(), value.as_map()) {
-        (Some(items), _) => items.iter().for_each(|item| visit(item, see)),
-        (_, Some(pairs)) => pairs.iter().for_each(|pair| visit(&pair.1, see)),
-        _ => see(value),
-    }
-}
-
-fn respell(value: &Value, absent: &BTreeSet<Value>) -> Value {
-    match value {
-        Value::List(items) => Value::List(items.iter().map(|it| respell(it, absent)).collect()),
-        Value::Map(pairs) => {
-            Value::Map(pairs.iter().map(|(key, it)| (key.clone(), respell(it, absent))).collect())
-        }
-        _ if absent.contains(value) && !absent.contains(&alias(value)) => alias(value),
-        _ => value.clone(),
     }
 }
 

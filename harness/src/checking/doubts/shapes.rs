@@ -1,12 +1,9 @@
 //! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
 
-use super::accesses;
-use quorate_checkers::history::{ADDS, History, OpView, TAKES};
-use quorate_checkers::transactions::{is_transactional, request};
+use crate::checking::spelling::number_as_text;
+use quorate_checkers::history::{ADDS, History, OpView};
+use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
-use std::cell::LazyCell;
-use std::collections::BTreeSet;
-use std::slice;
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
@@ -24,26 +21,6 @@ pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<Stri
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
         .or_else(|| number_as_text(history))
-}
-
-/// Says that a value was written only as a number, and found as its text, as Redis returns it.
-fn number_as_text(history: &History) -> Option<String> {
-    let items = |value| Value::as_items(value).unwrap_or(slice::from_ref(value));
-    let finds = |f: &str| matches!(f, "r" | "read" | "peek") || TAKES.contains(&f);
-    let written: LazyCell<BTreeSet<&Value>, _> = LazyCell::new(|| {
-        let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
-        steps.filter(|step| !finds(step.0)).flat_map(|step| items(step.2)).collect()
-    });
-    let results = history.ops().filter_map(|op| Some(accesses(&op, op.output()?))).flatten();
-    results.filter(|step| finds(step.0)).flat_map(|step| items(step.2)).find_map(|text| {
-        let number = Value::Int(text.as_str()?.parse().ok()?);
-        (written.contains(&number) && !written.contains(text)).then(|| {
-            format!(
-                "The number {number} was written, but the text {text} was found. If both mean the \
-                 same, record them in the same way"
-            )
-        })
-    })
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.
