@@ -333,6 +333,11 @@ impl History {
         !self.tables.extras.is_empty()
     }
 
+    /// Returns whether any event may have a key, in constant time.
+    pub(crate) fn may_have_keys(&self) -> bool {
+        !self.tables.keys.items.is_empty()
+    }
+
     /// Groups the client operations by key, in O(n) time and with 4 bytes for each operation.
     pub fn by_key(&self) -> Partition<'_> {
         Partition::by_key(self)

@@ -147,11 +147,7 @@ pub fn measure(history: &History) -> Result<Measurement, String> {
 /// Returns the time from the first fault to the end of the last. An event that ends a fault ends
 /// all of its kind, as in Jepsen, unless it names only nodes that such faults have named.
 fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
-    let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
-    let events: Vec<EventView<'_>> = history.nemesis().filter(is_fault).collect();
-    let has = |f: &str| events.iter().any(|event| event.f().as_str() == f);
-    // Jepsen's simple nemeses have `start` and `stop`. Elsewhere, `start` follows `kill`.
-    let restarts = has("kill") && !has("stop");
+    let (events, restarts) = faults(history);
     let (mut active, mut begin, mut end) = (BTreeSet::new(), None, 0);
     let (mut first_events, mut just_ended, mut named) = (BTreeMap::new(), None, BTreeSet::new());
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
@@ -216,6 +212,18 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     }
 }
 
+/// Returns the events that begin or end faults, and whether `start` restarts nodes after a `kill`.
+/// In Jepsen's simple nemeses, it begins a fault that `stop` ends.
+fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
+    let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
+    let restarts = has("kill") && !has("stop");
+    let load = history.ops().next().map(|op| op.invoke.time());
+    let is_boot = |it: &EventView<'_>| it.f().as_str() == "start" && Some(it.time()) <= load;
+    let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
+    let events = history.nemesis().filter(is_fault);
+    (events.skip_while(|it| restarts && is_boot(it)).collect(), restarts)
+}
+
 /// Returns the kind of fault that an action concerns, and whether it begins that fault. If the
 /// nemesis `restarts` nodes, `start` ends a `kill`.
 fn kind_of(f: &str, restarts: bool) -> Result<(&str, bool), String> {
@@ -251,7 +259,8 @@ fn keys(event: EventView<'_>) -> impl Iterator<Item = String> {
 /// all are numbered, or one was `killed`.
 fn has_word_per_node(event: &&EventView<'_>) -> bool {
     let map = event.value().as_map().unwrap_or_default();
-    keys(**event).all(|key| key.contains(char::is_numeric))
+    let has_words = map.iter().all(|(_, word)| word.is_null() || word.as_str().is_some());
+    has_words && keys(**event).all(|key| key.contains(char::is_numeric))
         || map.iter().all(|(_, word)| word.as_str().is_some() && *word == map[0].1)
         || map.iter().any(|(_, word)| word.as_str() == Some("killed"))
 }

@@ -142,7 +142,8 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         let new = Request { node, key: key.clone(), last, tries: 0, sent: 0, is_unclear: false };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
-        request.is_unclear |= !is_run && op.verb() != "read" && metastable::is_unclear(&op);
+        let may_answer = op.verb() != "read" || op.complete.and_then(EventView::error).is_some();
+        request.is_unclear |= !is_run && may_answer && metastable::is_unclear(&op);
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));

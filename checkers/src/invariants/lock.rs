@@ -64,10 +64,11 @@ pub fn check(history: &History) -> CheckerReport {
     let mut findings =
         Findings::new("mutual-exclusion").only(history, &["acquire", "write", "release", "read"]);
     findings.need_real_time(history);
-    let named = |f| history.ops().filter(move |op| op.f().as_str() == f);
-    let locks: BTreeSet<_> = named("acquire").map(|op| op.key()).collect();
-    if named("write").any(|op| !locks.contains(&op.key())) && !history.is_excerpt() {
-        findings.undecided(|| "a `write` does not have the key of its lock".to_owned());
+    let acquires = history.ops().filter(|op| op.f().as_str() == "acquire");
+    let locks: BTreeSet<_> = acquires.map(|op| op.key()).collect();
+    let is_stray = |op: &OpView<'_>| op.verb() != "read" && !locks.contains(&op.key());
+    if let Some(op) = history.ops().find(is_stray).filter(|_| !history.is_excerpt()) {
+        findings.undecided(|| format!("a `{}` does not have the key of its lock", op.f()));
     }
     let mut held = 0;
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();

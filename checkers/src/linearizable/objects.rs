@@ -229,8 +229,12 @@ pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option
     let [(first, one), .., last] = done.as_slice() else { return None };
     let results = || done.iter().map(|(result, _)| *result);
     let distinct = results().collect::<BTreeSet<&Value>>().len();
+    // After a timeout, all others may have been refused, if another key shows another answer.
+    let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
+    let mut all = group.history().ops().filter(has_input).filter_map(|op| op.output());
     // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
     let is_constant = distinct == 1
+        && !(group.ops().filter(has_input).any(holds) && all.any(|result| result != *first))
         && group.ops().filter(has_input).all(|op| first.as_str().is_none() || op.input() != *first)
         && (matches!(first, Value::Null | Value::Int(0))
             || group.ops().any(|op| op.verb() == "release"));

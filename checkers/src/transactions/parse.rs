@@ -82,6 +82,16 @@ impl Table {
 
     /// Like [`Table::from_history`], but also converts rows if the workload has them.
     pub(super) fn of_workload(history: &History, workload: Workload) -> Result<Table, Malformed> {
+        // Each key of an operation names a database of its own, so a mixture is probably a mistake.
+        let has_steps =
+            |op: &OpView<'_>| is_transaction(op) && !matches!(steps(op), Some([]) | None);
+        let txns = || history.ops().filter(has_steps);
+        if history.may_have_keys()
+            && let Some((at, key)) = txns().find_map(|op| Some((op.invoke.index, op.key()?)))
+            && txns().any(|op| op.key().is_none())
+        {
+            return Err(Malformed::new(at, "key", NO_KEY, key));
+        }
         let rows = (workload == Workload::ClosedPredicate).then(|| row_keys(history));
         let count = history.operations().len();
         let part = |start: usize| part(history, start..count.min(start + PART), rows.as_ref());

@@ -163,6 +163,7 @@ pub(super) fn doubt(
         verdict.why = Some(remains.clone().unwrap_or_else(|| first.explanation.clone()));
         verdict.notes.extend(remains);
     }
+    verdict.notes.extend(super::spelling::number_as_text(history));
     models::forget_boundaries(verdict, has_excused);
     of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
 }

@@ -1,17 +1,22 @@
 //! Values that differ only in their spelling: a number and its text, or a value of EDN and the JSON
 //! that is printed for it. Checkers never take them for equal.
 
-use quorate_checkers::history::{History, OpView, TAKES};
+use quorate_checkers::history::{History, TAKES};
 use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The names of the steps of transactions that have a value.
+const STEPS: [&str; 9] = ["append", "insert", "poll", "r", "read", "rp", "send", "w", "write"];
+/// The operations and steps that only find values.
+const FINDS: [&str; 5] = ["contains", "peek", "r", "read", "rp"];
+
 /// Returns the value of `--initial` as the history spells it, because JSON has no keywords or sets,
 /// and shells remove quotes. A part that occurs as it is stays. Takes linear time.
 pub fn as_recorded(given: &Value, history: &History) -> Value {
     let mut parts = Vec::new();
-    visit(given, &mut |part| parts.extend((!part.is_null()).then_some(part)));
+    visit("", given, &mut |_, part| parts.extend((!part.is_null()).then_some(part)));
     let lengths: BTreeSet<_> = parts.iter().map(|part| length(part)).collect();
     let mut aliases: BTreeMap<_, _> = parts.iter().map(|part| (text(part), None)).collect();
     let mut absent: BTreeSet<&Value> = parts.into_iter().collect();
@@ -19,7 +24,7 @@ pub fn as_recorded(given: &Value, history: &History) -> Value {
     for op in history.ops().filter(|op| !matches!(op.verb(), "acquire" | "release")) {
         let refusal = op.complete.and_then(|end| end.error()).filter(|_| op.verb() == "cas");
         for value in [Some(request(&op)), op.output(), refusal].into_iter().flatten() {
-            visit(value, &mut |part| {
+            visit("", value, &mut |_, part| {
                 let is_plain = part.is_null() || part.is_number();
                 if lengths.contains(&length(part)) && !absent.remove(part) && !is_plain {
                     aliases.entry(text(part)).and_modify(|alias| _ = alias.get_or_insert(part));
@@ -47,51 +52,59 @@ fn text(value: &Value) -> String {
         let pairs: BTreeMap<_, _> = pairs.iter().map(|(key, it)| (text(key), text(it))).collect();
         return format!("{pairs:?}");
     }
-    let printed = value.to_string();
+    let printed = number_in(value).as_ref().unwrap_or(value).to_string();
     let bare = printed.trim_matches('"');
     bare.strip_prefix(':').unwrap_or(bare).to_owned()
+}
+
+/// Returns the number that a text spells.
+fn number_in(value: &Value) -> Option<Value> {
+    Value::from_json(value.as_str()?).filter(Value::is_number)
 }
 
 fn length(value: &Value) -> Option<usize> {
     value.as_items().map(<[_]>::len).or(value.as_map().map(<[_]>::len))
 }
 
-/// Says that a value was written only as a number, and found as its text, as Redis returns it.
+/// Returns a note if a value was written only as a number, and found as its text, as Redis returns
+/// it. The violation that follows may look like any other, such as a lost element.
 pub(super) fn number_as_text(history: &History) -> Option<String> {
+    let finds = |f: &str| FINDS.contains(&f) || TAKES.contains(&f);
     let written = LazyCell::new(|| {
         let mut all = BTreeSet::new();
-        history.ops().for_each(|op| visit(request(&op), &mut |part| _ = all.insert(part)));
+        visit("", history.initial(), &mut |_, part| _ = all.insert(part));
+        for op in history.ops() {
+            let value = if op.verb() == "cas" { op.written() } else { request(&op) };
+            visit(op.verb(), value, &mut |f, part| all.extend((!finds(f)).then_some(part)));
+        }
         all
     });
-    let finds = |op: &OpView<'_>| {
-        matches!(op.verb(), "peek" | "read" | "txn") || TAKES.contains(&op.verb())
-    };
     let mut found = None;
-    for result in history.ops().filter(finds).filter_map(|op| op.output()) {
-        visit(result, &mut |part| {
-            let number = part.as_str().and_then(Value::from_json).filter(Value::is_number);
-            if number.is_some_and(|it| written.contains(&it) && !written.contains(part)) {
-                found.get_or_insert(part);
+    for op in history.ops() {
+        visit(op.verb(), op.output().unwrap_or(&Value::Null), &mut |f, part| {
+            if found.is_none() && finds(f) {
+                let number = number_in(part).and_then(|it| written.get(&it).copied());
+                found = number.filter(|_| !written.contains(part)).zip(Some(part));
             }
         });
     }
-    let text = found?.as_str()?;
+    let (number, text) = found?;
     Some(format!(
-        "The number {text} was written, but the text {text:?} was found. If both mean the same, \
+        "the number {number} was written, but the text {text} was found; if both mean the same, \
          record them in the same way"
     ))
 }
 
-/// Calls `see` with a value and its parts, except the keys of maps. Of a step of a transaction,
-/// only its value counts.
-fn visit<'a>(value: &'a Value, see: &mut impl FnMut(&'a Value)) {
-    const STEPS: [&str; 8] = ["append", "insert", "r", "read", "rp", "send", "w", "write"];
-    match value.as_items() {
-        Some([f, _, it]) if f.as_str().is_some_and(|f| STEPS.contains(&f)) => visit(it, see),
-        items => {
-            see(value);
+/// Calls `see` with a value of the operation `f`, and with its parts, except the keys of maps. Of a
+/// step of a transaction, only its value counts, with the name of the step.
+fn visit<'a>(f: &'a str, value: &'a Value, see: &mut impl FnMut(&str, &'a Value)) {
+    let items = value.as_items().unwrap_or_default();
+    match (items.first().and_then(Value::as_str), items) {
+        (Some(step), [_, it] | [_, _, it]) if STEPS.contains(&step) => visit(step, it, see),
+        _ => {
+            see(f, value);
             let values = value.as_map().into_iter().flatten().map(|pair| &pair.1);
-            items.into_iter().flatten().chain(values).for_each(|part| visit(part, see));
+            items.iter().chain(values).for_each(|part| visit(f, part, see));
         }
     }
 }

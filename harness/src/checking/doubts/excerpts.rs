@@ -213,7 +213,7 @@ fn has_takes(history: &History) -> bool {
 /// Checks whether an operation that an excerpt lacks may have taken something away. No later read
 /// names such an operation, as it would name a write.
 fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
-    use ModelKind::{Mutex, OwnedLock, PriorityQueue, Queue, Set, Stack, UnorderedQueue};
+    use ModelKind::{PriorityQueue, Queue, Set, Stack, UnorderedQueue};
     let is_any = |kinds: &[ModelKind]| objects.iter().any(|kind| kinds.contains(kind));
     let has_lists = has_appends(history);
     let is_empty = |it: &Value| matches!(it.as_items(), Some([])) || it.as_str() == Some("");
@@ -229,9 +229,9 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     // Without the invocation, the value may be a message or a status instead of what was removed.
     let hides_item =
         |op: OpView<'_>| matches!(op.verb(), "delete" | "remove") && op.outcome != EventType::Fail;
-    let takes = is_any(&[Mutex, OwnedLock, Set])
+    let takes = objects.contains(&Set)
         || has_takes(history)
-        || history.ops().any(|op| matches!(op.verb(), "watch" | "range"));
+        || history.ops().any(|op| matches!(op.verb(), "acquire" | "range" | "watch"));
     takes_blindly
         || takes && history.has_gaps()
         || history.ops().filter(OpView::lacks_invocation).any(hides_item)

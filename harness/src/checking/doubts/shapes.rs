@@ -1,6 +1,5 @@
 //! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
 
-use crate::checking::spelling::number_as_text;
 use quorate_checkers::history::{ADDS, History, OpView};
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
@@ -20,7 +19,6 @@ pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<Stri
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
-        .or_else(|| number_as_text(history))
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.
