@@ -6,7 +6,7 @@
 use crate::history::{EventType, OpView};
 use crate::linearizable::describe::main_value;
 use crate::orders::events::OrderEvent;
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use serde_json::{Map, Value as Json};
 
 /// The evidence of one anomaly.
@@ -58,17 +58,11 @@ pub struct Operation {
     /// Its result if it returned one, otherwise its argument.
     pub value: Json,
     /// How it ended.
-    #[serde(serialize_with = "word")]
     pub outcome: EventType,
     /// When it began, in nanoseconds.
     pub start: u64,
     /// When it ended, in nanoseconds.
     pub end: Option<u64>,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands over a reference")]
-fn word<S: Serializer>(outcome: &EventType, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(outcome.as_str())
 }
 
 /// The longest prefix of a history that can be linearized, and why it cannot go on.

@@ -35,7 +35,6 @@ use crate::history::{History, OpIndex, ParsedHistory, Process, ReadError, ReadEr
 use crate::value::{self, Value};
 use jepsen_maps::Notes;
 use std::borrow::Cow;
-use std::fmt;
 use std::io::{self, Read, Write};
 
 crate::named_enum! {
@@ -173,12 +172,6 @@ impl Format {
             Some(_) => None,
         };
         looks.or(named)
-    }
-}
-
-impl fmt::Display for Format {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 

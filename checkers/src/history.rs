@@ -51,12 +51,13 @@ pub use partition::{KeyGroup, Partition};
 pub use read_error::{ReadError, ReadErrorKind};
 
 use crate::value::{Name, Value};
+use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt;
 use tables::{Body, NONE, Tables};
 
 /// The position of an event in its history, counted from 0 without gaps.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct OpIndex(pub u32);
 
 impl OpIndex {
@@ -78,7 +79,8 @@ pub enum Process {
 }
 
 /// The type of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum EventType {
     /// The operation begins.
     Invoke,

@@ -113,3 +113,7 @@ pub mod verdict;
 
 pub use meanings::meaning;
 pub use recorder::Recorder;
+
+/// A map with a fast hash, and a set like it.
+type FxMap<K, V> = hashbrown::HashMap<K, V, rustc_hash::FxBuildHasher>;
+type FxSet<T> = hashbrown::HashSet<T, rustc_hash::FxBuildHasher>;

@@ -152,7 +152,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let (mut first_events, mut just_ended, mut named) = (BTreeMap::new(), None, BTreeSet::new());
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
-    let known = events.iter().filter(has_word_per_node).flat_map(|event| keys(*event)).collect();
+    let known = events.iter().copied().filter(has_word_per_node).flat_map(keys).collect();
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
         let next = events.get(at + 1).copied().filter(|next| next.f() == event.f());
@@ -257,10 +257,10 @@ fn keys(event: EventView<'_>) -> impl Iterator<Item = String> {
 
 /// Checks whether the keys of an event are nodes, as in a result of Jepsen: all have the same word,
 /// all are numbered, or one was `killed`.
-fn has_word_per_node(event: &&EventView<'_>) -> bool {
+fn has_word_per_node(event: &EventView<'_>) -> bool {
     let map = event.value().as_map().unwrap_or_default();
     let has_words = map.iter().all(|(_, word)| word.is_null() || word.as_str().is_some());
-    has_words && keys(**event).all(|key| key.contains(char::is_numeric))
+    has_words && keys(*event).all(|key| key.contains(char::is_numeric))
         || map.iter().all(|(_, word)| word.as_str().is_some() && *word == map[0].1)
         || map.iter().any(|(_, word)| word.as_str() == Some("killed"))
 }

@@ -1,7 +1,7 @@
 //! Enumerations whose values have names.
 
 /// Defines an enumeration with the name of each value. Its type has the list `ALL`, in the order of
-/// the definition, and the method `name`.
+/// the definition, and the method `name`. A value is displayed as its name.
 ///
 /// ```
 /// quorate_checkers::named_enum! {
@@ -33,6 +33,12 @@ macro_rules! named_enum {
             /// Returns the name.
             $public fn name(self) -> &'static str {
                 match self { $($type::$value => $name,)+ }
+            }
+        }
+
+        impl ::std::fmt::Display for $type {
+            fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
+                f.write_str(self.name())
             }
         }
     };

@@ -54,6 +54,7 @@
 mod element;
 mod fate;
 
+use crate::FxMap;
 use crate::figures::Quantiles;
 use crate::final_phase::{self, KeyPhase};
 use crate::findings::Findings;
@@ -62,8 +63,6 @@ use crate::value::Value;
 use crate::verdict::CheckerReport;
 use element::Element;
 use fate::{ElementFate, Fate};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,7 +77,7 @@ struct Set<'a> {
     reads: Vec<Read<'a>>,
     elements: Vec<Element<'a>>,
     /// The indices of the elements by value.
-    numbers: HashMap<&'a Value, usize, FxBuildHasher>,
+    numbers: FxMap<&'a Value, usize>,
     /// Reads, each with an element that it returned more than once.
     twice: BTreeSet<(usize, usize)>,
     finality: Finality,
@@ -164,7 +163,7 @@ impl<'a> Set<'a> {
             key: group.key,
             reads: Vec::new(),
             elements: Vec::new(),
-            numbers: HashMap::default(),
+            numbers: FxMap::default(),
             twice: BTreeSet::new(),
             finality: Finality::Phase,
             doubt: "the history has no final phase, and no final reads that agree",
@@ -304,8 +303,8 @@ impl<'a> Set<'a> {
                     "the remove at event {index} returned 0; if it found nothing, record `false`"
                 ));
             } else if let Some(kind) = fate.fate.anomaly() {
-                let ops = fate::evidence(self.history, element, &fate, &self.reads);
-                let explain = || fate::explain(self.history, self.key, element, &fate);
+                let ops = fate::evidence(self, element, &fate);
+                let explain = || fate::explain(self, element, &fate);
                 findings.add_about(kind, (self.key, element.value), ops, explain);
             }
             tally.count(self, element, &fate);

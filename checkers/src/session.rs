@@ -188,9 +188,6 @@ fn cycles(
 }
 
 fn anomaly(name: &str, sessions: &Sessions<'_>, cycle: &[Demand]) -> Anomaly {
-    let mut ops: Vec<crate::history::OpIndex> =
-        cycle.iter().flat_map(|demand| demand.causes.iter().flatten().copied()).collect();
-    ops.sort_unstable();
-    ops.dedup();
-    Anomaly::of("session", name, demand::explain(sessions, name, cycle), ops)
+    let ops: BTreeSet<_> = cycle.iter().flat_map(|demand| demand.causes).flatten().collect();
+    Anomaly::of("session", name, demand::explain(sessions, name, cycle), Vec::from_iter(ops))
 }

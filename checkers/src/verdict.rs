@@ -5,7 +5,7 @@ pub use crate::valid::Valid;
 use crate::evidence::Evidence;
 use crate::figures::Figures;
 use crate::history::OpIndex;
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// A violation that a checker found, with the operations that show it.
@@ -19,15 +19,10 @@ pub struct Anomaly {
     /// An explanation in words, with the values of the operations.
     pub explanation: String,
     /// The events that show it: as few as possible.
-    #[serde(serialize_with = "indices")]
     pub ops: Vec<OpIndex>,
     /// Further evidence, as data.
     #[serde(flatten)]
     pub evidence: Evidence,
-}
-
-fn indices<S: Serializer>(ops: &[OpIndex], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(ops.iter().map(|op| op.0))
 }
 
 /// The result of one checker for one history.

@@ -80,5 +80,5 @@ pub async fn table(database: &Database, report: impl Fn(&str)) -> Result<Table> 
         }
         levels.push(Level { name: name.to_owned(), anomalies, random: None });
     }
-    Ok(Table { database: database.version().to_owned(), levels })
+    Ok(Table { database: database.version.clone(), levels })
 }

@@ -40,7 +40,7 @@ mod network;
 mod offsets;
 mod ops;
 mod orders;
-mod parts;
+pub(crate) mod parts;
 mod picture;
 mod plots;
 mod rate;

@@ -15,22 +15,17 @@ pub fn usage_error(message: impl Into<String>) -> anyhow::Error {
 /// Converts a file system error about a file that the user named. It is the user's error if the
 /// path does not exist or cannot be used this way. Others, such as a full disk, are internal.
 pub fn file_error(error: io::Error, what: String) -> anyhow::Error {
-    use io::ErrorKind::{
-        AlreadyExists, InvalidFilename, InvalidInput, IsADirectory, NotADirectory, NotFound,
-        PermissionDenied, ReadOnlyFilesystem,
-    };
-    let is_user_error = matches!(
-        error.kind(),
-        AlreadyExists
-            | InvalidFilename
-            | InvalidInput
-            | IsADirectory
-            | NotADirectory
-            | NotFound
-            | PermissionDenied
-            | ReadOnlyFilesystem
-    );
-    if is_user_error {
+    let user_errors = [
+        io::ErrorKind::AlreadyExists,
+        io::ErrorKind::InvalidFilename,
+        io::ErrorKind::InvalidInput,
+        io::ErrorKind::IsADirectory,
+        io::ErrorKind::NotADirectory,
+        io::ErrorKind::NotFound,
+        io::ErrorKind::PermissionDenied,
+        io::ErrorKind::ReadOnlyFilesystem,
+    ];
+    if user_errors.contains(&error.kind()) {
         usage_error(format!("{what}: {error}"))
     } else {
         anyhow::Error::new(error).context(what)

@@ -9,6 +9,7 @@ mod book;
 mod transport;
 
 pub use book::AddressBook;
+pub use transport::http_client;
 
 use crate::api::{Outcome, Request};
 use crate::caller::{ClientOperation, Event, NextAction, Policy};
@@ -38,7 +39,7 @@ pub struct Client {
 impl Client {
     /// Creates a client that finds nodes through `book`.
     pub fn new(book: AddressBook, policy: Policy) -> Result<Self, ClientError> {
-        Ok(Client { book, policy, transport: Transport::new()? })
+        Ok(Client { book, policy, transport: Transport { http: http_client()? } })
     }
 
     /// Sends a request to `node`, with retries if the policy allows them and they are harmless.

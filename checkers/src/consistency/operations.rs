@@ -7,15 +7,12 @@
 //! may show that another crashed operation took effect too. A refused compare-and-set that reported
 //! the value that it found is a read of that value.
 
+use crate::FxMap;
 use crate::history::{EventType, History, OpIndex, OpView, Process};
 use crate::linearizable::{no_other_value, old_and_new, refusal, same_initial};
 use crate::transactions::{Action, KeyId, Outcome, Table, ValueId, outcome};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
-
-type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
 /// The operations of a history on registers.
 #[derive(Debug, Default)]

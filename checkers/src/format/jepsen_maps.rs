@@ -404,7 +404,9 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
         }
         places.push((*time, if ends { 2 } else { u8::from(turns) }));
     }
-    marks.into_iter().for_each(|at| drafts[at].f = UNTIMED.into());
+    for at in marks {
+        drafts[at].f = UNTIMED.into();
+    }
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
     placed.sort_by_key(|(place, _)| *place);
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));

@@ -15,12 +15,11 @@ pub(super) mod cobra;
 pub(super) mod dbcop;
 pub(super) mod text;
 
+use crate::FxSet;
 use crate::history::{
     Builder, Event, EventType, HistoryError, ParsedHistory, Process, REAL_TIME, ReadErrorKind,
 };
 use crate::value::{Name, Packer, Value};
-use hashbrown::HashSet;
-use rustc_hash::FxBuildHasher;
 use smol_str::SmolStr;
 use std::io::{ErrorKind::UnexpectedEof, Read};
 
@@ -53,7 +52,7 @@ struct Recording {
     /// The session, the outcome and the micro-operations of each finished transaction.
     txns: Vec<(u64, EventType, Box<[MicroOp]>)>,
     /// The keys to which some transaction writes 0.
-    zeros: HashSet<i128, FxBuildHasher>,
+    zeros: FxSet<i128>,
     /// Whether 0 means the initial value.
     zero_is_initial: bool,
     notes: Vec<String>,

@@ -8,6 +8,7 @@ mod attempts;
 mod contents;
 
 use super::{Event, EventType, History, OpIndex, OpView, Process};
+use crate::FxSet;
 use crate::final_phase::MAIN_PHASE;
 use crate::invariants::feed::is_feed;
 use crate::linearizable::refusal;
@@ -16,8 +17,6 @@ use crate::transactions::{
     row_keys,
 };
 use crate::value::Value;
-use hashbrown::HashSet;
-use rustc_hash::FxBuildHasher;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -148,7 +147,7 @@ impl History {
 
     /// Returns the elements that each list had at first, or `None` if there are other objects.
     fn earlier_elements(&self) -> Option<Vec<(Object<'_>, Value)>> {
-        let (mut appended, mut reads) = (HashSet::with_hasher(FxBuildHasher), Vec::new());
+        let (mut appended, mut reads) = (FxSet::default(), Vec::new());
         for (op, is_seen) in self.accessing_ops() {
             for (name, key, value) in steps(&op, is_seen)? {
                 match (name, value.as_items()) {

@@ -13,16 +13,15 @@ use super::{
     BLOCK, Block, Event, EventType, EventView, History, HistoryError, Nanos, OpIndex, Operation,
     Process, Row,
 };
+use crate::FxMap;
 use crate::value::{Name, Value};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// Builds a history from events that arrive one by one, and checks each of them.
 #[derive(Debug, Default)]
 pub struct Builder {
     history: History,
     /// The state of each process that was seen.
-    states: HashMap<u64, State, FxBuildHasher>,
+    states: FxMap<u64, State>,
     /// The time of the latest event.
     time: Nanos,
 }

@@ -5,10 +5,9 @@
 
 use super::tables::NONE;
 use super::{EventType, EventView, History, OpView, Operation};
+use crate::FxMap;
 use crate::grouped::Grouped;
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::hint::black_box;
 
 /// The client operations of a history, grouped by key. Keys are in the order of their first
@@ -33,7 +32,7 @@ pub struct KeyGroup<'a> {
 impl<'a> Partition<'a> {
     pub(super) fn by_key(history: &'a History) -> Partition<'a> {
         // The tables keep equal keys apart if they are written differently, as `1` and `1.0` are.
-        let mut numbers: HashMap<Option<&Value>, u32, FxBuildHasher> = HashMap::default();
+        let mut numbers: FxMap<Option<&Value>, u32> = FxMap::default();
         let mut keys = Vec::new();
         let stored = history.tables.keys.items.len();
         let stored_key =

@@ -87,7 +87,7 @@ pub fn check(history: &History) -> CheckerReport {
         looked_at += 1;
         let Some(floor) = floor else { continue };
         let is_again = increment && counter.is_given(op, value, &mut findings);
-        let is_below = compare(&floor, op, value, increment, &mut findings);
+        let is_below = compare(&floor, op, value, &mut findings);
         if !is_again && !is_below {
             counter.limit(initial, &floor, op, value, &mut findings);
         }
@@ -168,13 +168,8 @@ impl<'a> Counter<'a> {
 
 /// Compares the result of an operation with the values known when it began. Returns whether it is
 /// too low.
-fn compare(
-    floor: &Floor<'_>,
-    op: OpView<'_>,
-    value: i64,
-    increment: bool,
-    findings: &mut Findings,
-) -> bool {
+fn compare(floor: &Floor<'_>, op: OpView<'_>, value: i64, findings: &mut Findings) -> bool {
+    let increment = op.f().as_str() == "inc";
     let is_above = |(most, _): &(i64, _)| value < *most || (increment && value == *most);
     let own = floor.own.filter(is_above);
     let Some((most, before)) = own.or(floor.all.filter(is_above)) else { return false };

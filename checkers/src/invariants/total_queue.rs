@@ -32,6 +32,7 @@
 //! queue was drained. The check takes O(n log n).
 
 use super::Findings;
+use crate::FxMap;
 use crate::final_phase::{self, of_key};
 use crate::grouped::Grouped;
 use crate::history::{EventType, EventView, History, KeyGroup, OpIndex, OpView};
@@ -39,8 +40,6 @@ use crate::linearizable::crashed_if_false;
 use crate::linearizable::describe::counted;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BinaryHeap;
 
 /// The operations of this workload, with their other names.
@@ -66,8 +65,9 @@ struct Holders {
 
 #[derive(Default)]
 struct Queue<'a> {
+    key: Option<&'a Value>,
     /// The numbers of the values.
-    numbers: HashMap<&'a Value, u32, FxBuildHasher>,
+    numbers: FxMap<&'a Value, u32>,
     values: Vec<&'a Value>,
     /// For the first values, how often the queue contained each at first.
     initial: Vec<usize>,
@@ -96,13 +96,13 @@ pub fn check(history: &History) -> CheckerReport {
     let unfinished = final_phase::unfinished(history);
     for group in history.by_key().groups() {
         let queue = Queue::of(&group, &mut findings);
-        let missing = queue.check_values(group.key, &mut counts, &mut findings);
+        let missing = queue.check_values(&mut counts, &mut findings);
         match &unfinished {
             Some(why) if !missing.is_empty() => findings.undecided(|| {
                 let missing = counted(missing.len(), "message");
                 format!("{why}, so {missing}{} may still be delivered", of_key(group.key))
             }),
-            _ => queue.check_missing(history, group.key, &missing, &mut findings),
+            _ => queue.check_missing(history, &missing, &mut findings),
         }
     }
     findings.detail("attempts", counts.attempts);
@@ -115,7 +115,7 @@ pub fn check(history: &History) -> CheckerReport {
 
 impl<'a> Queue<'a> {
     fn of(group: &KeyGroup<'a>, findings: &mut Findings) -> Queue<'a> {
-        let mut queue = Queue::default();
+        let mut queue = Queue { key: group.key, ..Queue::default() };
         for value in findings.initial_items(group.history(), group.key) {
             let number = queue.number(value) as usize;
             queue.initial.resize(queue.values.len(), 0);
@@ -213,12 +213,7 @@ impl<'a> Queue<'a> {
 
     /// Checks the deliveries of each value. Returns the messages that were never delivered, in the
     /// order of their acknowledgements.
-    fn check_values(
-        &self,
-        key: Option<&Value>,
-        counts: &mut Counts,
-        findings: &mut Findings,
-    ) -> Vec<Missing> {
+    fn check_values(&self, counts: &mut Counts, findings: &mut Findings) -> Vec<Missing> {
         let by_value =
             |ops: &[(u32, OpView<'a>)]| Grouped::new(self.values.len(), || ops.iter().copied());
         let (sent, delivered) = (by_value(&self.sent), by_value(&self.delivered));
@@ -249,9 +244,9 @@ impl<'a> Queue<'a> {
                 }
                 let when = if sent.is_empty() { "but never" } else { "before it was" };
                 let explain =
-                    || format!("Message {value}{} was delivered {when} sent.", of_key(key));
+                    || format!("Message {value}{} was delivered {when} sent.", of_key(self.key));
                 let ops = sent.iter().take(1).chain([first]).copied();
-                let subject = (key, &Value::list([value.clone(), when.into()]));
+                let subject = (self.key, &Value::list([value.clone(), when.into()]));
                 findings.add_about("unexpected", subject, ops, explain);
             } else if initial + acknowledged > 0 {
                 let ends = never_delivered(initial, sent, taken);
@@ -298,13 +293,7 @@ impl<'a> Queue<'a> {
     }
 
     /// Reports the missing messages that are lost for certain.
-    fn check_missing(
-        &self,
-        history: &History,
-        key: Option<&Value>,
-        missing: &[Missing],
-        findings: &mut Findings,
-    ) {
+    fn check_missing(&self, history: &History, missing: &[Missing], findings: &mut Findings) {
         let late = if missing.is_empty() { Vec::new() } else { self.latest_deliveries() };
         let is_final = |op: &&OpView<'_>| {
             let older = &late[..late.partition_point(|(sent, _)| *sent < Some(op.invoke.index))];
@@ -321,12 +310,12 @@ impl<'a> Queue<'a> {
         });
         let most = shown.max_by_key(|(lost, there, _)| (*lost, *there));
         let (lost, there) = most.map_or((0, 0), |(lost, there, _)| (lost, there));
-        let of = of_key(key);
+        let of = of_key(self.key);
         for (end, number) in &missing[..lost] {
             let op = end.and_then(|end| history.op_at(end));
             let origin = if op.is_some() { "acknowledged" } else { "there at first" };
             let ops = op.into_iter().chain(most.map(|(.., empty)| *empty));
-            findings.add_about("lost", (key, self.values[*number]), ops, || {
+            findings.add_about("lost", (self.key, self.values[*number]), ops, || {
                 let doubt = match there - lost {
                     0 => String::new(),
                     held => format!(

@@ -24,8 +24,7 @@ use crate::history::{EventType, OpIndex, OpView};
 use crate::model::{AppendList, ListInput, ListOutput};
 use crate::value::Value;
 use crate::verdict::Anomaly;
-use hashbrown::{HashMap, HashSet};
-use rustc_hash::FxBuildHasher;
+use crate::{FxMap, FxSet};
 use std::collections::BTreeSet;
 
 /// The element before this one is unknown.
@@ -109,7 +108,7 @@ fn add_read(context: &KeyContext<'_, '_>, found: &mut Anomaly) -> Option<()> {
 /// appended, or one of the operations `named` that lacks an element or has two in the wrong order.
 /// These show only if the list is never replaced.
 fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anomaly> {
-    let mut appends: HashMap<&Value, OpView<'_>, FxBuildHasher> = HashMap::default();
+    let mut appends: FxMap<&Value, OpView<'_>> = FxMap::default();
     for op in context.group.ops().filter(|op| op.verb() != "read") {
         if op.verb() != "append" {
             return None;
@@ -139,7 +138,7 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
         if !named.contains(&read.invoke.index) {
             continue;
         }
-        let found: HashSet<&Value, FxBuildHasher> = seen.iter().collect();
+        let found: FxSet<&Value> = seen.iter().collect();
         let lacks =
             appends.values().filter(earlier).filter(|append| !found.contains(append.input()));
         if let Some(append) = lacks.min_by_key(|append| append.invoke.index) {
@@ -316,7 +315,7 @@ impl<'a> Lists<'a> {
 
 /// Returns whether each element is added by at most one operation.
 fn is_unique(context: &KeyContext<'_, '_>) -> bool {
-    let mut added: HashSet<&Value, FxBuildHasher> = HashSet::default();
+    let mut added: FxSet<&Value> = FxSet::default();
     let happened = context.group.ops().filter(|op| outcome(op) != EventType::Fail);
     let mut elements = happened.flat_map(|op| match op.verb() {
         "append" => std::slice::from_ref(op.input()),

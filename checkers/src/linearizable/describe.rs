@@ -44,11 +44,7 @@ impl fmt::Display for ShortDuration {
 /// Returns the value that says most about an operation: its result if it returned one, otherwise
 /// its argument.
 pub(crate) fn main_value<'a>(op: &OpView<'a>) -> &'a Value {
-    match op.output() {
-        Some(output) if !output.is_null() => output,
-        Some(output) if op.input().is_null() => output,
-        _ => op.input(),
-    }
+    op.output().filter(|output| !output.is_null()).unwrap_or(op.input())
 }
 
 /// Describes an operation: `read 7 (client 3, 1.204 ms to 2.710 ms)`, or

@@ -26,11 +26,10 @@ use super::key::{Algorithm, KeyContext, KeyReport, Violation, decided};
 use super::objects::{bit, name, numeric_functions};
 use super::options::Unknown;
 use super::values::Numbers;
+use crate::FxMap;
 use crate::history::{EventType, OpView};
 use crate::model::{GrowingInput, GrowingSet};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use serde_json::Value as Json;
 
 /// The level of an element that was never seen.
@@ -111,7 +110,7 @@ fn decide(
     context: &KeyContext<'_, '_>,
     ignored: fn(&OpView<'_>) -> bool,
 ) -> Result<Option<Violation>, Unknown> {
-    let mut elements: HashMap<&Value, Element, FxBuildHasher> = HashMap::default();
+    let mut elements: FxMap<&Value, Element> = FxMap::default();
     let mut reads: Vec<(&[Value], u32)> = Vec::new();
     for (at, op) in context.group.ops().enumerate() {
         match (name(&op), op.outcome) {
@@ -134,7 +133,7 @@ fn decide(
 /// Assigns a level to each element and each read, or explains why the reads form no chain.
 fn levels(
     context: &KeyContext<'_, '_>,
-    elements: &mut HashMap<&Value, Element, FxBuildHasher>,
+    elements: &mut FxMap<&Value, Element>,
     reads: &[(&[Value], u32)],
 ) -> Result<Vec<u32>, Violation> {
     let words = |op: u32| describe(&context.op(op as usize));
@@ -179,7 +178,7 @@ fn levels(
 /// Checks whether the calls can be ordered by level.
 fn in_order(
     context: &KeyContext<'_, '_>,
-    elements: &HashMap<&Value, Element, FxBuildHasher>,
+    elements: &FxMap<&Value, Element>,
     reads: &[(&[Value], u32)],
     level_of_read: &[u32],
 ) -> Option<Violation> {

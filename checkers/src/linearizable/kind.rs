@@ -1,6 +1,5 @@
 //! The types of objects that histories can be checked against, and their names.
 
-use std::fmt;
 use std::str::FromStr;
 
 crate::named_enum! {
@@ -106,11 +105,5 @@ impl FromStr for ModelKind {
     fn from_str(text: &str) -> Result<ModelKind, NoSuchModel> {
         let found = named().find(|(name, _)| *name == text).map(|(_, kind)| kind);
         found.ok_or_else(|| NoSuchModel { name: text.to_string() })
-    }
-}
-
-impl fmt::Display for ModelKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }

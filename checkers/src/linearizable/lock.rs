@@ -16,12 +16,11 @@ use super::objects::{
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
 use super::{ModelKind, Outcome};
+use crate::FxMap;
 use crate::history::OpView;
 use crate::model::{Model, MutexInput, OwnedLock};
 use crate::value::Value;
 use crate::verdict::Anomaly;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// Adds to the report on a lock whether its fencing tokens rise, if it returns any.
 pub(crate) fn with_tokens(
@@ -162,7 +161,7 @@ struct Client {
 /// client do not simply alternate.
 fn holds<'a>(context: &KeyContext<'a, '_>) -> Result<Option<RegisterCalls<'a>>, Unknown> {
     const NULL: &Value = &Value::Null;
-    let mut clients: HashMap<u64, Client, FxBuildHasher> = HashMap::default();
+    let mut clients: FxMap<u64, Client> = FxMap::default();
     let (mut calls, mut values) = (Vec::new(), vec![NULL]);
     let names = holder_names(&context.group);
     for (at, op) in context.group.ops().enumerate() {

@@ -23,7 +23,7 @@ pub(super) fn name<'a>(op: &OpView<'a>) -> &'a str {
 
 /// Returns the calls of a counter: `add` of a number and `read`.
 pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<Counter>, Unknown> {
-    let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Counter>>, Unknown> {
+    ModelCalls::of(&context.group, |op| {
         Ok(match (name(op), op.outcome) {
             (_, EventType::Fail) => None,
             // A counter with a bound refuses to cross it.
@@ -43,8 +43,7 @@ pub(super) fn counter_calls(context: &KeyContext<'_, '_>) -> Result<ModelCalls<C
             ("read", _) => None,
             _ => return Err(unsupported(op, "a counter")),
         })
-    };
-    ModelCalls::of(&context.group, read)
+    })
 }
 
 /// The type of the numbers that counters add and return.
@@ -93,7 +92,7 @@ pub(super) fn permits_were_available(op: &OpView<'_>) -> Result<Option<bool>, Un
 pub(super) fn semaphore_calls(
     context: &KeyContext<'_, '_>,
 ) -> Result<ModelCalls<Semaphore>, Unknown> {
-    let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Semaphore>>, Unknown> {
+    ModelCalls::of(&context.group, |op| {
         let input = match (op.f().as_str(), op.outcome) {
             (_, EventType::Fail) => return Ok(None),
             ("release", _) if success(op) == Some(false) => return Ok(None),
@@ -102,15 +101,12 @@ pub(super) fn semaphore_calls(
             _ => return Err(unsupported(op, "a semaphore")),
         };
         Ok(Some((input, permits_were_available(op)?)))
-    };
-    ModelCalls::of(&context.group, read)
+    })
 }
 
 /// Checks a lock that any client may release: `acquire` and `release`.
 pub(crate) fn mutex(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
-    let read = |op: &OpView<'_>| -> Result<Option<InputOutput<Mutex>>, Unknown> {
-        Ok(lock_input(op)?.map(|input| (input, Some(()))))
-    };
+    let read = |op: &OpView<'_>| Ok(lock_input(op)?.map(|input| (input, Some(()))));
     check_as(context, &Mutex, read, |held| json!(if *held { "held" } else { "free" }))
 }
 

@@ -182,7 +182,7 @@ fn assemble(
         *algorithms.entry(report.algorithm.name().into()).or_default() += 1;
         let by = decided.entry(report.algorithm.name().into()).or_default();
         if by.len() < NAMED_MAX {
-            by.push(shown(*key));
+            by.push((*key).into());
         }
         match report.outcome {
             Outcome::Linearizable => {}
@@ -191,18 +191,13 @@ fn assemble(
         }
         anomalies.extend(report.anomaly);
     }
-    let valid = match (bad.as_slice(), open.as_slice()) {
-        ([], []) => Valid::True,
-        ([], _) => Valid::Unknown,
-        _ => Valid::False,
-    };
-    let why = match (bad.first(), open.first()) {
-        (Some(key), _) => Some(match anomalies.first() {
-            Some(anomaly) => anomaly.explanation.clone(),
-            None => format!("No order of the operations{} explains their answers.", of_key(*key)),
-        }),
-        (None, Some(why)) => Some(format!("Linearizability is undecided: {why}.")),
-        (None, None) => None,
+    let (valid, why) = match (bad.first(), open.first()) {
+        (Some(key), _) => {
+            let any = format!("No order of the operations{} explains their answers.", of_key(*key));
+            (Valid::False, Some(anomalies.first().map_or(any, |first| first.explanation.clone())))
+        }
+        (_, Some(why)) => (Valid::Unknown, Some(format!("Linearizability is undecided: {why}."))),
+        _ => (Valid::True, None),
     };
     let mut details = Map::new();
     details.insert("model".into(), json!(kind.to_string()));
@@ -210,13 +205,9 @@ fn assemble(
     details.insert("operations".into(), json!(operations));
     details.insert("algorithms".into(), json!(algorithms));
     details.insert("decided_by".into(), json!(decided));
-    details.insert("invalid_keys".into(), bad.iter().map(|key| shown(*key)).collect());
+    details.insert("invalid_keys".into(), bad.into());
     details.insert("undecided".into(), json!(open));
     let models = BTreeMap::from([(CHECKER.to_string(), valid)]);
     let figures = Figures { algorithms, ..Figures::default() };
     CheckerReport { valid, why, details, figures, anomalies, models }
-}
-
-fn shown(key: Option<&Value>) -> serde_json::Value {
-    key.map_or(serde_json::Value::Null, serde_json::Value::from)
 }

@@ -46,8 +46,7 @@ pub fn staleness(history: &History, options: &Options<'_>) -> Staleness {
 impl Staleness {
     /// Returns the result as JSON for reports, with times in nanoseconds.
     pub fn to_json(&self) -> Json {
-        let key = |key: &Option<Value>| key.as_ref().map_or(Json::Null, Json::from);
-        let stale = self.stale.iter().map(|(name, delta)| json!([key(name), delta.0]));
+        let stale = self.stale.iter().map(|(key, by)| json!([Json::from(key.as_ref()), by.0]));
         json!({
             "delta_ns_max": self.stale.first().map_or(0, |(_, delta)| delta.0),
             "fresh_keys": self.fresh,
@@ -66,18 +65,14 @@ impl fmt::Display for Staleness {
                 write!(f, "{} without stale reads", counted(self.fresh, "key"))?;
             }
             None => write!(f, "no stale read")?,
-            Some((_, delta)) => write!(
-                f,
-                "reads are {}stale, on {} of {}",
+            Some(&(_, delta)) => {
                 // Without times, only the order shows that a read was stale.
-                if self.is_timed && *delta >= Nanos(1000) {
-                    format!("up to {} ", Millis(*delta))
-                } else {
-                    String::new()
-                },
-                self.stale.len(),
-                counted(self.stale.len() + self.fresh + self.invalid + self.undecided, "key"),
-            )?,
+                let is_long = self.is_timed && delta >= Nanos(1000);
+                let by = if is_long { format!("up to {} ", Millis(delta)) } else { String::new() };
+                let stale = self.stale.len();
+                let keys = counted(stale + self.fresh + self.invalid + self.undecided, "key");
+                write!(f, "reads are {by}stale, on {stale} of {keys}")?;
+            }
         }
         if self.invalid > 0 {
             let are = if self.invalid == 1 { "is" } else { "are" };

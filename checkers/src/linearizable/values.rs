@@ -1,9 +1,8 @@
 //! Numbers for the values of a history, and groups of values that operations link.
 
+use crate::FxMap;
 use crate::value::Value;
-use hashbrown::HashMap;
 use petgraph::unionfind::UnionFind;
-use rustc_hash::FxBuildHasher;
 
 /// Numbers values in the order in which they appear, without copying them.
 #[derive(Default)]
@@ -11,8 +10,8 @@ pub(super) struct Numbers<'a> {
     /// The values by number.
     pub(super) values: Vec<&'a Value>,
     /// Most values are integers, which this finds without following a reference.
-    integers: HashMap<i64, u32, FxBuildHasher>,
-    others: HashMap<&'a Value, u32, FxBuildHasher>,
+    integers: FxMap<i64, u32>,
+    others: FxMap<&'a Value, u32>,
 }
 
 impl<'a> Numbers<'a> {
@@ -41,7 +40,7 @@ impl<'a> Numbers<'a> {
 /// Groups of values, identified by any of their members. Each value begins in a group of its own.
 #[derive(Default)]
 pub(super) struct ValueGroups {
-    numbers: HashMap<Value, u32, FxBuildHasher>,
+    numbers: FxMap<Value, u32>,
     groups: UnionFind<u32>,
 }
 

@@ -233,14 +233,10 @@ impl<'h> OrderHistory<'h> {
             (order.last, order.moves) = (None, Vec::new());
         }
         for item in items(op, book, "orders")? {
-            let [details, stage] = item.as_list().unwrap_or_default() else {
-                return Err(malformed(op, "[order, stage]"));
-            };
-            let (Some(id), Some(stage)) =
-                (text(details, "order"), stage.as_str().and_then(Stage::parse))
-            else {
-                return Err(malformed(op, "[order, stage]"));
-            };
+            let wrong = || malformed(op, "[order, stage]");
+            let Some([details, stage]) = item.as_list() else { return Err(wrong()) };
+            let id = text(details, "order").ok_or_else(wrong)?;
+            let stage = stage.as_str().and_then(Stage::parse).ok_or_else(wrong)?;
             for name in ["amount", "quantity"] {
                 int(op, details, name)?;
             }

@@ -4,8 +4,7 @@ use super::element::Element;
 use super::{Read, Set};
 use crate::final_phase::{at, key_text};
 use crate::findings::moment;
-use crate::history::{History, OpIndex, OpView};
-use crate::value::Value;
+use crate::history::{OpIndex, OpView};
 
 crate::named_enum! {
     /// The fate of an element. See the head of [`super`].
@@ -139,27 +138,22 @@ fn lag(element: &Element<'_>, known: OpIndex, since: u64, reads: &[Read<'_>]) ->
 
 /// Returns the operations that show the fate.
 pub(super) fn evidence<'a>(
-    history: &'a History,
+    set: &Set<'a>,
     element: &Element<'a>,
     fate: &ElementFate<'_>,
-    reads: &[Read<'a>],
 ) -> Vec<OpView<'a>> {
-    let reads = fate.shown.iter().chain(&fate.missed).map(|number| reads[*number].op);
+    let reads = fate.shown.iter().chain(&fate.missed).map(|number| set.reads[*number].op);
     let add = element.adds.last.or(element.adds.first).or(element.adds.failed);
     let changes = add.into_iter().chain(element.sure_remove.or(element.removes.last));
     let mut ops: Vec<OpView<'a>> =
-        changes.filter_map(|index| history.op_at(index)).chain(reads).collect();
+        changes.filter_map(|index| set.history.op_at(index)).chain(reads).collect();
     ops.sort_by_key(|op| op.invoke.index);
     ops
 }
 
 /// Explains the fate of an element in words.
-pub(super) fn explain(
-    history: &History,
-    key: Option<&Value>,
-    element: &Element<'_>,
-    fate: &ElementFate<'_>,
-) -> String {
+pub(super) fn explain(set: &Set<'_>, element: &Element<'_>, fate: &ElementFate<'_>) -> String {
+    let Set { history, key, .. } = *set;
     let set = key.map_or_else(|| "the set".to_owned(), key_text);
     let value = element.value;
     let list = |nodes: &[&str]| match nodes {

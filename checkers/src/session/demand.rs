@@ -1,6 +1,7 @@
 //! Derives the demands of the guarantees on the order of versions.
 
-use super::sessions::{FxMap, Sessions, Step, Version};
+use super::sessions::{Sessions, Step, Version};
+use crate::FxMap;
 use crate::history::OpIndex;
 use crate::linearizable::{Options, Unknown};
 use crate::models::Model;

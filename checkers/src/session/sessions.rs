@@ -1,19 +1,19 @@
 //! Extracts the reads and writes of each session, with versions instead of values.
 
+use crate::FxMap;
 use crate::consistency::Operations;
 use crate::history::{EventType, History, OpIndex, OpView, Process};
 use crate::linearizable::{no_other_value, refusal};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
-
-pub(super) type FxMap<K, V> = HashMap<K, V, FxBuildHasher>;
 
 /// A version of a key: the initial value, or the value of one write. Numbers above those of all
 /// versions are *horizons*. A horizon represents everything that a session had read of a key by
 /// one of its reads, and is no older than any of these versions.
 pub(super) type Version = u32;
+
+/// The number of each key.
+type Keys<'a> = FxMap<Option<&'a Value>, u32>;
 
 /// The version of each written value of a key; `None` if the key may have had it several times.
 type Values<'a> = FxMap<(u32, &'a Value), Option<Version>>;
@@ -63,7 +63,7 @@ impl<'a> Sessions<'a> {
         {
             sessions.impossible = operations.impossible;
         }
-        let mut key_numbers: FxMap<Option<&Value>, u32> = FxMap::default();
+        let mut key_numbers = Keys::default();
         for op in history.ops() {
             let next = sessions.keys.len() as u32;
             if *key_numbers.entry(op.key()).or_insert(next) == next {
@@ -77,10 +77,7 @@ impl<'a> Sessions<'a> {
     }
 
     /// Assigns a version to each write that may have taken effect.
-    fn versions_of_writes(
-        &mut self,
-        keys: &FxMap<Option<&Value>, u32>,
-    ) -> Result<Values<'a>, String> {
+    fn versions_of_writes(&mut self, keys: &Keys<'_>) -> Result<Values<'a>, String> {
         let mut values = Values::default();
         for op in self.history.ops() {
             if (op.verb(), op.outcome) == ("cas", EventType::Fail)
@@ -103,11 +100,7 @@ impl<'a> Sessions<'a> {
     }
 
     /// Records the steps of each session, and the horizon of each of its reads.
-    fn record_steps(
-        &mut self,
-        keys: &FxMap<Option<&Value>, u32>,
-        values: &Values<'_>,
-    ) -> Result<(), String> {
+    fn record_steps(&mut self, keys: &Keys<'_>, values: &Values<'_>) -> Result<(), String> {
         let mut numbers: FxMap<u64, usize> = FxMap::default();
         let mut newest: FxMap<(usize, u32), Version> = FxMap::default();
         let found = found_by_crashed(self.history, keys, values, &self.impossible)?;
@@ -259,7 +252,7 @@ fn accesses<'a>(op: &OpView<'a>, impossible: &BTreeSet<usize>) -> Result<Accesse
 /// did too.
 fn found_by_crashed<'a>(
     history: &'a History,
-    keys: &FxMap<Option<&Value>, u32>,
+    keys: &Keys<'_>,
     values: &Values<'_>,
     impossible: &BTreeSet<usize>,
 ) -> Result<FxMap<usize, &'a Value>, String> {

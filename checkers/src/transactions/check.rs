@@ -32,11 +32,8 @@ impl Workload {
         use Workload::{Append, ClosedPredicate, Register};
         let shows = |workloads: &[Workload]| parse::shows(history, workloads);
         if shows(&[Append]) {
-            return if shows(&[Register, ClosedPredicate]) {
-                Err(MixedWorkloads)
-            } else {
-                Ok(Append)
-            };
+            let is_mixed = shows(&[Register, ClosedPredicate]);
+            return if is_mixed { Err(MixedWorkloads) } else { Ok(Append) };
         }
         // Rows can also be read and written by key.
         let has_rows = shows(&[ClosedPredicate]) || parse::has_initial_rows(history);
@@ -386,6 +383,7 @@ pub(super) fn infer<T>(
     stop: &Stop<'_>,
     then: impl FnOnce(&Inference<'_>, Edges) -> T,
 ) -> T {
+    use UnknownOrder::{Nothing, Reads, Writes};
     let nothing = Edges::between(0);
     match workload {
         Workload::Append => {
@@ -396,11 +394,7 @@ pub(super) fn infer<T>(
                 committed: &lists.committed,
                 findings: &lists.findings,
                 explain: &|a, b, why| list_append::explain(table, &lists, a, b, why, stop),
-                unknown_order: if lists.has_unknown_order {
-                    UnknownOrder::Writes
-                } else {
-                    UnknownOrder::Nothing
-                },
+                unknown_order: if lists.has_unknown_order { Writes } else { Nothing },
                 facts: &|| facts.get_or_init(|| list_append::facts(table, &lists)),
             };
             then(&inference, edges)
@@ -413,7 +407,7 @@ pub(super) fn infer<T>(
                 committed: &registers.committed,
                 findings: &registers.findings,
                 explain: &|a, b, why| rw_register::explain(table, &registers, a, b, why, stop),
-                unknown_order: UnknownOrder::Nothing,
+                unknown_order: Nothing,
                 facts: &|| facts.get_or_init(|| ReadsFrom::new(table).facts(&registers.assumed)),
             };
             then(&inference, edges)
@@ -425,7 +419,7 @@ pub(super) fn infer<T>(
                 committed: &rows.committed,
                 findings: &rows.findings,
                 explain: &|a, b, why| closed_predicate::explain(table, &rows, a, b, why),
-                unknown_order: UnknownOrder::Reads,
+                unknown_order: Reads,
                 facts: &|| &rows.facts,
             };
             then(&inference, edges)

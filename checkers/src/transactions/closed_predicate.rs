@@ -44,9 +44,8 @@ use super::stop::Stop;
 use super::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use super::text::predicate_of;
 use super::version_order::VersionFacts;
+use crate::FxMap;
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
 pub(super) use deletes::may_rest_on_deletes;
@@ -88,7 +87,7 @@ pub(super) struct Universe {
     /// The rows by key; empty for keys that are not rows.
     rows: Vec<Row>,
     /// The rows that may match each predicate, by the key that represents the predicate.
-    matching: HashMap<KeyId, (Predicate, Vec<KeyId>), FxBuildHasher>,
+    matching: FxMap<KeyId, (Predicate, Vec<KeyId>)>,
     /// The transactions that read a version and replaced it, by key and writer of that version.
     /// Empty if such updates do not show the order of versions.
     updates: BTreeMap<(KeyId, u32), Vec<u32>>,
@@ -150,7 +149,7 @@ pub(super) fn infer(table: &Table, options: &Options, stop: &Stop<'_>) -> Univer
         edges: Edges::between(table.len()),
         facts: VersionFacts::new(table.keys()),
         rows: vec![Row::default(); table.keys()],
-        matching: HashMap::default(),
+        matching: FxMap::default(),
         updates: BTreeMap::new(),
     };
     universe.read_rows(table);

@@ -3,9 +3,8 @@
 //! Most keys and values in histories are small integers. These are looked up in an array whose
 //! length is at most proportional to the number of values; all others are in a hash map.
 
+use crate::FxMap;
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 const ABSENT: u32 = u32::MAX;
 /// The array may have this length regardless of the number of values.
@@ -19,7 +18,7 @@ pub struct Interner {
     values: Vec<Value>,
     /// The numbers of integers from 0 on, or `ABSENT`.
     small: Vec<u32>,
-    others: HashMap<Value, u32, FxBuildHasher>,
+    others: FxMap<Value, u32>,
 }
 
 impl Interner {

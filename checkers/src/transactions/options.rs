@@ -3,7 +3,6 @@
 use super::cycles::Level;
 use super::kind::KindSet;
 use crate::models::Model;
-use std::fmt;
 
 /// The name of this checker in reports.
 pub const CHECKER: &str = "transactions";
@@ -100,12 +99,6 @@ pub enum IfOrderUnknown {
     Leave,
     /// The checkers of [`isolation`](super::isolation) search for an order of versions.
     Search,
-}
-
-impl fmt::Display for Workload {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
 }
 
 /// The error for a history with both lists and registers or rows.

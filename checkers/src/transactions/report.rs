@@ -67,11 +67,18 @@ pub(super) fn conclude(
     options: &Options,
     workload: Workload,
     inference: &Inference<'_>,
-    edges: Edges,
+    mut edges: Edges,
     stop: &Stop<'_>,
 ) -> CheckerReport {
-    let data = edges.len();
-    let found = search(table, inference.committed, edges, options, stop);
+    let (data, levels) = (edges.len(), options.levels());
+    let part = |txn: usize| inference.committed.contains(txn as u32);
+    if levels.contains(&Level::Process) {
+        order::sessions(table, part).for_each(|(a, b)| edges.push(a, b, DependencyKind::Process));
+    }
+    let timed = levels.contains(&Level::Realtime);
+    let intervals = Intervals::of(table, |txn| timed && part(txn));
+    let found = cycles::search(&edges.into_graph(), &intervals, &levels, options.steps, stop);
+    drop(intervals);
     let cycles: KindSet = found.cycles.iter().map(|cycle| cycle.kind).collect();
     let kinds = inference.findings.kinds.or(cycles);
     Report { table, options, workload, inference, data, found, kinds, stop }.assemble()
@@ -91,24 +98,6 @@ pub(super) fn add_boundary(report: &mut CheckerReport, options: &Options) {
         report.details.insert("strongest".into(), names(&boundary.strongest));
     }
     report.figures.boundary = boundary;
-}
-
-fn search(
-    table: &Table,
-    committed: &Committed,
-    mut edges: Edges,
-    options: &Options,
-    stop: &Stop<'_>,
-) -> FoundCycles {
-    let levels = options.levels();
-    let part = |txn: usize| committed.contains(txn as u32);
-    if levels.contains(&Level::Process) {
-        order::sessions(table, part).for_each(|(a, b)| edges.push(a, b, DependencyKind::Process));
-    }
-    let timed = levels.contains(&Level::Realtime);
-    let intervals = Intervals::of(table, |txn| timed && part(txn));
-    let graph = edges.into_graph();
-    cycles::search(&graph, &intervals, &levels, options.steps, stop)
 }
 
 /// Removes the anomalies after the first `direct` ones that have the kind and the transactions of
@@ -201,9 +190,10 @@ impl Report<'_, '_> {
         let findings = list.filter(|(kind, counts_as, _)| {
             named.contains(*kind) || !forbidden.and(*counts_as).is_empty()
         });
-        let mut anomalies: Vec<Anomaly> = findings
-            .map(|(kind, _, f)| self.anomaly(*kind, f.text.clone(), &f.txns, f.evidence()))
-            .collect();
+        let findings = findings.map(|(kind, _, finding)| Anomaly {
+            evidence: finding.evidence(),
+            ..self.anomaly(*kind, finding.text.clone(), &finding.txns)
+        });
         let breaks = |cycle: &&Cycle| {
             let weaker = self.broken_by(cycle);
             let is_skew = matches!(cycle.dependencies[..], [a, b] if a.is_anti() && b.is_anti());
@@ -214,8 +204,7 @@ impl Report<'_, '_> {
         // An explanation may take a pass over the accesses to a key, and there may be many cycles.
         let cycles = self.found.cycles.iter().filter(breaks).enumerate();
         let cycles = cycles.take_while(|(at, _)| (*at as u64) < REPORTED_MAX || !self.stop.now());
-        anomalies.extend(cycles.map(|(_, cycle)| self.cycle(cycle)));
-        anomalies
+        findings.chain(cycles.map(|(_, cycle)| self.cycle(cycle))).collect()
     }
 
     /// Returns the reason why a history without a forbidden anomaly may still be invalid.
@@ -461,15 +450,8 @@ impl Report<'_, '_> {
         (details, Figures { found: counts, ..Figures::default() })
     }
 
-    fn anomaly(
-        &self,
-        kind: AnomalyKind,
-        explanation: String,
-        txns: &[u32],
-        evidence: Evidence,
-    ) -> Anomaly {
-        let ops = self.table.events(txns.iter().copied());
-        Anomaly { kind: kind.name().into(), checker: CHECKER.into(), explanation, ops, evidence }
+    fn anomaly(&self, kind: AnomalyKind, text: String, txns: &[u32]) -> Anomaly {
+        Anomaly::of(CHECKER, kind.name(), text, self.table.events(txns.iter().copied()))
     }
 
     fn cycle(&self, cycle: &Cycle) -> Anomaly {
@@ -492,7 +474,7 @@ impl Report<'_, '_> {
             cycle.txns.iter().chain(&cycle.txns[..1]).map(|txn| self.table.event(*txn)).collect();
         let shown = evidence::Cycle { cycle: ids, names: Vec::new(), steps };
         let evidence = Evidence { cycle: Some(shown), ..Evidence::default() };
-        self.anomaly(cycle.kind, text, &cycle.txns, evidence)
+        Anomaly { evidence, ..self.anomaly(cycle.kind, text, &cycle.txns) }
     }
 
     /// Finds the evidence for a data dependency of a cycle.

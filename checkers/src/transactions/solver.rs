@@ -20,8 +20,7 @@ mod tests;
 
 pub(super) use choices::{Choice, Literal, not};
 
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
+use crate::FxMap;
 
 /// The maximum number of literals and cycles in all clauses, which take a quarter of a gigabyte.
 const SIZE_MAX: usize = 1 << 26;
@@ -99,7 +98,7 @@ pub(super) struct Solver {
     watches: Vec<Vec<u32>>,
     variables: Vec<Variable>,
     /// The literals that order two transactions.
-    pairs: HashMap<(u32, u32), Literal, FxBuildHasher>,
+    pairs: FxMap<(u32, u32), Literal>,
     clauses: Vec<Clause>,
     size: usize,
     /// The literals that hold, oldest first, and how many of them have been propagated.

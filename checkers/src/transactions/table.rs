@@ -6,11 +6,10 @@
 //! An element takes 4, and lists that share their items in the history share their elements too.
 
 use super::Interner;
+use crate::FxMap;
 use crate::grouped::Grouped;
 use crate::history::OpIndex;
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -115,7 +114,7 @@ pub struct Table {
     rows: Grouped<(KeyId, ValueId)>,
     /// The process of each session.
     sessions: Vec<u64>,
-    by_process: HashMap<u64, Session, FxBuildHasher>,
+    by_process: FxMap<u64, Session>,
 }
 
 impl Default for Table {
@@ -138,7 +137,7 @@ impl Table {
             elements: Vec::new(),
             rows: Grouped::default(),
             sessions: Vec::new(),
-            by_process: HashMap::default(),
+            by_process: FxMap::default(),
         }
     }
 
@@ -316,7 +315,7 @@ impl Table {
     /// Adds lists that were read, under consecutive numbers. Those that begin at the same address
     /// share their elements. It begins with the last, which is usually the longest.
     pub(super) fn add_lists(&mut self, lists: &[&[Value]]) {
-        let mut known: HashMap<*const Value, Range<u32>, FxBuildHasher> = HashMap::default();
+        let mut known: FxMap<*const Value, Range<u32>> = FxMap::default();
         let first = self.lists.len();
         for list in lists.iter().rev() {
             let longest = known.entry(list.as_ptr()).or_default();
@@ -425,7 +424,7 @@ impl Table {
     pub(super) fn split_by_operation(mut self) -> Table {
         let mut txns = Vec::new();
         for id in self.ids() {
-            let mut sessions: HashMap<KeyId, Session, FxBuildHasher> = HashMap::default();
+            let mut sessions: FxMap<KeyId, Session> = FxMap::default();
             let mut txn = *self.txn(id);
             let process = self.process(txn.session);
             for at in self.op_range(id) {

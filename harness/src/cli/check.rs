@@ -9,12 +9,11 @@ use crate::plan::{Plan, duration};
 use crate::report;
 use crate::report::dot;
 use crate::run::results::VerdictFile;
-use crate::terminal::out::{self, Style};
 use crate::terminal::output::{self, STDOUT};
-use crate::terminal::summary;
+use crate::terminal::{out, summary};
 use crate::text;
 use crate::{errln, outln};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::checker;
 use quorate_checkers::format;
 use quorate_checkers::history::History;
@@ -91,12 +90,9 @@ impl Args {
 
     /// Refuses wrong arguments before a long history is read.
     fn validate(&self) -> Result<()> {
-        if self.threads == Some(0) {
-            return Err(usage_error("--threads must be at least 1"));
-        }
-        if self.outputs().filter(|path| path.as_path() == Path::new(STDOUT)).count() > 1 {
-            return Err(usage_error("only one of --dot, --html and --minimal can be `-`"));
-        }
+        ensure!(self.threads != Some(0), usage_error("--threads must be at least 1"));
+        let printed = self.outputs().filter(|path| path.as_path() == Path::new(STDOUT)).count();
+        ensure!(printed <= 1, usage_error("only one of --dot, --html and --minimal can be `-`"));
         self.outputs().try_for_each(|path| load::protect(&self.history, path))
     }
 
@@ -135,7 +131,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
         match args.format {
             Format::Json => out::json(&verdict)?,
-            Format::Text => summary::print_conclusion(&verdict, None, &[], Style::stdout()),
+            Format::Text => summary::print_conclusion(&verdict, None, &[]),
         }
         return Ok(exit_code(verdict.valid));
     };

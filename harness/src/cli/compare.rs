@@ -174,9 +174,7 @@ fn configurations(text: &str) -> Result<Vec<Configuration>> {
             None => return Err(error(format!("{option:?} is not of the form KEY=VALUE"))),
         }
     }
-    if all.is_empty() {
-        return Err(usage_error("--targets is empty; name at least one target"));
-    }
+    ensure!(!all.is_empty(), usage_error("--targets is empty; name at least one target"));
     Ok(all)
 }
 

@@ -104,7 +104,7 @@ async fn measure(args: &Args, url: &str, ready_timeout: Option<Duration>) -> Res
     let database = database.map_err(|error| usage_error(format!("{error:#}")))?;
     let report = |level: &str| {
         if !args.quiet {
-            errln!("{}: {level}", database.version());
+            errln!("{}: {level}", database.version);
         }
     };
     interrupt::listen()?;

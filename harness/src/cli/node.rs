@@ -2,7 +2,7 @@
 
 use super::{usage_error, usage_error_from};
 use crate::plan::catalog;
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_targets::host::{self, HostOptions};
 use quorate_targets::node::NodeId;
 use quorate_targets::registry;
@@ -78,9 +78,7 @@ fn peer(text: &str) -> Result<(NodeId, SocketAddr), String> {
 /// Runs the command.
 pub fn main(args: Args) -> Result<ExitCode> {
     let target = catalog::target(&args.target).map_err(usage_error_from)?;
-    if target.nodes == 0 {
-        return Err(usage_error(format!("{} has no nodes", target.name)));
-    }
+    ensure!(target.nodes > 0, usage_error(format!("{} has no nodes", target.name)));
     let mut options = HostOptions::new(target.name, args.id, args.data);
     options.peers = args.peers.into_iter().collect();
     options.members = match args.members {

@@ -9,7 +9,7 @@ use crate::run::results;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::text;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use quorate_checkers::history::{EventType, EventView, History, OpIndex, jsonl};
 use quorate_checkers::value::Value;
 use std::path::PathBuf;
@@ -54,10 +54,9 @@ pub struct Args {
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     let kind = args.kind.as_deref().map(event_type).transpose()?;
-    if let Some(process) = args.process.as_deref().filter(|process| !is_process(process)) {
-        return Err(usage_error(format!(
-            "--process {process:?} is neither a number nor `nemesis`"
-        )));
+    if let Some(process) = args.process.as_deref().filter(|process| *process != "nemesis") {
+        let why = format!("--process {process:?} is neither a number nor `nemesis`");
+        ensure!(process.parse::<u64>().is_ok(), usage_error(why));
     }
     let mut loaded = load::load(&args.results, args.run.as_deref(), args.input.from)?;
     args.input.apply(&mut loaded.history)?;
@@ -89,10 +88,6 @@ fn print_verdict(args: &Args, loaded: &load::LoadedHistory) -> Result<()> {
     }
     summary::print(&verdict, &loaded.history, loaded.run(), &[], usize::MAX);
     Ok(())
-}
-
-fn is_process(text: &str) -> bool {
-    text == "nemesis" || text.parse::<u64>().is_ok()
 }
 
 fn event_type(text: &str) -> Result<EventType> {

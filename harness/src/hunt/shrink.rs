@@ -198,28 +198,19 @@ impl Shrinker<'_> {
 
     /// Removes what follows the failure. The main phase began at `begin`.
     fn end_at_failure(&mut self, begin: Nanos) {
-        let end = self.failure.at.saturating_sub(begin.0);
-        // Cut right after the failure, else a little later.
+        // End the main phase right after the failure, else a little later.
         for room_ms in [1, 100, 1_000] {
-            if self.cut(end + room_ms * 1_000_000) {
+            let end = self.failure.at.saturating_sub(begin.0) + room_ms * 1_000_000;
+            let time_limit = Duration::from_millis(end.div_ceil(1_000_000));
+            let mut plan = Plan { time_limit, ..self.best.clone() };
+            plan.schedule.retain(|scheduled| scheduled.at_ms * 1_000_000 <= end);
+            if let Some(script) = &mut plan.script {
+                script.operations.retain(|next| next.at_ns <= end);
+            }
+            if time_limit < self.best.time_limit && self.attempt(plan) {
                 break;
             }
         }
-    }
-
-    /// Ends the main phase `end` nanoseconds after its beginning.
-    fn cut(&mut self, end: u64) -> bool {
-        let length = Duration::from_millis(end.div_ceil(1_000_000));
-        if length >= self.best.time_limit {
-            return false;
-        }
-        let mut plan = self.best.clone();
-        plan.schedule.retain(|scheduled| scheduled.at_ms * 1_000_000 <= end);
-        if let Some(script) = &mut plan.script {
-            script.operations.retain(|next| next.at_ns <= end);
-        }
-        plan.time_limit = length;
-        self.attempt(plan)
     }
 
     /// Tries each kind of reduction once.
@@ -228,8 +219,10 @@ impl Shrinker<'_> {
         self.faults();
         self.report_part("fault targets");
         for place in 0..self.best.schedule.len() {
-            for action in self.simpler(place) {
-                self.change(|plan| plan.schedule[place].action = action);
+            // Only a fault has variants that affect fewer nodes. Healing has none.
+            let Action::Begin(fault) = &self.best.schedule[place].action else { continue };
+            for simpler in fault.simpler(&self.best.members()) {
+                self.change(|plan| plan.schedule[place].action = Action::Begin(simpler));
             }
         }
         self.report_part("operations");
@@ -252,16 +245,6 @@ impl Shrinker<'_> {
         self.other_seeds = seeds;
         self.report_part("time");
         self.time();
-    }
-
-    /// Returns variants of an action that affect fewer nodes. Healing has none.
-    fn simpler(&self, place: usize) -> Vec<Action> {
-        match self.best.schedule.get(place).map(|scheduled| &scheduled.action) {
-            Some(Action::Begin(fault)) => {
-                fault.simpler(&self.best.members()).into_iter().map(Action::Begin).collect()
-            }
-            _ => Vec::new(),
-        }
     }
 
     fn report_part(&mut self, part: &str) {

@@ -27,7 +27,8 @@ pub struct Database {
     is_postgres: bool,
     /// The session for statements that belong to no script.
     own: Session,
-    version: String,
+    /// The name and version that the server reports.
+    pub version: String,
 }
 
 /// A connection.
@@ -90,11 +91,6 @@ impl Database {
         };
         own.run(&format!("create schema {schema}")).await.context("cannot create a schema")?;
         Ok(Database { url: url.clone(), is_postgres, own, version })
-    }
-
-    /// Returns the name and version that the server reports.
-    pub fn version(&self) -> &str {
-        &self.version
     }
 
     /// Drops the schema with everything in it.

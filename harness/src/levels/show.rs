@@ -1,7 +1,7 @@
 //! Shows the table of isolation levels and anomalies, as text and as a page.
 
 use super::{Cell, Level, ScriptResult, StatementResult, StressResult, Table};
-use crate::report::document;
+use crate::report::{document, parts};
 use crate::text;
 use maud::{Markup, html};
 use std::fmt::Write;
@@ -179,17 +179,14 @@ fn verdict(cell: &Cell) -> Markup {
 fn transcript(script_result: &ScriptResult) -> Markup {
     html! {
         p { (script_result.about) }
-        table {
-            thead { tr { th scope="col" { "transaction" } th scope="col" { "statement" } th scope="col" { "answer" } } }
-            tbody {
-                @for result in &script_result.steps {
-                    tr {
-                        td { "T" (result.transaction) }
-                        td { code { (text::visible(&result.sql)) } }
-                        td { (text::visible(&describe(result))) }
-                    }
+        (parts::table(&["transaction", "statement", "answer"], &html! {
+            @for result in &script_result.steps {
+                tr {
+                    td { "T" (result.transaction) }
+                    td { code { (text::visible(&result.sql)) } }
+                    td { (text::visible(&describe(result))) }
                 }
             }
-        }
+        }))
     }
 }

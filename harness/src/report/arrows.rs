@@ -55,7 +55,7 @@ pub(super) fn drawing(scene: &Scene<'_>) -> Markup {
         svg.arrows viewBox={ "0 0 " (n(width)) " " (n(height)) } width=(n(width)) height=(n(height))
             role="img" aria-label="Lines of nodes with arrows of messages" {
             (bands(scene, bottom + 16.0))
-            @for stretch in scene.time.stretches() { (ticks(stretch, bottom + 16.0)) }
+            @for stretch in &scene.time.stretches { (ticks(stretch, bottom + 16.0)) }
             (lanes(scene, TOP))
             @if let Some(x) = scene.causes.first().map(|cause| scene.time.x(cause.at_ns)) {
                 g.cause {
@@ -115,17 +115,17 @@ fn line(scene: &Scene<'_>, node: &str, y: f64) -> Markup {
     let absent = |at: u64| gaps.iter().find(|g| g.begin <= at && g.end.is_none_or(|end| end > at));
     html! {
         text.lane x=(n(LEFT - 10.0)) y=(n(y + 4.0)) text-anchor="end" { (text::label(node)) }
-        @for stretch in scene.time.stretches().iter().skip(1) {
+        @for stretch in scene.time.stretches.iter().skip(1) {
             text.again x=(n(stretch.x - 6.0)) y=(n(y + 4.0)) text-anchor="end" aria-hidden="true" { (text::label(node)) }
         }
-        @for stretch in scene.time.stretches() {
+        @for stretch in &scene.time.stretches {
             line.life x1=(n(stretch.x)) x2=(n(stretch.to)) y1=(n(y)) y2=(n(y)) {}
         }
         @let roles = scene.roles.iter().filter(|role| role.node == node);
         @for &Tenure { begin, end, role, term, .. } in roles {
             @if role == "leader" || role == "candidate" {
                 @let meets = |s: &&Stretch| s.begin < end && s.end > begin;
-                @for stretch in scene.time.stretches().iter().filter(meets) {
+                @for stretch in scene.time.stretches.iter().filter(meets) {
                     @let x = scene.time.x(begin.max(stretch.begin));
                     @let to = scene.time.x(end.min(stretch.end));
                     line class={ "rule role-" (role) } x1=(n(x)) x2=(n(to)) y1=(n(y)) y2=(n(y)) {

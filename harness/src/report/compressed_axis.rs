@@ -26,7 +26,8 @@ pub(super) struct Stretch {
 /// The positions of times on the axis.
 #[derive(Clone, Debug)]
 pub(super) struct CompressedAxis {
-    stretches: Vec<Stretch>,
+    /// The stretches from left to right.
+    pub(super) stretches: Vec<Stretch>,
 }
 
 impl CompressedAxis {
@@ -72,11 +73,6 @@ impl CompressedAxis {
             stretch
         };
         CompressedAxis { stretches: spans.into_iter().map(stretch).collect() }
-    }
-
-    /// Returns the stretches from left to right.
-    pub(super) fn stretches(&self) -> &[Stretch] {
-        &self.stretches
     }
 
     /// Returns the right edge.
@@ -127,7 +123,7 @@ mod tests {
     fn long_gaps_are_cut_and_all_stretches_have_the_same_scale() {
         let spans = [(0, 1_000), (1_500, 2_500), (1_000_000, 1_002_000)];
         let passages = CompressedAxis::new(&spans, 10.0, 4_000.0);
-        let [one, two] = passages.stretches() else { panic!("{passages:?}") };
+        let [one, two] = &passages.stretches[..] else { panic!("{passages:?}") };
         assert_eq!((one.begin, one.end, two.begin, two.end), (0, 2_500, 1_000_000, 1_002_000));
         let scale =
             |stretch: &Stretch| (stretch.to - stretch.x) / (stretch.end - stretch.begin) as f64;
@@ -141,7 +137,7 @@ mod tests {
     fn the_axis_stays_within_the_available_width() {
         let spans: Vec<(u64, u64)> = (0..200).map(|i| (i * 1_300, i * 1_300 + 1_000)).collect();
         assert!(CompressedAxis::new(&spans, 0.0, 2_000.0).right() <= 2_000.0);
-        assert_eq!(CompressedAxis::new(&[], 0.0, 100.0).stretches(), []);
+        assert_eq!(CompressedAxis::new(&[], 0.0, 100.0).stretches, []);
         assert_eq!(CompressedAxis::new(&[(5, 5)], 0.0, 100.0).extent(), (5, 5));
     }
 }

@@ -54,7 +54,7 @@ pub(super) fn head(columns: &[&str]) -> Markup {
 }
 
 /// Renders a table.
-pub(super) fn table(columns: &[&str], rows: &Markup) -> Markup {
+pub(crate) fn table(columns: &[&str], rows: &Markup) -> Markup {
     html! { table { (head(columns)) tbody { (rows) } } }
 }
 

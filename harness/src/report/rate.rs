@@ -62,11 +62,8 @@ fn area(frame: &Frame, slices: &[[u32; 3]], at: usize, y: &impl Fn(u32) -> f64) 
 /// Rounds up to 1, 2, 4, 6 or 8 times a power of ten.
 pub(super) fn round_up(rate: f64) -> f64 {
     let power = 10f64.powf(rate.max(1.0).log10().floor());
-    [1.0, 2.0, 4.0, 6.0, 8.0]
-        .into_iter()
-        .map(|f| f * power)
-        .find(|top| *top >= rate)
-        .unwrap_or(10.0 * power)
+    let tops = [1.0, 2.0, 4.0, 6.0, 8.0].map(|factor| factor * power);
+    tops.into_iter().find(|top| *top >= rate).unwrap_or(10.0 * power)
 }
 
 /// Returns the horizontal lines of a plot whose upper edge is at the rate `top`.

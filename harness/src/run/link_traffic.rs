@@ -19,16 +19,11 @@ pub struct LinkTraffic {
 }
 
 /// Converts the counts of all links, so that they have intervals of the same length.
-pub(crate) fn of_flows(mut flows: BTreeMap<LinkId, Flow>) -> Vec<LinkTraffic> {
+pub(crate) fn of_flows(flows: BTreeMap<LinkId, Flow>) -> Vec<LinkTraffic> {
     let span = flows.values().map(|flow| flow.span).max().unwrap_or(0);
-    for flow in flows.values_mut() {
+    let traffic = |((from, to), mut flow): (LinkId, Flow)| {
         flow.widen_to(span);
-    }
-    let traffic = |((from, to), flow): (LinkId, Flow)| LinkTraffic {
-        from: from.to_string(),
-        to: to.to_string(),
-        span,
-        counts: flow.counts,
+        LinkTraffic { from: from.to_string(), to: to.to_string(), span, counts: flow.counts }
     };
     flows.into_iter().map(traffic).collect()
 }

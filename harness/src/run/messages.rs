@@ -5,49 +5,19 @@
 //! text, which works for any target: debug text in a simulation, the beginning of a JSON frame in a
 //! proxy.
 
+pub use quorate_targets::sim::message_log::Fate;
+
 use crate::run::results;
 use crate::world::network;
 use anyhow::Result;
 use quorate_targets::node::NodeId;
 use quorate_targets::sim::MessageRecord;
-use quorate_targets::sim::message_log::MessageOutcome;
 use quorate_targets::words;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
 /// The maximum number of messages in the file.
 pub const WRITTEN_MAX: usize = 20_000;
-
-quorate_checkers::named_enum! {
-    /// The fate of a message.
-    #[derive(Serialize, Deserialize)]
-    #[serde(rename_all = "kebab-case")]
-    pub enum Fate {
-        /// It was delivered to its receiver, or to the receiver's socket.
-        Delivered = "delivered",
-        /// It was lost at random.
-        Lost = "lost",
-        /// A partition stopped it.
-        Cut = "cut",
-        /// It was dropped because its receiver was down or a buffer was full.
-        Dropped = "dropped",
-        /// It was still in transit when the run ended.
-        Open = "open",
-    }
-}
-
-impl Fate {
-    /// Describes a fate for people.
-    pub fn describe(self) -> &'static str {
-        match self {
-            Fate::Delivered => "arrived",
-            Fate::Lost => "lost",
-            Fate::Cut => "cut off",
-            Fate::Dropped => "dropped",
-            Fate::Open => "did not arrive",
-        }
-    }
-}
 
 /// A message. Times are nanoseconds since the run began.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,13 +60,7 @@ pub fn of_simulation<'a>(records: impl Iterator<Item = &'a MessageRecord>) -> Ve
             from: record.from.to_string(),
             to: record.to.to_string(),
             sent: record.sent.0,
-            fate: match record.outcome {
-                MessageOutcome::Open => Fate::Open,
-                MessageOutcome::Delivered => Fate::Delivered,
-                MessageOutcome::Lost => Fate::Lost,
-                MessageOutcome::Cut => Fate::Cut,
-                MessageOutcome::Dropped => Fate::Dropped,
-            },
+            fate: record.outcome,
             ended: record.ended.map(|at| at.0),
             again: record.again.map(|at| at.0),
             kind,
@@ -148,16 +112,13 @@ pub fn of_frames(frames: &[network::Message]) -> Vec<Message> {
 
 /// Selects at most `most` messages and keeps their order: those with the lowest rank first, then
 /// the newest.
-pub fn choose(messages: Vec<Message>, most: usize, rank: impl Fn(&Message) -> u8) -> Vec<Message> {
-    if messages.len() <= most {
-        return messages;
+pub fn choose(mut all: Vec<Message>, most: usize, rank: impl Fn(&Message) -> u8) -> Vec<Message> {
+    if all.len() > most {
+        all.sort_by_cached_key(|message| (rank(message), std::cmp::Reverse(message.number)));
+        all.truncate(most);
+        all.sort_by_key(|message| message.number);
     }
-    let mut chosen: Vec<(u8, Message)> =
-        messages.into_iter().map(|message| (rank(&message), message)).collect();
-    chosen.sort_by_key(|(rank, message)| (*rank, std::cmp::Reverse(message.number)));
-    chosen.truncate(most);
-    chosen.sort_by_key(|(_, message)| message.number);
-    chosen.into_iter().map(|(_, message)| message).collect()
+    all
 }
 
 /// Reads the file; returns no messages if it does not exist.

@@ -9,7 +9,7 @@ use crate::text;
 use crate::world::cluster::{logs, node_folder};
 use crate::world::external::shell::RESTARTS;
 use quorate_checkers::checker::{self, Claims};
-use quorate_checkers::history::{EventView, History, Nanos, Process};
+use quorate_checkers::history::{History, Process};
 use quorate_checkers::recovery;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -19,7 +19,9 @@ pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
     let at = |f: &str| history.nemesis().find(|event| event.f().as_str() == f);
     let mut remarks = Vec::new();
     if let Some(event) = at(recovery::INTERRUPTED) {
-        let seconds = event.time().0.saturating_sub(begin(history).0) as f64 / 1e9;
+        let first_op = history.events().iter().find(|it| it.process() != Process::Nemesis);
+        let begin = first_op.map_or(0, |it| it.time().0);
+        let seconds = event.time().0.saturating_sub(begin) as f64 / 1e9;
         let of = plan
             .map_or_else(String::new, |plan| format!(" of {} s", plan.time_limit.as_secs_f64()));
         let finale = at(recovery::FINAL_PHASE).map(|event| event.index);
@@ -75,11 +77,4 @@ fn rarer_faults(plan: &Plan) -> Option<String> {
             plan.nemesis_interval.as_secs_f64()
         )
     })
-}
-
-/// Returns the time of the first operation.
-fn begin(history: &History) -> Nanos {
-    let mut events = history.events().iter();
-    let first = events.find(|event| event.process() != Process::Nemesis);
-    first.map_or(Nanos(0), EventView::time)
 }

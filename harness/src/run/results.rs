@@ -268,7 +268,10 @@ pub fn find(results: &Path, named: Option<&Path>) -> Result<PathBuf> {
     let path = named.map_or_else(|| results.join("latest"), Path::to_path_buf);
     if is_run(&path) {
         // Resolve `latest`, so that messages name the run itself.
-        return Ok(fs::canonicalize(&path).map_or(path, |full| shorten(&full)));
+        let Ok(full) = fs::canonicalize(&path) else { return Ok(path) };
+        // A path below the current directory is returned relative to it.
+        let here = std::env::current_dir().unwrap_or_default();
+        return Ok(full.strip_prefix(here).unwrap_or(&full).to_owned());
     }
     match named {
         Some(_) => {
@@ -276,14 +279,6 @@ pub fn find(results: &Path, named: Option<&Path>) -> Result<PathBuf> {
         }
         None => bail!("no runs in {} yet; start one with `quorate run raft-kv`", results.display()),
     }
-}
-
-/// Returns the path relative to the current directory if it is below it.
-fn shorten(path: &Path) -> PathBuf {
-    std::env::current_dir()
-        .ok()
-        .and_then(|here| path.strip_prefix(here).ok().map(Path::to_path_buf))
-        .unwrap_or_else(|| path.to_path_buf())
 }
 
 /// Writes a value to a file of the run, as pretty-printed JSON.

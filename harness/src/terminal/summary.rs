@@ -63,7 +63,7 @@ pub fn print(
         }
         outln!();
     }
-    print_conclusion(verdict, run.map(|(plan, _)| plan), requested, style);
+    print_conclusion(verdict, run.map(|(plan, _)| plan), requested);
 }
 
 /// Names a run by its target, bugs, workload and seed.
@@ -76,19 +76,14 @@ pub fn title(plan: &Plan, style: Style) -> String {
 }
 
 /// Prints the verdict: for a violation, first what it violates, and last what was found.
-pub fn print_conclusion(
-    verdict: &Verdict,
-    plan: Option<&Plan>,
-    requested: &[String],
-    style: Style,
-) {
+pub fn print_conclusion(verdict: &Verdict, plan: Option<&Plan>, requested: &[String]) {
     // Other checks say nothing about what the target promises.
     let plan = plan.filter(|_| requested.is_empty());
     if let Some(missed) = plan.and_then(|plan| headline::missed_bugs(verdict, plan)) {
         outln!("{}", wrap(&missed, 0));
     }
     let plain = word(verdict.valid, Style::default());
-    let colored = word(verdict.valid, style);
+    let colored = word(verdict.valid, Style::stdout());
     // Colors are invisible, so they must not count as columns.
     let conclusion =
         |text: &str| wrap(&format!("{plain}: {text}"), 0).replacen(&plain, &colored, 1);

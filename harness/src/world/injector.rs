@@ -70,6 +70,7 @@ pub(super) struct Injector {
     /// The number of affected messages when the current fault of each kind began.
     pub(super) before: BTreeMap<&'static str, u64>,
     pub(super) status_source: Arc<StatusSource>,
+    /// To the interpreter, if it still listens.
     pub(super) events: Sender<WorldEvent>,
 }
 
@@ -85,7 +86,7 @@ impl Injector {
                 command = commands.recv() => match command {
                     Some(Command::Apply(action)) => {
                         let outcome = self.apply(&action).await;
-                        self.send_event(WorldEvent::Injected(outcome));
+                        let _ = self.events.send(WorldEvent::Injected(outcome));
                     }
                     Some(Command::Stop(done)) => {
                         // The receiver may have given up waiting, but the nodes must be stopped
@@ -97,15 +98,10 @@ impl Injector {
                 },
                 Some(UnexpectedExit { node, reason }) = exits.recv() => {
                     self.cluster.handle_exit(node);
-                    self.send_event(WorldEvent::NodeDied { node, reason });
+                    let _ = self.events.send(WorldEvent::NodeDied { node, reason });
                 }
             }
         }
-    }
-
-    /// Sends an event to the interpreter, if it still listens.
-    fn send_event(&self, event: WorldEvent) {
-        let _ = self.events.send(event);
     }
 
     fn remote(&mut self) -> Option<&mut Faults> {

@@ -18,25 +18,25 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// and 504 after they had passed the request on, and 408 if the server was too slow.
 const REFUSED: [u16; 9] = [400, 401, 403, 404, 405, 413, 415, 422, 429];
 
+/// Creates an HTTP client that sends each request once, directly to its server.
+pub fn http_client() -> reqwest::Result<reqwest::Client> {
+    reqwest::Client::builder()
+        .no_proxy()
+        .http1_only()
+        .tcp_nodelay(true)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .redirect(reqwest::redirect::Policy::none())
+        .retry(reqwest::retry::never())
+        .build()
+}
+
 /// The connections to nodes, kept for further requests.
 #[derive(Debug)]
 pub(super) struct Transport {
-    http: reqwest::Client,
+    pub(super) http: reqwest::Client,
 }
 
 impl Transport {
-    pub(super) fn new() -> reqwest::Result<Self> {
-        let http = reqwest::Client::builder()
-            .no_proxy()
-            .http1_only()
-            .tcp_nodelay(true)
-            .connect_timeout(CONNECT_TIMEOUT)
-            .redirect(reqwest::redirect::Policy::none())
-            .retry(reqwest::retry::never())
-            .build()?;
-        Ok(Transport { http })
-    }
-
     /// Sends a request once.
     pub(super) async fn send(&self, server: &Server, request: &Request) -> Event {
         match request {

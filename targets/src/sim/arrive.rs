@@ -5,7 +5,7 @@
 //! been cut or held in the meantime.
 
 use super::event::{Envelope, Event, Output, ProcessEvent, Stop, Token};
-use super::message_log::MessageOutcome;
+use super::message_log::Fate;
 use super::network::Gate;
 use super::node_host::{BACKLOG_MAX, ProcessState};
 use super::time::Nanos;
@@ -63,9 +63,9 @@ impl Simulation {
     /// Records the loss of a message.
     pub(super) fn lose(&mut self, kind: EventKind, from: usize, to: usize, number: u64) {
         let outcome = match kind {
-            EventKind::Cut => MessageOutcome::Cut,
-            EventKind::Lose => MessageOutcome::Lost,
-            _ => MessageOutcome::Dropped,
+            EventKind::Cut => Fate::Cut,
+            EventKind::Lose => Fate::Lost,
+            _ => Fate::Dropped,
         };
         self.counts.lost += 1;
         self.message_log.end(number, self.now, outcome);
@@ -76,7 +76,7 @@ impl Simulation {
         let Envelope { from, to, number, message } = envelope;
         let now = self.now;
         self.counts.delivered += 1;
-        self.message_log.end(number, now, MessageOutcome::Delivered);
+        self.message_log.end(number, now, Fate::Delivered);
         self.trace.record(now, EventKind::Deliver, Some(to), Some(from), number, Some(&message));
         self.step(to, AnyInput::Message(self.hosts[from].config.id, message))
     }

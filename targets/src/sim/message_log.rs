@@ -13,19 +13,43 @@ use std::fmt::{self, Debug, Write};
 /// The maximum length of a message's text, in bytes.
 pub const TEXT_MAX: usize = 200;
 
-/// The outcome of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MessageOutcome {
-    /// It is in transit, or waits at a held link or a paused node.
-    Open,
-    /// Its receiver handled it.
+/// The fate of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fate {
+    /// It was delivered to its receiver, or to the receiver's socket.
     Delivered,
     /// It was lost at random.
     Lost,
-    /// It was lost at a cut link.
+    /// A partition stopped it.
     Cut,
-    /// Its receiver was down or had no room.
+    /// It was dropped because its receiver was down or a buffer was full.
     Dropped,
+    /// It is in transit, or waits at a held link or a paused node.
+    Open,
+}
+
+impl Fate {
+    /// Returns the name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Fate::Delivered => "delivered",
+            Fate::Lost => "lost",
+            Fate::Cut => "cut",
+            Fate::Dropped => "dropped",
+            Fate::Open => "open",
+        }
+    }
+
+    /// Describes a fate for people.
+    pub fn describe(self) -> &'static str {
+        match self {
+            Fate::Delivered => "arrived",
+            Fate::Cut => "cut off",
+            Fate::Open => "did not arrive",
+            Fate::Lost | Fate::Dropped => self.name(),
+        }
+    }
 }
 
 /// A message.
@@ -40,7 +64,7 @@ pub struct MessageRecord {
     /// The time of sending.
     pub sent: Nanos,
     /// The outcome; of a duplicated message, that of the more successful copy.
-    pub outcome: MessageOutcome,
+    pub outcome: Fate,
     /// The time of its first delivery, or of its loss.
     pub ended: Option<Nanos>,
     /// The time of its second delivery.
@@ -109,7 +133,7 @@ impl MessageLog {
             self.messages.pop_front();
         }
         let text = debug_text(message).into();
-        let (outcome, ended, again) = (MessageOutcome::Open, None, None);
+        let (outcome, ended, again) = (Fate::Open, None, None);
         self.messages.push_back(MessageRecord {
             number,
             from,
@@ -123,12 +147,12 @@ impl MessageLog {
     }
 
     /// Records the outcome of a message, if the message is still kept.
-    pub(super) fn end(&mut self, number: u64, at: Nanos, outcome: MessageOutcome) {
+    pub(super) fn end(&mut self, number: u64, at: Nanos, outcome: Fate) {
         let Ok(index) = self.messages.binary_search_by_key(&number, |it| it.number) else { return };
         let message = &mut self.messages[index];
         match (message.outcome, outcome) {
-            (MessageOutcome::Delivered, MessageOutcome::Delivered) => message.again = Some(at),
-            (MessageOutcome::Delivered, _) => {}
+            (Fate::Delivered, Fate::Delivered) => message.again = Some(at),
+            (Fate::Delivered, _) => {}
             _ => (message.outcome, message.ended) = (outcome, Some(at)),
         }
     }
@@ -162,18 +186,15 @@ mod tests {
         for number in 0..3 {
             log.send(number, NodeId(1), NodeId(2), Nanos(number), &"x");
         }
-        log.end(0, Nanos(5), MessageOutcome::Delivered);
-        log.end(1, Nanos(6), MessageOutcome::Delivered);
-        log.end(1, Nanos(7), MessageOutcome::Delivered);
-        log.end(2, Nanos(8), MessageOutcome::Cut);
-        log.end(3, Nanos(9), MessageOutcome::Cut);
+        log.end(0, Nanos(5), Fate::Delivered);
+        log.end(1, Nanos(6), Fate::Delivered);
+        log.end(1, Nanos(7), Fate::Delivered);
+        log.end(2, Nanos(8), Fate::Cut);
+        log.end(3, Nanos(9), Fate::Cut);
         let messages: Vec<_> =
             log.messages().map(|l| (l.number, l.outcome, l.ended, l.again)).collect();
         let at = |ns| Some(Nanos(ns));
-        assert_eq!(
-            messages,
-            [(1, MessageOutcome::Delivered, at(6), at(7)), (2, MessageOutcome::Cut, at(8), None)]
-        );
+        assert_eq!(messages, [(1, Fate::Delivered, at(6), at(7)), (2, Fate::Cut, at(8), None)]);
     }
 
     #[test]

@@ -53,39 +53,31 @@ pub(crate) fn escape(scanner: &mut Scanner<'_>) -> Result<char, JsonError> {
 
 /// Parses the character after `\u`, which may need a second `\u`.
 fn unicode(scanner: &mut Scanner<'_>, begin: usize) -> Result<char, JsonError> {
+    let half = || broken(begin, "half of a surrogate pair");
     let first = hex4(scanner)?;
-    let code = match first {
-        0xd800..0xdc00 => {
-            let rest = &scanner.text.as_bytes()[scanner.at..];
-            match rest {
-                [b'\\', b'u', ..] => scanner.at += 2,
-                [] | [b'\\'] => {
-                    scanner.at += rest.len();
-                    return Err(scanner.expected("an escape"));
-                }
-                _ => return Err(broken(begin, "half of a surrogate pair")),
-            }
-            match hex4(scanner)? {
-                second @ 0xdc00..0xe000 => 0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00),
-                _ => return Err(broken(begin, "half of a surrogate pair")),
-            }
+    if !(0xd800..0xdc00).contains(&first) {
+        return char::from_u32(first.into()).ok_or_else(half);
+    }
+    match &scanner.text.as_bytes()[scanner.at..] {
+        [b'\\', b'u', ..] => scanner.at += 2,
+        [] | [b'\\'] => {
+            scanner.at = scanner.text.len();
+            return Err(scanner.expected("an escape"));
         }
-        plain => plain,
-    };
-    char::from_u32(code).ok_or_else(|| broken(begin, "half of a surrogate pair"))
+        _ => return Err(half()),
+    }
+    char::decode_utf16([first, hex4(scanner)?]).next().and_then(Result::ok).ok_or_else(half)
 }
 
-fn hex4(scanner: &mut Scanner<'_>) -> Result<u32, JsonError> {
+fn hex4(scanner: &mut Scanner<'_>) -> Result<u16, JsonError> {
     let mut code = 0;
     for _ in 0..4 {
-        let digit = scanner.text.as_bytes().get(scanner.at).copied();
-        match digit.and_then(|digit| char::from(digit).to_digit(16)) {
-            Some(digit) => code = code * 16 + digit,
-            None => return Err(scanner.expected("four hexadecimal digits")),
-        }
+        let byte = scanner.text.as_bytes().get(scanner.at);
+        let digit = byte.and_then(|byte| char::from(*byte).to_digit(16));
+        code = code * 16 + digit.ok_or_else(|| scanner.expected("four hexadecimal digits"))?;
         scanner.at += 1;
     }
-    Ok(code)
+    Ok(code as u16)
 }
 
 fn broken(at: usize, what: &'static str) -> JsonError {

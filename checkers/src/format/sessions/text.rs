@@ -6,10 +6,9 @@
 //! -1 was aborted. Files are read as a stream, without keeping their lines in memory.
 
 use super::{ParseResult, Recording};
+use crate::FxSet;
 use crate::format::syntax;
 use crate::history::{EventType, ParsedHistory, ReadErrorKind};
-use hashbrown::HashSet;
-use rustc_hash::FxBuildHasher;
 use std::io::{BufRead, BufReader, Read};
 
 /// The transaction number that marks an aborted transaction.
@@ -18,7 +17,7 @@ const ABORTED: i128 = -1;
 /// Reads Plume's format. An error has its line.
 pub(in crate::format) fn read_plume(input: impl Read) -> ParseResult<ParsedHistory> {
     let mut recording = Recording::new(true);
-    let mut seen: HashSet<(u64, i128), FxBuildHasher> = HashSet::default();
+    let mut seen: FxSet<(u64, i128)> = FxSet::default();
     let mut last: Option<(u64, i128)> = None;
     each_line(input, |line, text| {
         let parsed = plain_line(text).map_or_else(|| plume_line(text), Ok);

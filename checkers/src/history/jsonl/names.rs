@@ -1,8 +1,7 @@
 //! Shares one copy of each name that a file repeats: operations, nodes, extra fields.
 
+use crate::FxSet;
 use crate::value::Name;
-use hashbrown::HashSet;
-use rustc_hash::FxBuildHasher;
 
 /// The maximum number of shared names. If there are more, they are data rather than names.
 const KEPT_MAX: usize = 4096;
@@ -12,7 +11,7 @@ const KEPT_MAX: usize = 4096;
 pub(crate) struct Names {
     /// The first few names, which are found by comparison. Most histories use no others.
     recent: Vec<Name>,
-    all: HashSet<Name, FxBuildHasher>,
+    all: FxSet<Name>,
 }
 
 impl Names {

@@ -5,11 +5,10 @@
 //! is bounded by the size of the history.
 
 use super::observations::{Append, Feed, Poll, Sighting};
+use crate::FxMap;
 use crate::findings::{Findings, when};
 use crate::history::{EventType, OpIndex, OpView};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
 
 /// Checks a feed. Each of the `rounds` of a complete final phase has the event after which polls
@@ -129,7 +128,7 @@ fn describe_append(op: &OpView<'_>) -> String {
 
 /// Checks that each entry comes from an append, and no two from the same one.
 fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
-    let mut first: HashMap<i64, &Sighting<'_>, FxBuildHasher> = HashMap::default();
+    let mut first: FxMap<i64, &Sighting<'_>> = FxMap::default();
     for entry in feed.entries() {
         let Sighting { event, position, op, .. } = entry[0];
         let append = feed.append(event).map(|append| append.op);

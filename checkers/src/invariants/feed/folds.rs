@@ -4,12 +4,11 @@
 //! without a gap, and everywhere if each append that did not fail has a known position.
 
 use super::observations::{Append, Feed, Sighting, View};
+use crate::FxMap;
 use crate::final_phase::key_text;
 use crate::findings::Findings;
 use crate::history::{OpIndex, OpView};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// Checks the versions and views of a feed, whose complete final phase begins at `final_phase`.
 pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
@@ -58,7 +57,7 @@ fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findi
     let polled = feed.sightings.iter().filter(|seen| seen.is_polled);
     let polled = polled.filter_map(|it| Some((feed.append(it.event)?, it.version?, &it.op)));
     // The first event with each version, and whether a second one was reported.
-    let mut owners: HashMap<_, (i64, &OpView<'_>, bool), FxBuildHasher> = HashMap::default();
+    let mut owners: FxMap<_, (i64, &OpView<'_>, bool)> = FxMap::default();
     for (Append { event, stream, .. }, version, op) in
         acknowledged.chain(polled).filter(|it| it.1 > 0)
     {
@@ -78,7 +77,7 @@ fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findi
 
 /// Reports the first wrong version of each stream, because the later ones follow from it.
 fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
-    let mut streams: HashMap<&Value, Vec<&[Sighting<'_>]>, FxBuildHasher> = HashMap::default();
+    let mut streams: FxMap<&Value, Vec<&[Sighting<'_>]>> = FxMap::default();
     for entry in feed.entries() {
         if let Some(append) = feed.append(entry[0].event) {
             streams.entry(append.stream).or_default().push(entry);

@@ -1,9 +1,8 @@
 //! Reads the operations on a feed: where clients saw each event, and how far they read.
 
+use crate::FxMap;
 use crate::history::{EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
 /// What clients observed of one feed.
@@ -20,7 +19,7 @@ pub struct Feed<'a> {
     /// The appends that did not fail, in the same order.
     pub(super) appends: Vec<Append<'a>>,
     /// The index in `appends` of each event.
-    numbers: HashMap<i64, usize, FxBuildHasher>,
+    numbers: FxMap<i64, usize>,
 }
 
 /// An event at a position, according to its acknowledgement or to a poll.

@@ -5,11 +5,10 @@ use super::super::Findings;
 use super::offsets::Offsets;
 use super::steps::{Message, Steps};
 use super::{TRANSACTIONS, describe, name};
+use crate::FxMap;
 use crate::final_phase::{self, FINAL_PHASE};
 use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
@@ -32,7 +31,7 @@ pub(super) fn start(from: &Value) -> Option<i64> {
 const BETWEEN: [&str; 2] = ["nonmonotonic-poll", "poll-skip"];
 const WITHIN: [&str; 2] = ["int-nonmonotonic-poll", "int-poll-skip"];
 
-type ByKey<T> = HashMap<u32, T, FxBuildHasher>;
+type ByKey<T> = FxMap<u32, T>;
 
 /// The positions in the history of the operation that reached an offset, and of that with which
 /// its process began to read the log.
@@ -136,7 +135,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     let groups = steps.history.names().contains("subscribe");
     let (highest, is_excerpt) = (ByKey::default(), OnceCell::new());
     let mut consumers = Consumers { steps, offsets, readings, highest, groups, is_excerpt };
-    let mut clients: HashMap<Process, Client, FxBuildHasher> = HashMap::default();
+    let mut clients: FxMap<Process, Client> = FxMap::default();
     let mut txn = 0;
     for op in steps.history.ops() {
         let client = clients.entry(op.process()).or_default();

@@ -2,9 +2,9 @@
 
 use super::super::Findings;
 use super::TRANSACTIONS;
+use crate::FxMap;
 use crate::history::{EventType, History, OpIndex, OpView};
 use crate::value::Value;
-use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::ops::Range;
 
@@ -72,8 +72,8 @@ pub(super) struct Steps<'a> {
     pub(super) polled: Vec<Step>,
     /// Whether a poll crashed, so that its result is unknown.
     pub(super) polls_crashed: bool,
-    key_numbers: HashMap<Value, u32, FxBuildHasher>,
-    message_numbers: HashMap<(u32, &'a Value), u32, FxBuildHasher>,
+    key_numbers: FxMap<Value, u32>,
+    message_numbers: FxMap<(u32, &'a Value), u32>,
 }
 
 impl<'a> Steps<'a> {
@@ -87,9 +87,9 @@ impl<'a> Steps<'a> {
             sent: Vec::new(),
             polled: Vec::new(),
             polls_crashed: false,
-            key_numbers: HashMap::default(),
+            key_numbers: FxMap::default(),
             // Growing the table would fetch every value again.
-            message_numbers: HashMap::with_capacity_and_hasher(count / 2, FxBuildHasher),
+            message_numbers: FxMap::with_capacity_and_hasher(count / 2, FxBuildHasher),
         };
         for op in history.ops().filter(|op| TRANSACTIONS.contains(&op.f().as_str())) {
             let (sent, polled) = (steps.sent.len() as u32, steps.polled.len() as u32);

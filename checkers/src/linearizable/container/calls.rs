@@ -134,11 +134,8 @@ fn sort<'a>(items: &[&'a Value], calls: &mut [ContainerCall]) -> Vec<&'a Value> 
         renamed[*old as usize] = new as Item;
     }
     for call in calls {
-        match &mut call.action {
-            Action::Add(item) | Action::Take(item) | Action::Peek(item) => {
-                *item = renamed[*item as usize];
-            }
-            Action::Empty | Action::TakeUnknown => {}
+        if let Action::Add(item) | Action::Take(item) | Action::Peek(item) = &mut call.action {
+            *item = renamed[*item as usize];
         }
     }
     order.into_iter().map(|item| items[item as usize]).collect()

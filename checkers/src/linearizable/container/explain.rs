@@ -27,16 +27,11 @@ pub(super) fn explain(
         Contradiction::Phantom(got) => {
             ("phantom", vec![got], format!("{} returned an item that was never added.", words(got)))
         }
-        Contradiction::Duplicate(first, second) => (
-            "duplicated",
-            vec![first, second],
-            format!(
-                "{} and {} both took {}, which was added only once.",
-                words(first),
-                words(second),
-                item(first)
-            ),
-        ),
+        Contradiction::Duplicate(first, second) => {
+            let (one, other, item) = (words(first), words(second), item(first));
+            let text = format!("{one} and {other} both took {item}, which was added only once.");
+            ("duplicated", vec![first, second], text)
+        }
         Contradiction::Early { got, add } => (
             "phantom",
             vec![add, got],

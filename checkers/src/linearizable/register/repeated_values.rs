@@ -140,7 +140,8 @@ fn without_easy_refusals<'a>(register: &RegisterCalls<'a>) -> RegisterCalls<'a> 
         })
         .collect();
     shows.sort_unstable();
-    let easy = |call: &RegisterCall, old: ValueId| {
+    let is_easy = |call: &RegisterCall| {
+        let Action::Refused(old) = call.action else { return false };
         let from = shows.partition_point(|(begin, _, _)| *begin < call.invoke);
         shows[from..]
             .iter()
@@ -148,11 +149,7 @@ fn without_easy_refusals<'a>(register: &RegisterCalls<'a>) -> RegisterCalls<'a> 
             .take_while(|(begin, _, _)| *begin < call.complete)
             .any(|(_, end, value)| *end < call.complete && *value != old)
     };
-    let keep = |call: &&RegisterCall| match call.action {
-        Action::Refused(old) => !easy(call, old),
-        _ => true,
-    };
-    let calls = calls.iter().filter(keep).copied().collect();
+    let calls = calls.iter().filter(|call| !is_easy(call)).copied().collect();
     RegisterCalls { calls, values: register.values.clone() }
 }
 

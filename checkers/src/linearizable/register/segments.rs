@@ -19,8 +19,7 @@
 
 use super::calls::{Action, OPEN, RegisterCall, RegisterCalls, ValueId};
 use super::versions::{installs, leaves, observes};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
+use crate::FxMap;
 
 /// A part of a history that can be decided on its own.
 pub(super) struct Segment {
@@ -191,17 +190,17 @@ fn crashed_homes(
 /// The stretches in which a completed call may need a crashed one.
 struct Needs {
     /// The stretches in which each value is observed, in ascending order.
-    observed: HashMap<ValueId, Vec<usize>, FxBuildHasher>,
+    observed: FxMap<ValueId, Vec<usize>>,
     /// Stretches with a refused compare-and-set that did not report the value that it found.
     refused: Vec<usize>,
     /// For each value that a crashed compare-and-set expects, the last stretch that may need the
     /// value that it installs.
-    chained: HashMap<ValueId, usize, FxBuildHasher>,
+    chained: FxMap<ValueId, usize>,
 }
 
 impl Needs {
     fn new(calls: &[RegisterCall], crashed: &[u32], stretches: &[Stretch]) -> Option<Needs> {
-        let mut observed: HashMap<ValueId, Vec<usize>, FxBuildHasher> = HashMap::default();
+        let mut observed: FxMap<ValueId, Vec<usize>> = FxMap::default();
         let mut refusals = Vec::new();
         let mut at = 0;
         for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.complete != OPEN) {
@@ -218,7 +217,7 @@ impl Needs {
                 }
             }
         }
-        let mut needs = Needs { observed, refused: refusals, chained: HashMap::default() };
+        let mut needs = Needs { observed, refused: refusals, chained: FxMap::default() };
         let pairs: Vec<(ValueId, ValueId)> = crashed
             .iter()
             .filter_map(|index| match calls[*index as usize].action {

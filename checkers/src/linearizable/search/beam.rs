@@ -14,9 +14,9 @@
 
 use super::frontier::{Config, ReachedConfig};
 use super::{EVENTS_FREE, Search};
+use crate::FxMap;
 use crate::linearizable::meter::Meter;
 use crate::linearizable::options::Unknown;
-use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
@@ -162,7 +162,7 @@ impl<'a, const N: usize> Beam<'a, N> {
         let mut all: Vec<(u64, T)> =
             all.into_iter().map(|one| (self.cost(config(&one), slots), one)).collect();
         all.sort_by_key(|(cost, _)| *cost);
-        let mut cheaper: HashMap<u32, u64, FxBuildHasher> = HashMap::default();
+        let mut cheaper: FxMap<u32, u64> = FxMap::default();
         for (cost, one) in &mut all {
             let count = cheaper.entry(config(one).state).or_default();
             *cost += STATE_REPEATED * *count / width as u64;

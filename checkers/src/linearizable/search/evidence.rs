@@ -2,8 +2,7 @@
 
 use super::timeline::EventKind;
 use super::{ReachedConfig, Search};
-use hashbrown::HashSet;
-use rustc_hash::FxBuildHasher;
+use crate::FxSet;
 use std::iter::successors;
 
 /// The reason why there is no linearization: the first completion that no configuration survives.
@@ -138,7 +137,7 @@ impl<const N: usize> Search<'_, N> {
             path.extend(trail.path(reached.node));
         }
         let order = self.with_hidden(path, at);
-        let mut shown = HashSet::with_hasher(FxBuildHasher);
+        let mut shown = FxSet::default();
         let distinct = frontier.iter().filter(|reached| shown.insert(reached.config.state));
         let alternatives = distinct.take(ALTERNATIVES_MAX).map(|it| self.alternative(it)).collect();
         Failure { call, order, alternatives, configurations: frontier.len() }

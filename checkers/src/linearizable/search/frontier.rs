@@ -3,8 +3,7 @@
 use super::bits::Bits;
 use super::slots::Slots;
 use super::used::UsedCrashed;
-use hashbrown::{HashMap, HashSet};
-use rustc_hash::FxBuildHasher;
+use crate::{FxMap, FxSet};
 
 /// One possible course of the history so far.
 ///
@@ -73,9 +72,9 @@ impl<const N: usize> DominanceKey<N> {
 #[derive(Default)]
 pub(super) struct Frontier<const N: usize> {
     reached: Vec<Option<ReachedConfig<N>>>,
-    known: HashSet<Config<N>, FxBuildHasher>,
+    known: FxSet<Config<N>>,
     /// The index of the bucket of each state.
-    by_state: HashMap<u32, u32, FxBuildHasher>,
+    by_state: FxMap<u32, u32>,
     /// The configurations of each state, with their indices in `reached`. Unused buckets are
     /// empty, and are kept for their memory.
     buckets: Vec<Vec<(DominanceKey<N>, u32)>>,

@@ -3,9 +3,8 @@
 use super::bits::Bits;
 use super::timeline::{EventKind, Timeline};
 use super::used::Replacements;
+use crate::FxMap;
 use crate::model::Effect;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 #[derive(Clone, Copy)]
 struct Slot {
@@ -25,7 +24,7 @@ pub(super) struct Slots<const N: usize> {
     pub(super) crashed: Vec<Vec<u32>>,
     /// For each class in `crashed`, the class that can replace it.
     pub(super) replacements: Replacements,
-    crashed_at: HashMap<u32, usize, FxBuildHasher>,
+    crashed_at: FxMap<u32, usize>,
     list: Vec<Slot>,
     free: Vec<usize>,
     slot_of: Vec<u16>,
@@ -39,7 +38,7 @@ impl<const N: usize> Slots<N> {
             overwriters: Bits::EMPTY,
             crashed: Vec::new(),
             replacements: Replacements::default(),
-            crashed_at: HashMap::default(),
+            crashed_at: FxMap::default(),
             list: Vec::new(),
             free: Vec::new(),
             slot_of: vec![0; calls],

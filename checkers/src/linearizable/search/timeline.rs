@@ -1,9 +1,8 @@
 //! The events of a history in order, and its calls grouped into classes of equal calls.
 
+use crate::FxMap;
 use crate::linearizable::call::Call;
 use crate::model::{Effect, Model};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +40,7 @@ impl Timeline {
         calls: &[Call<M::Input, M::Output>],
         deadlines: &[Option<u64>],
     ) -> Timeline {
-        let mut by_content = HashMap::with_hasher(FxBuildHasher);
+        let mut by_content = FxMap::default();
         let mut effects: Vec<Effect> = Vec::new();
         let mut crashed: Vec<(u32, &M::Input)> = Vec::new();
         let mut class_of = Vec::with_capacity(calls.len());

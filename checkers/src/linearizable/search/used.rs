@@ -3,19 +3,19 @@
 //! A class is given here by its position in `Slots::crashed`. Only [`Replacements`] also knows the
 //! number of the class in the timeline.
 
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
+use crate::FxMap;
 
 /// Interned sets of used crashed calls: each is a sorted list of (class, count).
+#[derive(Default)]
 pub(super) struct UsedCrashed {
     lists: Vec<Box<[(u32, u32)]>>,
     /// The sum of the counts in each list.
     totals: Vec<u32>,
     /// Each list in packed form, if it fits.
     packed: Vec<Option<Packed>>,
-    ids: HashMap<Box<[(u32, u32)]>, u32, FxBuildHasher>,
+    ids: FxMap<Box<[(u32, u32)]>, u32>,
     /// A cache: the list that results from adding one call of a class to a list.
-    longer: HashMap<(u32, u32), u32, FxBuildHasher>,
+    longer: FxMap<(u32, u32), u32>,
     bytes: usize,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Replacements {
     /// it.
     list: Vec<Option<u32>>,
     /// The position in `Slots::crashed` of each class, by its number in the timeline.
-    places: HashMap<u32, u32, FxBuildHasher>,
+    places: FxMap<u32, u32>,
     /// The highest bits of the bytes of those classes that no other can replace.
     lacking: [u64; PACKED / 8],
 }
@@ -96,14 +96,7 @@ impl UsedCrashed {
     pub(super) const NONE: u32 = 0;
 
     pub(super) fn new() -> UsedCrashed {
-        let mut used = UsedCrashed {
-            lists: Vec::new(),
-            totals: Vec::new(),
-            packed: Vec::new(),
-            ids: HashMap::default(),
-            longer: HashMap::default(),
-            bytes: 0,
-        };
+        let mut used = UsedCrashed::default();
         used.intern(Box::new([]));
         used
     }

@@ -1,11 +1,10 @@
 //! Lists each transaction's observations of rows that others wrote.
 
 use super::{OBSERVATIONS_MAX, State, Universe, written};
+use crate::FxMap;
 use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
 /// The state of a row that explains an observation.
@@ -111,7 +110,7 @@ impl Universe {
     pub(super) fn add_observations(&mut self, table: &Table, stop: &Stop<'_>) {
         // The possible versions of earlier observations. They are the same for every reader that
         // expects the same state of a row and did not write the row.
-        let mut known = HashMap::<(KeyId, Expected), u32, FxBuildHasher>::default();
+        let mut known = FxMap::<(KeyId, Expected), u32>::default();
         let mut count = 0;
         let is_ok = |txn: u32| table.txn(TxnId(txn)).outcome == Outcome::Ok;
         let mut readers: Vec<u32> = (0..table.len() as u32).rev().filter(|it| is_ok(*it)).collect();

@@ -135,7 +135,7 @@ impl Key<'_> {
         for element in &elements[from..] {
             let write = scratch.entry(*element).writer;
             if let Some(writer) = other(write).filter(|_| self.is_aborted(write)) {
-                self.report_read(AnomalyKind::G1a, access, *element, writer, lists);
+                self.report_read(AnomalyKind::G1a, self.shown(access.txn, *element), writer, lists);
                 break;
             }
         }
@@ -155,7 +155,7 @@ impl Key<'_> {
         let Some(last) = elements.last() else { return };
         let write = scratch.entry(*last).writer;
         if let Some(writer) = other(write).filter(|_| self.intermediate[write as usize]) {
-            self.report_read(AnomalyKind::G1b, access, *last, writer, lists);
+            self.report_read(AnomalyKind::G1b, self.shown(access.txn, *last), writer, lists);
         }
     }
 
@@ -175,19 +175,12 @@ impl Key<'_> {
         });
     }
 
-    fn report_read(
-        &self,
-        kind: AnomalyKind,
-        read: Access,
-        element: ValueId,
-        writer: u32,
-        lists: &mut Lists,
-    ) {
+    fn report_read(&self, kind: AnomalyKind, shown: WrongRead<'_>, writer: u32, lists: &mut Lists) {
         let but = if kind == AnomalyKind::G1a { "aborted" } else { "went on to append more to it" };
         let rest = || {
             format!(", which {} appended; but that transaction {but}", self.table.describe(writer))
         };
-        lists.findings.add_read(kind, self.shown(read.txn, element), Some(writer), rest);
+        lists.findings.add_read(kind, shown, Some(writer), rest);
     }
 
     /// Reports the elements that a read returned twice, each only once for all reads.

@@ -7,11 +7,10 @@
 //! Only then is everything sorted by node.
 
 use super::{AMBIGUOUS, INITIAL, Node, Read, ReadsFrom, Write};
+use crate::FxMap;
 use crate::grouped::Grouped;
 use crate::transactions::committed::Committed;
 use crate::transactions::{Action, KeyId, MicroOp, Outcome, Table, TxnId, ValueId};
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 use std::cell::LazyCell;
 use std::sync::OnceLock;
 
@@ -135,7 +134,7 @@ impl<'t> ReadsFrom<'t> {
         }
         let by_value = || writes.iter().map(|(node, write)| (write.value.0, (write.key, *node)));
         let versions = LazyCell::new(|| Grouped::new(table.values(), by_value).sorted());
-        let (mut choices, mut wrong) = (HashMap::<_, u32, FxBuildHasher>::default(), Vec::new());
+        let (mut choices, mut wrong) = (FxMap::<_, u32>::default(), Vec::new());
         reads.retain_mut(|(reader, read)| {
             let (reader, key, value) = (*reader, read.key, ValueId(read.source));
             let (written, writer) = unique[value.0 as usize];

@@ -10,11 +10,10 @@
 use super::order::{Edge, Grounds, NONE, Order};
 use super::problem::{Cause, Link, Problem};
 use super::{Options, greedy};
+use crate::FxMap;
 use crate::transactions::registers::{INITIAL, Node};
 use crate::transactions::solver::{Choice, Literal, Proposal, Solver, Theory, distinct, not};
 use crate::transactions::stop::Stop;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// Success, or the literals of a conflict.
 type Linked = Result<(), Vec<Literal>>;
@@ -28,9 +27,9 @@ pub(super) struct Search<'a, 'r, 't> {
     marks: Vec<usize>,
     /// The literals that exist so far: for each read those of its possible writers, for each write
     /// those by which readers see it, and for each writer those by which it precedes others.
-    sources: HashMap<u32, Vec<Literal>, FxBuildHasher>,
-    seen_by: HashMap<usize, Vec<(Node, Literal)>, FxBuildHasher>,
-    precedes: HashMap<Node, Vec<(Node, Literal)>, FxBuildHasher>,
+    sources: FxMap<u32, Vec<Literal>>,
+    seen_by: FxMap<usize, Vec<(Node, Literal)>>,
+    precedes: FxMap<Node, Vec<(Node, Literal)>>,
     /// The keys that must be checked, because a transaction that accesses them was moved.
     unchecked: Vec<u32>,
     is_unchecked: Vec<bool>,
@@ -80,9 +79,9 @@ impl<'a, 'r, 't> Search<'a, 'r, 't> {
             options,
             order: Order::new(&first, &problem.links),
             marks: Vec::new(),
-            sources: HashMap::default(),
-            seen_by: HashMap::default(),
-            precedes: HashMap::default(),
+            sources: FxMap::default(),
+            seen_by: FxMap::default(),
+            precedes: FxMap::default(),
             unchecked: (0..problem.registers.keys() as u32).rev().collect(),
             is_unchecked: vec![true; problem.registers.keys()],
             blamed_links: vec![false; problem.links.len()],

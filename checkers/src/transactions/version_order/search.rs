@@ -10,14 +10,13 @@
 use super::cycle::{Cycle, forbidden};
 use super::facts::{Arc, NO_WRITER, ObservationKind, VersionFacts};
 use super::rule::Rule;
+use crate::FxMap;
 use crate::grouped::Grouped;
 use crate::transactions::graph::DependencyKind;
 use crate::transactions::solver::{
     Clause, Literal, Proposal, Solution, Solver, Theory, distinct, not,
 };
 use crate::transactions::stop::Stop;
-use hashbrown::HashMap;
-use rustc_hash::FxBuildHasher;
 
 /// The maximum number of dependencies, which take more than a gigabyte.
 const ARCS_MAX: u64 = 60_000_000;
@@ -53,7 +52,7 @@ struct Search<'a> {
     /// The questions in the order in which they were found, and how many the solver has answered.
     questions: Vec<Question>,
     answered: usize,
-    known: HashMap<Subject, usize, FxBuildHasher>,
+    known: FxMap<Subject, usize>,
     cycles: Vec<Vec<Arc>>,
     steps: u64,
     stop: &'a Stop<'a>,

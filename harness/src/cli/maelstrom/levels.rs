@@ -76,8 +76,8 @@ fn describe(level: &Level, args: &Args) {
     outln!();
     outln!("To pass:");
     outln!("  - the run is valid");
-    for goal in level.goals {
-        outln!("  - {}", goal.describe());
+    for (what, most, unit) in level.goals.iter().map(Goal::of) {
+        outln!("  - {what}: below {most}{unit}");
     }
     let is_wanted = |name: &str| args.anomaly.as_ref().is_none_or(|wanted| wanted == name);
     let hints = level.hints.iter().filter(|(anomaly, _)| is_wanted(anomaly));
@@ -144,11 +144,6 @@ impl Goal {
     /// Returns the name under which a level lists the hints for this goal.
     fn hint(&self) -> &'static str {
         if matches!(self, Goal::Messages(_)) { "too-many-messages" } else { "too-slow" }
-    }
-
-    fn describe(&self) -> String {
-        let (what, most, unit) = self.of();
-        format!("{what}: below {most}{unit}")
     }
 
     fn measured(&self, verdict: &Verdict) -> Option<f64> {

@@ -9,7 +9,7 @@ use crate::plan::{Limits, Plan, catalog};
 use crate::run::Run;
 use crate::secret;
 use crate::usage::{usage_error, usage_error_from};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_targets::names::UnknownName;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -167,9 +167,7 @@ fn program(path: &Path) -> Result<PathBuf> {
             "--bin {shown}: no such file. --bin takes a path, not a command: to run `python3 node.py`, make `#!/usr/bin/env python3` the first line of node.py and pass its path"
         )));
     };
-    if !found.is_file() {
-        return Err(usage_error(format!("--bin {shown} is not a file")));
-    }
+    ensure!(found.is_file(), usage_error(format!("--bin {shown} is not a file")));
     if found.permissions().mode() & 0o111 == 0 {
         return Err(usage_error(format!("--bin {shown} is not executable; run: chmod +x {shown}")));
     }

@@ -166,14 +166,11 @@ impl TargetFile {
     /// Returns all commands that run on a node, one per line.
     pub fn node_commands(&self, number: u16) -> String {
         let Commands { setup, start, ready, leader, .. } = self.commands(number);
-        let once =
-            [self.bootstrap.clone(), self.cleanup.clone()].into_iter().filter(|_| number == 1);
-        [setup, start, ready, leader]
-            .into_iter()
-            .chain(once)
-            .flatten()
-            .collect::<Vec<_>>()
-            .join("\n")
+        let mut all = vec![setup, start, ready, leader];
+        if number == 1 {
+            all.extend([self.bootstrap.clone(), self.cleanup.clone()]);
+        }
+        all.into_iter().flatten().collect::<Vec<_>>().join("\n")
     }
 
     /// Makes the file describe the nodes at a site. If their engine starts them, the commands that

@@ -200,12 +200,9 @@ impl Client {
     async fn store(&mut self, op: store::Op) -> Result<store::Response, CallError> {
         let (name, key, argument) = match op {
             store::Op::Elements { key, .. } => {
-                let elements: Vec<String> =
-                    self.run(redis::cmd("SMEMBERS").arg(key), false).await?;
-                let elements = elements.into_iter().map(|element| parse(Some(element)));
-                return Ok(store::Response::Elements {
-                    elements: elements.collect::<Result<_, _>>()?,
-                });
+                let texts: Vec<String> = self.run(redis::cmd("SMEMBERS").arg(key), false).await?;
+                let elements = texts.into_iter().map(Some).map(parse).collect::<Result<_, _>>()?;
+                return Ok(store::Response::Elements { elements });
             }
             store::Op::Count { key } => {
                 let count: Option<i64> = self.run(redis::cmd("GET").arg(key), false).await?;

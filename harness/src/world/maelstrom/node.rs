@@ -154,12 +154,9 @@ impl Nodes {
             Value::Map(fields.chain([number]).collect())
         };
         let reply = self.network.ask(self.init_client(node), node, numbered, INIT_MAX).await;
+        let ok = format!("{what}_ok");
         let why = match reply {
-            Ok(reply)
-                if reply.get("type").and_then(Value::as_str) == Some(&format!("{what}_ok")) =>
-            {
-                return Ok(());
-            }
+            Ok(reply) if reply.get("type").and_then(Value::as_str) == Some(&ok) => return Ok(()),
             Ok(reply) => format!("the answer is {reply}"),
             Err(RpcError::Refused(why) | RpcError::Unknown(why)) => {
                 format!("{why}; {}", logs::log_excerpt(&node_folder(&self.folder, node)))

@@ -61,6 +61,9 @@ pub struct Args {
     disk: bool,
 }
 
+/// What the harness sends over the connection of a call.
+type Input = UnboundedReceiver<Bytes>;
+
 /// The state of the agent, which all calls share.
 struct Agent {
     facts: Facts,
@@ -174,12 +177,7 @@ impl Agent {
         served
     }
 
-    async fn carry_out(
-        &self,
-        call: u64,
-        request: Request,
-        input: UnboundedReceiver<Bytes>,
-    ) -> Result<u64> {
+    async fn carry_out(&self, call: u64, request: Request, input: Input) -> Result<u64> {
         match request {
             Request::Append { path, mode, bytes } => {
                 Path::new(&path).parent().map_or(Ok(()), std::fs::create_dir_all)?;
@@ -238,12 +236,7 @@ impl Agent {
     }
 
     /// Carries a connection of a client until the harness ends it.
-    async fn connect(
-        &self,
-        call: u64,
-        port: u16,
-        mut input: UnboundedReceiver<Bytes>,
-    ) -> Result<()> {
+    async fn connect(&self, call: u64, port: u16, mut input: Input) -> Result<()> {
         let mut socket = TcpStream::connect((self.facts.addresses[0], port)).await?;
         socket.set_nodelay(true)?;
         let send = |bytes| self.print(&(call, Reply::Output(bytes)));

@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::task::Poll;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{ChildStdin, ChildStdout, Command};
@@ -172,11 +171,6 @@ impl Input {
 }
 
 impl Call {
-    /// Polls for the next reply.
-    pub(super) fn poll(&mut self, cx: &mut std::task::Context<'_>) -> Poll<Option<Reply>> {
-        self.replies.poll_recv(cx)
-    }
-
     /// Waits for the result, and passes all replies before it to `consume`.
     pub(super) async fn finish(mut self, mut consume: impl FnMut(Reply)) -> Result<u64> {
         loop {

@@ -140,11 +140,9 @@ impl Faults {
         let agents = self.fleet.agents();
         let mut kernels = BTreeMap::from([(protocol::kernel(), "Quorate")]);
         for agent in agents.values() {
-            if let Some(other) = kernels.insert(agent.facts.kernel.clone(), &agent.name) {
-                bail!(
-                    "{} runs on the same machine as {other}, and has no clock of its own",
-                    agent.name
-                );
+            let name = &agent.name;
+            if let Some(other) = kernels.insert(agent.facts.kernel.clone(), name) {
+                bail!("{name} runs on the same machine as {other}, and has no clock of its own");
             }
         }
         let all: Vec<NodeId> = agents.keys().copied().collect();
@@ -170,8 +168,8 @@ async fn probe(agents: &Agents, open: &BTreeSet<LinkId>, silence: Duration) -> B
         let peers = others
             .flat_map(|it| it.addresses.iter().map(|ip| SocketAddrV4::new(*ip, it.probe_port)));
         let mut call = agent.call(&Request::Probe { round, node: node.0, peers: peers.collect() });
-        let node = *node;
-        calls.push(stream::poll_fn(move |cx| call.poll(cx)).map(move |reply| (reply, node)));
+        let replies = stream::poll_fn(move |cx| call.replies.poll_recv(cx));
+        calls.push(replies.map(move |reply| (reply, *node)));
     }
     let (mut replies, mut arrived) = (stream::select_all(calls), BTreeSet::new());
     let mut until = Instant::now() + ARRIVAL_MAX;
@@ -202,9 +200,6 @@ fn compare(
     } else {
         "if net.ipv4.conf.all.rp_filter is 1 on the nodes, set it to 2"
     };
-    bail!(
-        "datagrams from {} do not reach {}, although that link is not cut; {hint}",
-        name(from),
-        name(to)
-    )
+    let (from, to) = (name(from), name(to));
+    bail!("datagrams from {from} do not reach {to}, although that link is not cut; {hint}")
 }

@@ -52,15 +52,12 @@ pub(super) fn outcome(request: &Request, mut answer: Reply) -> Result<Outcome, S
 
 fn response(request: &Request, value: serde_json::Value) -> Result<Response, String> {
     match request {
-        Request::Poll { key, .. } => serde_json::from_value::<Vec<(u64, i64)>>(value)
-            .map(|messages| Response::Polled {
-                key: key.clone(),
-                messages: messages
-                    .into_iter()
-                    .map(|(offset, value)| (offset, value.into()))
-                    .collect(),
-            })
-            .map_err(|_| "a list of messages: [[offset,number],...]".to_owned()),
+        Request::Poll { key, .. } => {
+            let messages: Vec<(u64, i64)> = serde_json::from_value(value)
+                .map_err(|_| "a list of messages: [[offset,number],...]".to_owned())?;
+            let messages = messages.into_iter().map(|(offset, value)| (offset, value.into()));
+            Ok(Response::Polled { key: key.clone(), messages: messages.collect() })
+        }
         Request::Transact { steps, .. } => {
             let expected = || "the same steps in the same order, with their results".to_owned();
             let results: Vec<[serde_json::Value; 3]> =

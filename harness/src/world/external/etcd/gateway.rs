@@ -1,9 +1,10 @@
 //! Calls to etcd's JSON gateway, and the classification of their errors.
 
-use crate::world::external::common::{CONNECT_MAX, CallError, role, within};
+use crate::world::external::common::{CallError, role, within};
 use crate::world::external::refusals;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use quorate_targets::client::http_client;
 use quorate_targets::node::Status;
 use reqwest::{StatusCode, Url};
 use serde::Deserialize;
@@ -133,15 +134,7 @@ impl Pair {
 
 impl Gateway {
     pub(super) fn new(url: &Url) -> Result<Gateway, CallError> {
-        let http = reqwest::Client::builder()
-            .no_proxy()
-            .http1_only()
-            .tcp_nodelay(true)
-            .connect_timeout(CONNECT_MAX)
-            .redirect(reqwest::redirect::Policy::none())
-            .retry(reqwest::retry::never())
-            .build()
-            .map_err(|error| CallError::Permanent(error.to_string()))?;
+        let http = http_client().map_err(|error| CallError::Permanent(error.to_string()))?;
         let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
         Ok(Gateway { http, server: format!("http://{host}:{port}/v3"), deadline: None })
     }
