@@ -50,6 +50,7 @@ pub use from_calls::{Request, check_calls, history_of};
 pub use guess::{check_each, guess, has_rows};
 pub(crate) use initial::{filling, same_initial};
 pub use key::Algorithm;
+pub(crate) use key::SharedFacts;
 pub use kind::{ModelKind, NoSuchModel};
 pub use longest_prefix::longest_prefix;
 pub use minimize::{minimize, original};

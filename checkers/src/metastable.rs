@@ -152,7 +152,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let (mut first_events, mut just_ended, mut named) = (BTreeMap::new(), None, BTreeSet::new());
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
-    let known = events.iter().copied().filter(has_word_per_node).flat_map(keys).collect();
+    let known = events.iter().copied().filter(has_nodes_as_keys).flat_map(keys).collect();
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
         let next = events.get(at + 1).copied().filter(|next| next.f() == event.f());
@@ -186,8 +186,8 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         let targets = nodes(*action.unwrap_or(event), &known);
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
-            let is_node = |node: &Option<String>| node.as_deref().is_some_and(|name| name != "all");
-            named.extend(faults.iter().filter(|(_, node)| is_node(node)).cloned());
+            let is_one = |node: &Option<String>| node.as_deref().is_some_and(|name| name != "all");
+            named.extend(faults.iter().filter(|(_, node)| is_one(node)).cloned());
             active.extend(faults);
             begin.get_or_insert(event.time().0);
         } else if !begins {
@@ -257,10 +257,9 @@ fn keys(event: EventView<'_>) -> impl Iterator<Item = String> {
 
 /// Checks whether the keys of an event are nodes, as in a result of Jepsen: all have the same word,
 /// all are numbered, or one was `killed`.
-fn has_word_per_node(event: &EventView<'_>) -> bool {
+fn has_nodes_as_keys(event: &EventView<'_>) -> bool {
     let map = event.value().as_map().unwrap_or_default();
-    let has_words = map.iter().all(|(_, word)| word.is_null() || word.as_str().is_some());
-    has_words && keys(*event).all(|key| key.contains(char::is_numeric))
+    keys(*event).all(|key| key.contains(char::is_numeric))
         || map.iter().all(|(_, word)| word.as_str().is_some() && *word == map[0].1)
         || map.iter().any(|(_, word)| word.as_str() == Some("killed"))
 }
@@ -274,7 +273,7 @@ fn meant_all(
     known: &BTreeSet<String>,
 ) -> bool {
     let hit = active.iter().filter(|it| it.0 == kind).filter_map(|it| it.1.as_ref());
-    let mut hit = hit.filter(|node| known.contains(*node) || node.contains(char::is_numeric));
+    let mut hit = hit.filter(|node| is_node(node, known));
     action.value().as_str() == Some("all")
         || action.value().is_null() && hit.all(|node| keys(result).any(|key| key == *node))
 }
@@ -285,7 +284,11 @@ fn is_more_exact(result: EventView<'_>, action: EventView<'_>, known: &BTreeSet<
         && keys(result).any(|key| known.contains(&key))
         && action.value().as_map().is_none()
         && hosts_of(action).next().is_none()
-        && names(Some(action.value())).is_disjoint(known)
+        && !names(Some(action.value())).iter().any(|name| is_node(name, known))
+}
+
+fn is_node(name: &str, known: &BTreeSet<String>) -> bool {
+    known.contains(name) || name.contains(char::is_numeric)
 }
 
 /// Returns the names in the field `node`. The reader of a file moves a list to another field.

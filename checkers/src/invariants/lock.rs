@@ -21,7 +21,7 @@
 use super::{EventType, Findings, is_granted};
 use crate::findings::moment;
 use crate::history::{EventView, History, OpIndex, OpView, Process};
-use crate::linearizable::{falling_tokens, unclear_tokens};
+use crate::linearizable::{SharedFacts, falling_tokens, unclear_tokens};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,11 +66,13 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_real_time(history);
     let acquires = history.ops().filter(|op| op.f().as_str() == "acquire");
     let locks: BTreeSet<_> = acquires.map(|op| op.key()).collect();
-    let is_stray = |op: &OpView<'_>| op.verb() != "read" && !locks.contains(&op.key());
-    if let Some(op) = history.ops().find(is_stray).filter(|_| !history.is_excerpt()) {
+    // The acquire of a lock may precede an excerpt.
+    let is_excerpt = history.is_excerpt();
+    let is_lock = |key: Option<_>| locks.contains(&key) || is_excerpt && key.is_some();
+    if let Some(op) = history.ops().find(|op| op.verb() != "read" && !is_lock(op.key())) {
         findings.undecided(|| format!("a `{}` does not have the key of its lock", op.f()));
     }
-    let mut held = 0;
+    let (mut held, shared) = (0, SharedFacts::default());
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();
     for (lock, mut sections) in sections(history, &mut findings) {
         held += sections.len();
@@ -98,7 +100,7 @@ pub fn check(history: &History) -> CheckerReport {
     }
     for group in history.by_key().groups() {
         let fall = falling_tokens(&group);
-        let unclear = |is_violation: bool| unclear_tokens(&group, is_violation, fall.as_ref());
+        let unclear = |is_violation| unclear_tokens(&group, is_violation, fall.as_ref(), &shared);
         if let Some(why) = unclear(with_two_holders.contains(&group.key)) {
             findings.give_up(why);
         } else if unclear(false).is_none()

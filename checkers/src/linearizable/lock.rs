@@ -36,7 +36,7 @@ pub(crate) fn with_tokens(
             Err(why) => return undecided(report.algorithm, why),
         }
     }
-    if let Some(why) = unclear_tokens(&context.group, is_violation, fall.as_ref()) {
+    if let Some(why) = unclear_tokens(&context.group, is_violation, fall.as_ref(), context.shared) {
         return undecided(report.algorithm, Unknown::Input(why));
     }
     let is_release = |at| context.history.op_at(at).is_some_and(|op| op.verb() == "release");
@@ -125,7 +125,7 @@ fn unclear_release(context: &KeyContext<'_, '_>) -> Option<String> {
     let why = "a release returned 0, which may mean that it was refused; record a status as true \
                or false";
     let zero = may_be_refused.then(|| why.to_owned());
-    zero.or_else(|| unclear_results(&context.group, MutexInput::Release))
+    zero.or_else(|| unclear_results(&context.group, MutexInput::Release, context.shared))
 }
 
 /// Checks one lock.

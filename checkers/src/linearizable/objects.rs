@@ -4,9 +4,9 @@ use super::by_model::{
     InputOutput, ModelCalls, check_as, malformed_input, malformed_output, unsupported,
 };
 use super::describe::{describe, on_key, success};
-use super::key::{KeyContext, KeyReport};
+use super::key::{KeyContext, KeyReport, SharedFacts};
 use super::options::Unknown;
-use crate::history::{EventType, KeyGroup, OpView, Process};
+use crate::history::{EventType, History, KeyGroup, OpView, Process};
 use crate::model::{
     Counter, CounterInput, Membership, MembershipInput, MembershipOutput, Mutex, MutexInput,
     OwnedLock, PermitInput, Semaphore,
@@ -145,8 +145,9 @@ pub(crate) fn unclear_tokens(
     group: &KeyGroup<'_>,
     is_violation: bool,
     fall: Option<&Fall<'_>>,
+    shared: &SharedFacts,
 ) -> Option<String> {
-    if is_violation && let Some(why) = unclear_results(group, MutexInput::Acquire) {
+    if is_violation && let Some(why) = unclear_results(group, MutexInput::Acquire, shared) {
         return Some(why);
     }
     let acquires = || group.ops().filter(|op| op.verb() == "acquire");
@@ -218,7 +219,11 @@ fn has_codes(group: &KeyGroup<'_>) -> bool {
 /// Returns why some of the acquires, or of the releases, of a lock may have been refused although
 /// they count as successful. Their results mean success only if all have the same known form:
 /// `true`, the argument, one constant, a fencing token, or an identifier.
-pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option<String> {
+pub(super) fn unclear_results(
+    group: &KeyGroup<'_>,
+    input: MutexInput,
+    shared: &SharedFacts,
+) -> Option<String> {
     let has_input = |op: &OpView<'_>| lock_input(op).ok().flatten() == Some(input);
     let done: Vec<(&Value, OpView<'_>)> =
         group.ops().filter(has_input).filter_map(|op| Some((op.output()?, op))).collect();
@@ -227,10 +232,12 @@ pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option
     let distinct = results().collect::<BTreeSet<&Value>>().len();
     // After a timeout, all others may have been refused, if another key shows another answer.
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
-    let mut all = group.history().ops().filter(has_input).filter_map(|op| op.output());
+    let may_be_refused = input == MutexInput::Acquire
+        && group.ops().filter(has_input).any(holds)
+        && *shared.has_two_answers.get_or_init(|| has_two_answers(group.history()));
     // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
     let is_constant = distinct == 1
-        && !(group.ops().filter(has_input).any(holds) && all.any(|result| result != *first))
+        && !may_be_refused
         && group.ops().filter(has_input).all(|op| first.as_str().is_none() || op.input() != *first)
         && (matches!(first, Value::Null | Value::Int(0))
             || group.ops().any(|op| op.verb() == "release"));
@@ -246,7 +253,7 @@ pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option
         || are_identifiers
         || results().enumerate().all(is_token)
         || done.iter().all(|(_, op)| success(op) == Some(true))
-        || done.iter().all(repeats);
+        || done.iter().all(repeats) && !(first.is_null() && may_be_refused);
     let (second, other) = done.iter().find(|(result, _)| result != first).unwrap_or(last);
     (!is_clear).then(|| {
         format!(
@@ -257,6 +264,14 @@ pub(super) fn unclear_results(group: &KeyGroup<'_>, input: MutexInput) -> Option
             other.invoke.index
         )
     })
+}
+
+/// Returns whether two acquires of one lock have different results.
+fn has_two_answers(history: &History) -> bool {
+    let mut first = BTreeMap::new();
+    let acquires = history.ops().filter(|op| op.verb() == "acquire");
+    let mut results = acquires.filter_map(|op| Some((op.key(), op.output()?)));
+    results.any(|(lock, result)| *first.entry(lock).or_insert(result) != result)
 }
 
 /// Returns whether the result of an operation on a lock only repeats its argument or its client.

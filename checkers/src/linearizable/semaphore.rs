@@ -20,8 +20,8 @@ use serde_json::json;
 /// Checks one semaphore.
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let report = decide(context)?;
-    let is_violation = report.outcome == Outcome::Violation;
-    let unclear = is_violation.then(|| unclear_results(&context.group, MutexInput::Acquire));
+    let unclear = (report.outcome == Outcome::Violation)
+        .then(|| unclear_results(&context.group, MutexInput::Acquire, context.shared));
     unclear.flatten().map_or(Ok(report), |why| Err(Unknown::Input(why)))
 }
 

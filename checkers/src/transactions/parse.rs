@@ -90,7 +90,7 @@ impl Table {
             && let Some((at, key)) = txns().find_map(|op| Some((op.invoke.index, op.key()?)))
             && txns().any(|op| op.key().is_none())
         {
-            return Err(Malformed::new(at, "key", NO_KEY, key));
+            return Err(Malformed::new(at, "key", "a key in all transactions or in none", key));
         }
         let rows = (workload == Workload::ClosedPredicate).then(|| row_keys(history));
         let count = history.operations().len();

@@ -117,6 +117,7 @@ fn only_faults_that_have_ended_count() {
         ("4:start=null 4:start==n1 5:stop=null 5:stop==n1 19:stop=null 19:stop=no", "fell"),
         ("4:kill=n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
         ("0:start=n1,n2 4:kill=n1 5:start=n1", "fell"),
+        ("4:start-x=n1 4:start-x==eth0 4:start-x=n2 4:start-x==eth0 5:stop-x=n1", "never ended"),
         ("4:kill=n1 5:start=null 6:start==n1", "not 14.0 s"),
         ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),

@@ -7,8 +7,8 @@ use quorate_checkers::value::Value;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The names of the steps of transactions that have a value.
-const STEPS: [&str; 9] = ["append", "insert", "poll", "r", "read", "rp", "send", "w", "write"];
+/// The names of the steps of transactions that have a key and a value.
+const STEPS: [&str; 8] = ["append", "insert", "r", "read", "rp", "send", "w", "write"];
 /// The operations and steps that only find values.
 const FINDS: [&str; 5] = ["contains", "peek", "r", "read", "rp"];
 
@@ -26,8 +26,13 @@ pub fn as_recorded(given: &Value, history: &History) -> Value {
         for value in [Some(request(&op)), op.output(), refusal].into_iter().flatten() {
             visit("", value, &mut |_, part| {
                 let is_plain = part.is_null() || part.is_number();
-                if lengths.contains(&length(part)) && !absent.remove(part) && !is_plain {
-                    aliases.entry(text(part)).and_modify(|alias| _ = alias.get_or_insert(part));
+                if !lengths.contains(&length(part)) || absent.remove(part) || is_plain {
+                    return;
+                }
+                if let Some(alias) = aliases.get_mut(&text(part)) {
+                    *alias = Some(part);
+                } else if let Some(number) = number_in(part).filter(|it| absent.contains(it)) {
+                    aliases.entry(text(&number)).or_default().get_or_insert(part);
                 }
             });
         }
@@ -52,7 +57,7 @@ fn text(value: &Value) -> String {
         let pairs: BTreeMap<_, _> = pairs.iter().map(|(key, it)| (text(key), text(it))).collect();
         return format!("{pairs:?}");
     }
-    let printed = number_in(value).as_ref().unwrap_or(value).to_string();
+    let printed = value.to_string();
     let bare = printed.trim_matches('"');
     bare.strip_prefix(':').unwrap_or(bare).to_owned()
 }
@@ -100,7 +105,8 @@ pub(super) fn number_as_text(history: &History) -> Option<String> {
 fn visit<'a>(f: &'a str, value: &'a Value, see: &mut impl FnMut(&str, &'a Value)) {
     let items = value.as_items().unwrap_or_default();
     match (items.first().and_then(Value::as_str), items) {
-        (Some(step), [_, it] | [_, _, it]) if STEPS.contains(&step) => visit(step, it, see),
+        (Some("poll"), [_, it]) => visit("poll", it, see),
+        (Some(step), [_, _, it]) if STEPS.contains(&step) => visit(step, it, see),
         _ => {
             see(f, value);
             let values = value.as_map().into_iter().flatten().map(|pair| &pair.1);

@@ -231,7 +231,7 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
         |op: OpView<'_>| matches!(op.verb(), "delete" | "remove") && op.outcome != EventType::Fail;
     let takes = objects.contains(&Set)
         || has_takes(history)
-        || history.ops().any(|op| matches!(op.verb(), "acquire" | "range" | "watch"));
+        || history.ops().any(|op| matches!(op.verb(), "acquire" | "range" | "release" | "watch"));
     takes_blindly
         || takes && history.has_gaps()
         || history.ops().filter(OpView::lacks_invocation).any(hides_item)
