@@ -242,8 +242,14 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
-        if has_unordered_parts(drafts) {
-            notes.add("the file consists of parts without times, so their order is unknown");
+        // A single event without a time prevents the sort of concatenated files.
+        let is_stuck = drafts.iter().any(|draft| draft.time.is_none())
+            && !drafts.iter().filter_map(|draft| draft.time).is_sorted()
+            && !drafts.is_sorted_by(|a, b| a.index < b.index);
+        if is_stuck || has_unordered_parts(drafts) {
+            notes.add(
+                "the file has parts without times, or with some missing, so their order is unknown",
+            );
             set_field(&mut declared, REAL_TIME, Some(false.into()));
         }
     }

@@ -90,8 +90,8 @@ pub(crate) struct KeyContext<'a, 'b> {
 pub(crate) struct SharedFacts {
     /// What the additions of counters return.
     pub(crate) returns: OnceLock<BTreeMap<Name, Returns>>,
-    /// Whether the acquires of some lock have different results.
-    pub(crate) has_two_answers: OnceLock<bool>,
+    /// Whether the acquires of all locks, and their releases, have several results besides `false`.
+    pub(crate) have_two_answers: [OnceLock<bool>; 2],
     is_excerpt: OnceLock<bool>,
 }
 

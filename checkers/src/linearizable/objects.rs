@@ -6,7 +6,7 @@ use super::by_model::{
 use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport, SharedFacts};
 use super::options::Unknown;
-use crate::history::{EventType, History, KeyGroup, OpView, Process};
+use crate::history::{EventType, KeyGroup, OpView, Process};
 use crate::model::{
     Counter, CounterInput, Membership, MembershipInput, MembershipOutput, Mutex, MutexInput,
     OwnedLock, PermitInput, Semaphore,
@@ -232,9 +232,12 @@ pub(super) fn unclear_results(
     let distinct = results().collect::<BTreeSet<&Value>>().len();
     // After a timeout, all others may have been refused, if another key shows another answer.
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
-    let may_be_refused = input == MutexInput::Acquire
-        && group.ops().filter(has_input).any(holds)
-        && *shared.has_two_answers.get_or_init(|| has_two_answers(group.history()));
+    let have_two_answers = || {
+        let mut all = group.history().ops().filter(has_input).filter_map(|op| op.output());
+        all.any(|result| result != *first)
+    };
+    let may_be_refused = group.ops().filter(has_input).any(holds)
+        && *shared.have_two_answers[input as usize].get_or_init(have_two_answers);
     // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
     let is_constant = distinct == 1
         && !may_be_refused
@@ -264,14 +267,6 @@ pub(super) fn unclear_results(
             other.invoke.index
         )
     })
-}
-
-/// Returns whether two acquires of one lock have different results.
-fn has_two_answers(history: &History) -> bool {
-    let mut first = BTreeMap::new();
-    let acquires = history.ops().filter(|op| op.verb() == "acquire");
-    let mut results = acquires.filter_map(|op| Some((op.key(), op.output()?)));
-    results.any(|(lock, result)| *first.entry(lock).or_insert(result) != result)
 }
 
 /// Returns whether the result of an operation on a lock only repeats its argument or its client.

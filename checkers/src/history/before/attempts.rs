@@ -42,13 +42,14 @@ impl History {
 }
 
 /// Returns an acquire for each holder who released a lock before it had acquired it, and an add for
-/// each element that was found before any add of it had ended. Unnamed holders count as one.
+/// each element that was found before any add of it had ended. Any acquire of an unnamed holder
+/// counts for all of them.
 fn attempts<'a>(
     ops: impl Iterator<Item = OpView<'a>>,
     unused: impl Iterator<Item = Process>,
 ) -> Vec<Event> {
     let mut ends: BTreeMap<Object<'a>, OpIndex> = BTreeMap::new();
-    let mut needed: BTreeMap<Object<'a>, OpView<'a>> = BTreeMap::new();
+    let mut needed = BTreeMap::new();
     for op in ops {
         let Some(end) = op.output().and(op.complete) else { continue };
         let (element, needs) = match (op.verb(), success(&op)) {
@@ -67,10 +68,10 @@ fn attempts<'a>(
             let first = ends.entry(object).or_insert(end.index);
             *first = end.index.min(*first);
         } else if ends.get(&object).is_none_or(|first| op.invoke.index < *first) {
-            needed.entry(object).or_insert(op);
+            needed.entry((object, element.is_none().then(|| op.process()))).or_insert(op);
         }
     }
-    let attempt = |(((key, element), op), process): ((Object<'a>, OpView<'a>), Process)| {
+    let attempt = |((((key, element), _), op), process): (((Object<'a>, _), OpView<'a>), _)| {
         let f = if op.verb() == "release" { "acquire" } else { "add" };
         let value = match (element, op.process()) {
             // The value names the holder in place of the process.
