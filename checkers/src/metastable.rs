@@ -191,10 +191,10 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
             active.extend(faults);
             begin.get_or_insert(event.time().0);
         } else if !begins {
-            // If a result for each node follows, only that shows what has ended.
-            let has_result = keys(*event).next().is_none()
-                && next.is_some_and(|next| keys(next).any(|key| known.contains(&key)));
-            let (count, is_partial) = (active.len(), has_result || faults.is_subset(&named));
+            // If a result for each node follows, only that shows what has ended, and when.
+            let is_result = |next: &EventView<'_>| keys(*next).any(|key| known.contains(&key));
+            let result = next.filter(is_result).filter(|_| keys(*event).next().is_none());
+            let (count, is_partial) = (active.len(), result.is_some() || faults.is_subset(&named));
             // An event at one node ends no fault at another, even if its value is a status.
             let is_local = hosts_of(*event).any(|node| named.contains(&(kind, Some(node))));
             active.retain(|fault| {
@@ -202,7 +202,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
                 fault.0 != kind || stays && !faults.contains(fault)
             });
             if active.len() < count {
-                (end, just_ended) = (event.time().0, (!is_second).then_some(f));
+                (end, just_ended) = (result.unwrap_or(*event).time().0, (!is_second).then_some(f));
             } else if is_repeated {
                 end = event.time().0;
             }
@@ -276,22 +276,22 @@ fn meant_all(
     known: &BTreeSet<String>,
 ) -> bool {
     let hit = active.iter().filter(|it| it.0 == kind).filter_map(|it| it.1.as_ref());
-    let mut hit = hit.filter(|node| known.contains(*node) || node.contains(char::is_numeric));
+    let mut hit = hit.filter(|node| may_be_node(node, known));
     action.value().as_str() == Some("all")
         || action.value().is_null() && hit.all(|node| keys(result).any(|key| key == *node))
 }
 
 /// Checks whether a result names the nodes of an `action` that has none, or a word such as `all`.
 fn is_more_exact(result: EventView<'_>, action: EventView<'_>, known: &BTreeSet<String>) -> bool {
-    let is_node = |name: &String| {
-        known.contains(name)
-            || name.starts_with(char::is_alphabetic) && name.contains(char::is_numeric)
-    };
     result.f() == action.f()
         && keys(result).any(|key| known.contains(&key))
         && action.value().as_map().is_none()
         && hosts_of(action).next().is_none()
-        && !names(Some(action.value())).iter().any(is_node)
+        && !names(Some(action.value())).iter().any(|name| may_be_node(name, known))
+}
+
+fn may_be_node(name: &str, known: &BTreeSet<String>) -> bool {
+    known.contains(name) || name.contains(char::is_numeric)
 }
 
 /// Returns the names in the field `node`. The reader of a file moves a list to another field.

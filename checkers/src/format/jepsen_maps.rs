@@ -191,6 +191,7 @@ pub(super) fn assemble(
     // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
     let has_items =
         drafts.iter().any(|draft| matches!(micro_op_name(&draft.value), Some(Value::Keyword(_))));
+    let goes_back = !drafts.iter().filter_map(|draft| draft.time).is_sorted();
     // Added invocations may give a late beginning its old index again.
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);
     for mut draft in drafts {
@@ -202,7 +203,12 @@ pub(super) fn assemble(
         }
         match draft.time {
             None if draft.extra.iter().any(|(name, _)| &**name == "synthetic") => {}
-            None => notes.count(NO_TIME),
+            None => {
+                notes.count(NO_TIME);
+                if goes_back {
+                    draft.keep(ORIGINAL_TIME, Value::Null);
+                }
+            }
             Some(time) if time < last => {
                 notes.count("had an earlier time than the previous event and got its time");
                 draft.keep(ORIGINAL_TIME, time.0.into());
@@ -242,14 +248,8 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
-        // A single event without a time prevents the sort of concatenated files.
-        let is_stuck = drafts.iter().any(|draft| draft.time.is_none())
-            && !drafts.iter().filter_map(|draft| draft.time).is_sorted()
-            && !drafts.is_sorted_by(|a, b| a.index < b.index);
-        if is_stuck || has_unordered_parts(drafts) {
-            notes.add(
-                "the file has parts without times, or with some missing, so their order is unknown",
-            );
+        if has_unordered_parts(drafts) {
+            notes.add("the file consists of parts without times, so their order is unknown");
             set_field(&mut declared, REAL_TIME, Some(false.into()));
         }
     }

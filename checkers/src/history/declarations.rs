@@ -20,7 +20,7 @@ pub(crate) const ORIGINAL_INDEX: &str = "original-index";
 /// The field with the process that an invocation had in its file, if the reader gave it another.
 pub(crate) const ORIGINAL_PROCESS: &str = "original-process";
 /// The field of any event whose recorded time did not fit its place in the file. It is `null` if
-/// a timeout or a fault had none.
+/// a timeout or a fault had none, or any event of a file whose times go back.
 pub(crate) const ORIGINAL_TIME: &str = "original-time";
 /// The fields that parts of a history inherit.
 pub(crate) const INHERITED: [&str; 4] = [REAL_TIME, INITIAL, TIES, EXCERPT];
@@ -222,6 +222,11 @@ impl History {
         self.events()
             .iter()
             .find_map(|event| event.field(ORIGINAL_TIME).filter(|it| !it.is_null()))?;
+        let is_untimed = |event: EventView<'_>| event.field(ORIGINAL_TIME) == Some(&Value::Null);
+        if self.events().iter().any(|event| event.kind() != EventType::Info && is_untimed(event)) {
+            // Nothing shows where such an event belongs.
+            return Some(History::default());
+        }
         let mut unused = self.unused_processes();
         let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
         let mut timed: Vec<((i128, bool), Event)> = Vec::new();

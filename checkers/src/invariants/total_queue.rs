@@ -96,9 +96,9 @@ pub fn check(history: &History) -> CheckerReport {
     let unfinished = final_phase::unfinished(history);
     for group in history.by_key().groups() {
         let queue = Queue::of(&group, &mut findings);
-        let only_takes = queue.sent.is_empty() && queue.delivered.len() + queue.taken_away > 0;
-        if group.key.is_none() && only_takes && history.ops().any(|op| op.verb() == "enqueue") {
-            findings.give_up("each dequeue and drain needs the `key` of its queue".to_owned());
+        let mut sends = history.ops().filter(|op| op.verb() == "enqueue");
+        if group.key.is_none() && queue.sent.is_empty() && sends.next().is_some() {
+            findings.give_up("each operation needs the `key` of its queue".to_owned());
         }
         let missing = queue.check_values(&mut counts, &mut findings);
         match &unfinished {

@@ -27,8 +27,8 @@ const TIES: &str = "Several clients end one operation and begin the next at the 
                     verdict may depend on the order of these events. Record times with a finer clock";
 
 const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \
-                     in the order of the times. Sort the lines by time, or remove the times if \
-                     they are wrong";
+                     in the order of the times. Give each line a time and sort them, or remove \
+                     the times if they are wrong";
 const ATTEMPTS: &str = "The history lacks its beginning, and may be right if earlier operations \
                         acquired a lock, or added or removed items. Check the whole history";
 const REFUSALS: &str = "The log does not say why a cas failed, and the history may be right if it \

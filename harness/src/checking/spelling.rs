@@ -1,7 +1,7 @@
 //! Values that differ only in their spelling: a number and its text, or a value of EDN and the JSON
 //! that is printed for it. Checkers never take them for equal.
 
-use quorate_checkers::history::{ADDS, EventView, History, TAKES};
+use quorate_checkers::history::{EventView, History, TAKES};
 use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
 use std::cell::LazyCell;
@@ -23,8 +23,8 @@ pub fn as_recorded(given: &Value, history: &History) -> Value {
     // The arguments of a semaphore are no permits.
     for op in history.ops().filter(|op| !matches!(op.verb(), "acquire" | "release")) {
         let refusal = op.complete.and_then(EventView::error).filter(|_| op.verb() == "cas");
-        // The number that an add returns may be a status or a length.
-        let result = op.output().filter(|it| !(it.is_number() && ADDS.contains(&op.verb())));
+        // The number that an add or a remove returns may be a status or a length.
+        let result = op.output().filter(|it| !(it.is_number() && op.short_result().is_some()));
         for value in [Some(request(&op)), result, refusal].into_iter().flatten() {
             visit("", value, &mut |_, part| {
                 let is_plain = part.is_null() || part.is_number();

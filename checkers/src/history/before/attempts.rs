@@ -42,13 +42,12 @@ impl History {
 }
 
 /// Returns an acquire for each holder who released a lock before it had acquired it, and an add for
-/// each element that was found before any add of it had ended. Any acquire of an unnamed holder
-/// counts for all of them.
+/// each element that was found before any add of it had ended. An unnamed holder is its process.
 fn attempts<'a>(
     ops: impl Iterator<Item = OpView<'a>>,
     unused: impl Iterator<Item = Process>,
 ) -> Vec<Event> {
-    let mut ends: BTreeMap<Object<'a>, OpIndex> = BTreeMap::new();
+    let mut ends: BTreeMap<_, OpIndex> = BTreeMap::new();
     let mut needed = BTreeMap::new();
     for op in ops {
         let Some(end) = op.output().and(op.complete) else { continue };
@@ -63,12 +62,12 @@ fn attempts<'a>(
             ("contains" | "remove" | "delete", Some(true)) => (Some(op.input()), true),
             _ => continue,
         };
-        let object = (op.key(), element);
+        let object = ((op.key(), element), element.is_none().then(|| op.process()));
         if !needs {
             let first = ends.entry(object).or_insert(end.index);
             *first = end.index.min(*first);
         } else if ends.get(&object).is_none_or(|first| op.invoke.index < *first) {
-            needed.entry((object, element.is_none().then(|| op.process()))).or_insert(op);
+            needed.entry(object).or_insert(op);
         }
     }
     let attempt = |((((key, element), _), op), process): (((Object<'a>, _), OpView<'a>), _)| {
@@ -91,7 +90,7 @@ mod tests {
     fn a_refused_acquire_without_its_invocation_explains_no_release() {
         for (result, has_attempts) in [(false, true), (true, false)] {
             let text =
-                format!("1 :ok :acquire {result}\n0 :invoke :release nil\n0 :ok :release nil");
+                format!("0 :ok :acquire {result}\n0 :invoke :release nil\n0 :ok :release nil");
             let options = Options { synthesise: true, ..Options::default() };
             let loaded = read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
             assert_eq!(loaded.history.with_earlier_attempts().is_some(), has_attempts, "{text}");
