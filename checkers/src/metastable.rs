@@ -182,7 +182,8 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         let before = events[..at].last();
         let is_second = before.is_some_and(|it| is_more_exact(*event, *it, &known));
         let ends_all = |it| is_second && !begins && meant_all(it, *event, (kind, &active), &known);
-        let action = before.filter(|it| is_result_of(*event, **it) || ends_all(**it));
+        let has_result = |it| is_result_of(*event, it) || is_status(&events, at, &known);
+        let action = before.filter(|it| has_result(**it) || ends_all(**it));
         let targets = nodes(*action.unwrap_or(event), &known);
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
@@ -312,6 +313,16 @@ fn is_result_of(event: EventView<'_>, action: EventView<'_>) -> bool {
     let named: BTreeSet<_> = keys(event).map(Some).collect();
     let targets: BTreeSet<_> = nodes(action, &BTreeSet::new()).into_iter().collect();
     event.f() == action.f() && named == targets
+}
+
+/// Checks whether each action is recorded twice, and this event is the second of one that named
+/// nodes, with only a word such as `started`, or with `null`.
+fn is_status(events: &[EventView<'_>], at: usize, known: &BTreeSet<String>) -> bool {
+    let names = |at: usize| nodes(events[at], known).into_iter().flatten();
+    at % 2 == 1
+        && names(at - 1).any(|name| may_be_node(&name, known))
+        && !names(at).any(|name| may_be_node(&name, known) || name == "all")
+        && events.chunks(2).all(|pair| matches!(pair, [one, two] if one.f() == two.f()))
 }
 
 fn outcome_of(event: EventView<'_>) -> Option<&str> {

@@ -50,6 +50,10 @@ use std::time::{Duration, Instant};
 /// Why a history without operations is neither valid nor invalid.
 pub const NO_OPERATIONS: &str = "the history has no operations";
 
+/// Why a history that [`History::hides_order`] is not valid.
+const NO_TIME: &str = "The order of the lines contradicts their times, but a line without a time \
+                       prevents sorting them. Give each line a time";
+
 /// Why a history without any success is neither valid nor invalid.
 const NO_SUCCESS: &str =
     "no operation succeeded, apart from any setup, so the history shows nothing";
@@ -243,7 +247,7 @@ fn run_checkers(history: &History, request: &Request, stop: &(dyn Fn() -> bool +
         let of_run = Claims { expected_events, min_success_share, ..Claims::default() };
         (run(&of_run), Some(NO_OPERATIONS))
     } else {
-        (run(&request.claims), missing_answers(history))
+        (run(&request.claims), missing_evidence(history))
     };
     reports.extend(why.map(|why| (HISTORY.into(), CheckerReport::unknown(why.into()))));
     Verdict::merge(reports)
@@ -258,10 +262,14 @@ fn lacks_operations(history: &History, claims: &Claims) -> bool {
     history.operations().is_empty() && (history.events().is_empty() || !objects)
 }
 
-/// Returns why the history has no answers although it asks something.
+/// Returns why the history cannot show that it is valid: it lacks the order of its events, or has
+/// no answers although it asks something.
 ///
 /// If all single operations were refused, nothing happened, which is linearizable, as in Knossos.
-fn missing_answers(history: &History) -> Option<&'static str> {
+fn missing_evidence(history: &History) -> Option<&'static str> {
+    if history.hides_order() {
+        return Some(NO_TIME);
+    }
     let asks =
         |op: OpView<'_>| op.input().is_null() || matches!(op.verb(), "read" | "poll" | "contains");
     // In a run, the checker `stats` already reports the operations that never succeeded.

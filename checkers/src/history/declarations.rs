@@ -214,6 +214,27 @@ impl History {
         Some(History { assumes_refusals: self.assumes_refusals, ..rest })
     }
 
+    /// Returns whether an invocation or an answer had no time, in a file whose times go back.
+    fn lacks_a_time(&self) -> bool {
+        let is_untimed = |event: EventView<'_>| event.field(ORIGINAL_TIME) == Some(&Value::Null);
+        self.events().iter().any(|event| event.kind() != EventType::Info && is_untimed(event))
+    }
+
+    /// Returns whether a missing time kept the file from being sorted, although an answer is older
+    /// than an invocation on an earlier line. The order of the lines may then hide a violation.
+    pub fn hides_order(&self) -> bool {
+        let mut begun = 0;
+        let is_early = |event: EventView<'_>| {
+            if event.kind() == EventType::Invoke {
+                begun = i128::from(event.time().0);
+                return false;
+            }
+            let time = event.field(ORIGINAL_TIME).and_then(Value::as_int);
+            event.kind() != EventType::Info && time.is_some_and(|time| i128::from(time) < begun)
+        };
+        self.may_have_fields() && self.events().iter().any(is_early) && self.lacks_a_time()
+    }
+
     /// Returns the history in the order of its recorded times, or `None` if the file had this
     /// order. A client that begins an operation before its last one ended counts as a new client.
     /// At equal times, an operation begins first, unless its client has just ended one. If it then
@@ -222,8 +243,7 @@ impl History {
         self.events()
             .iter()
             .find_map(|event| event.field(ORIGINAL_TIME).filter(|it| !it.is_null()))?;
-        let is_untimed = |event: EventView<'_>| event.field(ORIGINAL_TIME) == Some(&Value::Null);
-        if self.events().iter().any(|event| event.kind() != EventType::Info && is_untimed(event)) {
+        if self.lacks_a_time() {
             // Nothing shows where such an event belongs.
             return Some(History::default());
         }

@@ -122,6 +122,8 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=dc1 4:kill==n1 5:start=dc1 5:start==n1", "fell"),
         ("4:kill=1 4:kill==status 4:kill=2 4:kill==status 5:start=1 5:start==status", "never"),
         ("4:kill=n1 5:start=n1 6:start==n1", "not 14.0 s"),
+        ("4:kill=n1,n2 4:kill=killed 5:start=n1 5:start=started", "\"kill\" never ended"),
+        ("4:kill=n1 4:kill=killed 5:start=n1 5:start=started", "fell"),
         ("4:kill=n1 5:start=null 6:start==n1", "not 14.0 s"),
         ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),

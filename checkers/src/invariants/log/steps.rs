@@ -279,8 +279,11 @@ impl<'a> Steps<'a> {
 }
 
 /// Returns the integer that a key spells, if it does: `"1"` and 1 are the same key, because JSON
-/// objects only have strings as names.
+/// objects only have strings as names. For the same reason, a list is replaced by its text.
 fn canonical(key: &Value) -> Value {
+    if key.as_list().is_some() {
+        return Value::str(key.to_string());
+    }
     let number = key.as_str().and_then(|text| {
         let number: i64 = text.parse().ok()?;
         (number.to_string() == text).then_some(Value::Int(number))

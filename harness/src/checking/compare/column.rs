@@ -196,7 +196,7 @@ fn add_doubts(
     options: &linearizable::Options<'_>,
     check: impl Fn(&History) -> Results,
 ) {
-    let silent = || checking::missing_answers(history).map(str::to_owned);
+    let silent = || checking::missing_evidence(history).map(str::to_owned);
     if let Some(why) = final_phase::unfinished(history).or_else(silent) {
         undecide(cells, models(cells, Valid::True), why);
     }
