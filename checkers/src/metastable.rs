@@ -153,6 +153,10 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
     let known = events.iter().copied().filter(has_nodes_as_keys).flat_map(keys).collect();
+    let is_vague = |at: usize| {
+        events.get(at + 1).is_some_and(|next| is_more_exact(*next, events[at], &known))
+            && !is_status(&events, at, &known)
+    };
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
         let next = events.get(at + 1).copied().filter(|next| next.f() == event.f());
@@ -166,24 +170,20 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         if begins && !begins_first {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
-        let [one, many] = ["node", "nodes"].map(|field| names(event.value().get(field)));
-        if !one.is_empty() && !many.is_empty() && one != many {
-            return Err(format!("it is unclear whether {f:?} affects its `node` or its `nodes`"));
-        }
+        check_fields(*event)?;
         // Jepsen records each action twice, and it is done at the second event. Others repeat only
         // the last one.
         let is_repeated = just_ended.take() == Some(f)
             && outcome.is_none()
             && first_pair.is_some_and(|first| first + 1 < at);
-        if next.is_some_and(|next| is_more_exact(next, *event, &known)) {
+        if is_vague(at) {
             begin = begin.or(begins.then_some(event.time().0));
             continue;
         }
-        let before = events[..at].last();
-        let is_second = before.is_some_and(|it| is_more_exact(*event, *it, &known));
+        let is_second = at > 0 && is_vague(at - 1);
         let ends_all = |it| is_second && !begins && meant_all(it, *event, (kind, &active), &known);
         let has_result = |it| is_result_of(*event, it) || is_status(&events, at, &known);
-        let action = before.filter(|it| has_result(**it) || ends_all(**it));
+        let action = events[..at].last().filter(|it| has_result(**it) || ends_all(**it));
         let targets = nodes(*action.unwrap_or(event), &known);
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
         if outcome != Some("skipped") && (begins || has_failed(*event)) {
@@ -214,6 +214,14 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         (_, Some((kind, _))) => Err(format!("the fault {kind:?} never ended")),
         (Some(begin), None) => Ok(begin..end),
     }
+}
+
+/// Fails if the fields `node` and `nodes` of an action contradict each other.
+fn check_fields(event: EventView<'_>) -> Result<(), String> {
+    let [one, many] = ["node", "nodes"].map(|field| names(event.value().get(field)));
+    let f = event.f().as_str();
+    let why = || format!("it is unclear whether {f:?} affects its `node` or its `nodes`");
+    (one.is_empty() || many.is_empty() || one == many).then_some(()).ok_or_else(why)
 }
 
 /// Returns the events that begin or end faults, and whether `start` restarts nodes after a `kill`.
@@ -322,7 +330,7 @@ fn is_status(events: &[EventView<'_>], at: usize, known: &BTreeSet<String>) -> b
     at % 2 == 1
         && names(at - 1).any(|name| may_be_node(&name, known))
         && !names(at).any(|name| may_be_node(&name, known) || name == "all")
-        && events.chunks(2).all(|pair| matches!(pair, [one, two] if one.f() == two.f()))
+        && events.chunks_exact(2).all(|pair| pair[0].f() == pair[1].f())
 }
 
 fn outcome_of(event: EventView<'_>) -> Option<&str> {

@@ -76,8 +76,10 @@ impl History {
         let lacks_end = is_open || is_part && first.index.0 <= 1;
         let is_whole = whole_key && !self.is_excerpt();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
+        // The selection may lack the line that shows why it is not sorted.
+        let (is_unordered, no) = (is_part && self.hides_order(), Value::Bool(false));
         let declarations = [
-            (REAL_TIME, self.declared(REAL_TIME)),
+            (REAL_TIME, is_unordered.then_some(&no).or(self.declared(REAL_TIME))),
             (TIES, self.declared(TIES)),
             (EXCERPT, if lacks_end && !from_start { Some(&yes) } else { self.declared(EXCERPT) }),
             (INITIAL, self.declared(INITIAL).filter(|_| from_start)),
@@ -214,25 +216,13 @@ impl History {
         Some(History { assumes_refusals: self.assumes_refusals, ..rest })
     }
 
-    /// Returns whether an invocation or an answer had no time, in a file whose times go back.
-    fn lacks_a_time(&self) -> bool {
-        let is_untimed = |event: EventView<'_>| event.field(ORIGINAL_TIME) == Some(&Value::Null);
-        self.events().iter().any(|event| event.kind() != EventType::Info && is_untimed(event))
-    }
-
-    /// Returns whether a missing time kept the file from being sorted, although an answer is older
-    /// than an invocation on an earlier line. The order of the lines may then hide a violation.
+    /// Returns whether the times of the file went back, but an invocation or an answer had none, so
+    /// that it could not be sorted. The order of its lines may then hide a violation, or fake one.
     pub fn hides_order(&self) -> bool {
-        let mut begun = 0;
-        let is_early = |event: EventView<'_>| {
-            if event.kind() == EventType::Invoke {
-                begun = i128::from(event.time().0);
-                return false;
-            }
-            let time = event.field(ORIGINAL_TIME).and_then(Value::as_int);
-            event.kind() != EventType::Info && time.is_some_and(|time| i128::from(time) < begun)
+        let is_untimed = |event: EventView<'_>| {
+            event.kind() != EventType::Info && event.field(ORIGINAL_TIME) == Some(&Value::Null)
         };
-        self.may_have_fields() && self.events().iter().any(is_early) && self.lacks_a_time()
+        self.may_have_fields() && self.events().iter().any(is_untimed)
     }
 
     /// Returns the history in the order of its recorded times, or `None` if the file had this
@@ -243,7 +233,7 @@ impl History {
         self.events()
             .iter()
             .find_map(|event| event.field(ORIGINAL_TIME).filter(|it| !it.is_null()))?;
-        if self.lacks_a_time() {
+        if self.hides_order() {
             // Nothing shows where such an event belongs.
             return Some(History::default());
         }

@@ -35,8 +35,9 @@ pub fn undeclared(
         return None;
     }
     // The guess omits a semaphore that returns a status such as "OK", which only locks can check.
-    // An attempt before an excerpt never completes, and its value names a holder.
-    let has_count = |op: &OpView<'_>| op.complete.is_some() && !op.input().is_null();
+    // The attempts before an excerpt come first and never complete. Their values name holders.
+    let attempts = history.ops().take_while(|op| op.complete.is_none()).count();
+    let has_count = |op: &OpView<'_>| op.position >= attempts && !op.input().is_null();
     let counts_or_tries = |op: OpView<'_>| has_count(&op) || success(&op).is_some();
     let may_count = kinds.contains(&ModelKind::Mutex)
         && history.ops().all(|op| fits_semaphore(op) && token(&op).is_none_or(|n| n == op.input()))

@@ -92,10 +92,19 @@ fn goodput_must_return_under_the_same_load() {
     assert_eq!(check(&History::from_events(Vec::new()).unwrap()).valid, Valid::Unknown);
 }
 
+/// Checks a collapse after each of these faults. Only the reason `fell` means a violation.
+fn expect_reasons(cases: &[(&str, &str)]) {
+    let down = load(&[(16, (20, 0))]);
+    for &(nemesis, why) in cases {
+        let report = check(&history(&down, nemesis));
+        assert!(report.why.as_ref().unwrap().contains(why), "{nemesis}: {:?}", report.why);
+        assert_eq!(report.valid, if why == "fell" { Valid::False } else { Valid::Unknown });
+    }
+}
+
 #[test]
 fn only_faults_that_have_ended_count() {
-    let down = load(&[(16, (20, 0))]);
-    for (nemesis, why) in [
+    expect_reasons(&[
         ("4:start 4:start 5:stop 5:stop 20:stop 20:stop", "fell"),
         ("4:kill 4:kill 5:start 5:start 9:work", "fell"),
         ("4:start-x 4:power-off 5:stop-x 5:power-on", "fell"),
@@ -107,27 +116,6 @@ fn only_faults_that_have_ended_count() {
         ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1", "\"kill\" never ended"),
         ("4:kill=down/n1 4:kill=down/n2 5:start=up/n1 5:start=up/n2", "fell"),
         ("4:kill=n1/ 5:start/", "fell"),
-        ("4:kill==n1 4:kill==n2 5:start==n1", "\"kill\" never ended"),
-        ("4:kill==n1 4:kill==n2 5:start==n1,n2", "fell"),
-        ("4:kill 4:kill==n1 5:start=n1 5:start==n1", "fell"),
-        ("4:kill==n1 4:kill=one 5:start=null 5:start==n1", "fell"),
-        ("4:kill=null 4:kill==n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
-        ("4:pause==n1,n2-already 5:resume==n1", "\"pause\" never ended"),
-        ("4:kill==n1,n2,n3 5:start=majority 5:start==n1,n2-running", "\"kill\" never ended"),
-        ("4:start=null 4:start==n1 5:stop=null 5:stop==n1 19:stop=null 19:stop=no", "fell"),
-        ("4:kill=n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
-        ("0:start=n1,n2 4:kill=n1 5:start=n1", "fell"),
-        ("4:start-x=n1 4:start-x==eth0 4:start-x=n2 4:start-x==eth0 5:stop-x=n1", "never ended"),
-        ("4:kill=all 4:kill==n1,n2 5:start=dc1 5:start==n1", "\"kill\" never ended"),
-        ("4:kill=dc1 4:kill==n1 5:start=dc1 5:start==n1", "fell"),
-        ("4:kill=1 4:kill==status 4:kill=2 4:kill==status 5:start=1 5:start==status", "never"),
-        ("4:kill=n1 5:start=n1 6:start==n1", "not 14.0 s"),
-        ("4:kill=n1,n2 4:kill=killed 5:start=n1 5:start=started", "\"kill\" never ended"),
-        ("4:kill=n1 4:kill=killed 5:start=n1 5:start=started", "fell"),
-        ("4:kill=n1 5:start=null 6:start==n1", "not 14.0 s"),
-        ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
-        ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),
-        ("4:kill=all 4:kill==n1 5:start=all 5:start==n1 19:start=all 19:start==n1", "fell"),
         ("4:kill=n1 4:kill=n2 5:start=n1/", "\"kill\" never ended"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1 5:start=@n2", "fell"),
         ("4:kill=@n1 4:kill=@n2 5:start=@n1", "\"kill\" never ended"),
@@ -154,11 +142,39 @@ fn only_faults_that_have_ended_count() {
         ("0:main-phase 4:pause 5:resume", "cut short"),
         ("2:pause 5:resume", "usual goodput is unknown"),
         ("", "no fault"),
-    ] {
-        let report = check(&history(&down, nemesis));
-        assert!(report.why.as_ref().unwrap().contains(why), "{nemesis}: {:?}", report.why);
-        assert_eq!(report.valid, if why == "fell" { Valid::False } else { Valid::Unknown });
-    }
+    ]);
+}
+
+#[test]
+fn the_result_of_an_action_shows_which_nodes_it_affected() {
+    expect_reasons(&[
+        ("4:kill==n1 4:kill==n2 5:start==n1", "\"kill\" never ended"),
+        ("4:kill==n1 4:kill==n2 5:start==n1,n2", "fell"),
+        ("4:kill 4:kill==n1 5:start=n1 5:start==n1", "fell"),
+        ("4:kill==n1 4:kill=one 5:start=null 5:start==n1", "fell"),
+        ("4:kill=null 4:kill==n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
+        ("4:pause==n1,n2-already 5:resume==n1", "\"pause\" never ended"),
+        ("4:kill==n1,n2,n3 5:start=majority 5:start==n1,n2-running", "\"kill\" never ended"),
+        ("4:start=null 4:start==n1 5:stop=null 5:stop==n1 19:stop=null 19:stop=no", "fell"),
+        ("4:kill=n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
+        ("0:start=n1,n2 4:kill=n1 5:start=n1", "fell"),
+        ("4:start-x=n1 4:start-x==eth0 4:start-x=n2 4:start-x==eth0 5:stop-x=n1", "never ended"),
+        ("4:kill=all 4:kill==n1,n2 5:start=dc1 5:start==n1", "\"kill\" never ended"),
+        ("4:kill=dc1 4:kill==n1 5:start=dc1 5:start==n1", "fell"),
+        ("4:kill=1 4:kill==status 4:kill=2 4:kill==status 5:start=1 5:start==status", "never"),
+        ("4:kill=n1 5:start=n1 6:start==n1", "not 14.0 s"),
+        ("4:kill=n1,n2 4:kill=killed 5:start=n1 5:start=started", "\"kill\" never ended"),
+        ("4:kill=n1 4:kill=killed 5:start=n1 5:start=started", "fell"),
+        ("4:kill=n1,n2 4:kill=killed 5:start=n1 5:start=started 19:start=n2", "not 1.0 s"),
+        (
+            "4:kill=@n1 4:kill=a 4:kill=@n2 4:kill=a 5:start=@n1 5:start=a 5:start=@n2 6:start=a",
+            "not 14.0 s",
+        ),
+        ("4:kill=n1 5:start=null 6:start==n1", "not 14.0 s"),
+        ("4:kill 4:kill==n1 4:kill 4:kill==n2 5:start=n1 5:start==n1", "\"kill\" never ended"),
+        ("4:kill=all 4:kill==n1,n2 5:start=one 5:start==n1", "\"kill\" never ended"),
+        ("4:kill=all 4:kill==n1 5:start=all 5:start==n1 19:start=all 19:start==n1", "fell"),
+    ]);
 }
 
 #[test]
