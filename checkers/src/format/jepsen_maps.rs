@@ -191,7 +191,10 @@ pub(super) fn assemble(
     // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
     let has_items =
         drafts.iter().any(|draft| matches!(micro_op_name(&draft.value), Some(Value::Keyword(_))));
-    let goes_back = !drafts.iter().filter_map(|draft| draft.time).is_sorted();
+    // Rising indices show the order, whatever the times are.
+    let indices = || drafts.iter().filter_map(|draft| draft.index);
+    let has_order = indices().nth(1).is_some() && indices().is_sorted_by(|a, b| a < b);
+    let goes_back = !has_order && !drafts.iter().filter_map(|draft| draft.time).is_sorted();
     // Added invocations may give a late beginning its old index again.
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);
     for mut draft in drafts {

@@ -65,11 +65,10 @@ pub fn check(history: &History) -> CheckerReport {
         Findings::new("mutual-exclusion").only(history, &["acquire", "write", "release", "read"]);
     findings.need_real_time(history);
     let acquires = history.ops().filter(|op| op.f().as_str() == "acquire");
-    let locks: BTreeSet<_> = acquires.map(|op| op.key()).collect();
-    // The acquire of a lock may precede an excerpt.
-    let is_excerpt = history.is_excerpt();
-    let is_lock = |key: Option<_>| locks.contains(&key) || is_excerpt && key.is_some();
-    if let Some(op) = history.ops().find(|op| op.verb() != "read" && !is_lock(op.key())) {
+    // Another key may be that of a lock that nobody acquired, but all locks have a key or none has.
+    let keyed: BTreeSet<bool> = acquires.map(|op| op.key().is_some()).collect();
+    let is_stray = |op: &OpView<'_>| op.verb() != "read" && !keyed.contains(&op.key().is_some());
+    if let Some(op) = history.ops().find(is_stray) {
         findings.undecided(|| format!("a `{}` does not have the key of its lock", op.f()));
     }
     let (mut held, shared) = (0, SharedFacts::default());
