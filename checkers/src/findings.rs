@@ -50,6 +50,19 @@ impl Findings {
         }
     }
 
+    /// Assumes that operations without a key have an object of their own, which one of them
+    /// `changes`. If only those with a key do, the others have lost theirs.
+    pub(crate) fn need_keys(&mut self, history: &History, changes: &str) {
+        let mut all = history.ops().filter(|op| op.verb() == changes).peekable();
+        if all.peek().is_some()
+            && all.all(|op| op.key().is_some())
+            && let Some(op) = history.ops().find(|op| op.key().is_none())
+        {
+            let (f, index) = (op.f(), op.invoke.index);
+            self.give_up(format!("the `{f}` at event {index} lacks the `key` of its object"));
+        }
+    }
+
     /// Assumes that all objects were empty at first.
     pub(crate) fn need_empty_start(&mut self, history: &History) {
         let initial = history.initial();

@@ -51,8 +51,8 @@ use std::time::{Duration, Instant};
 pub const NO_OPERATIONS: &str = "the history has no operations";
 
 /// Why a history that [`History::hides_order`] is not valid.
-const NO_TIME: &str = "The order of the lines contradicts their times, but a line without a time \
-                       prevents sorting them. Give each line a time";
+const NO_TIME: &str = "The lines may not be in the order of real time, and some have no time, \
+                       which prevents sorting them. Give each line a time";
 
 /// Why a history without any success is neither valid nor invalid.
 const NO_SUCCESS: &str =

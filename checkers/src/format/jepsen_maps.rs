@@ -191,10 +191,7 @@ pub(super) fn assemble(
     // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
     let has_items =
         drafts.iter().any(|draft| matches!(micro_op_name(&draft.value), Some(Value::Keyword(_))));
-    // Rising indices show the order, whatever the times are.
-    let indices = || drafts.iter().filter_map(|draft| draft.index);
-    let has_order = indices().nth(1).is_some() && indices().is_sorted_by(|a, b| a < b);
-    let goes_back = !has_order && !drafts.iter().filter_map(|draft| draft.time).is_sorted();
+    let may_need_sorting = may_need_sorting(&drafts);
     // Added invocations may give a late beginning its old index again.
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);
     for mut draft in drafts {
@@ -208,7 +205,7 @@ pub(super) fn assemble(
             None if draft.extra.iter().any(|(name, _)| &**name == "synthetic") => {}
             None => {
                 notes.count(NO_TIME);
-                if goes_back {
+                if may_need_sorting {
                     draft.keep(ORIGINAL_TIME, Value::Null);
                 }
             }
@@ -234,6 +231,20 @@ pub(super) fn assemble(
         builder.push(event).map_err(|error| (draft.at, ReadErrorKind::History(error)))?;
     }
     Ok(ParsedHistory { history: builder.finish(), notes: notes.sentences() })
+}
+
+/// Returns whether the lines may not be in the order of real time: their times go back, or only
+/// some clients have times, as in concatenated files. Rising indices show the order anyway.
+fn may_need_sorting(drafts: &[Draft]) -> bool {
+    let indices = || drafts.iter().filter_map(|draft| draft.index);
+    if indices().nth(1).is_some() && indices().is_sorted_by(|a, b| a < b) {
+        return false;
+    }
+    let clients = || drafts.iter().filter(|draft| draft.process != Some(Process::Nemesis));
+    let timed: BTreeSet<_> = clients().filter_map(|it| it.time.and(it.process)).collect();
+    let is_timed = |draft: &Draft| draft.process.is_some_and(|it| timed.contains(&it));
+    !drafts.iter().filter_map(|draft| draft.time).is_sorted()
+        || !timed.is_empty() && !clients().all(is_timed)
 }
 
 /// Merges the parts of a file. Returns the fields that describe the whole history.

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 /// The field that shows whether the order of events is that of real time.
 pub(crate) const REAL_TIME: &str = "real-time";
+/// The value of that field in a part of a history that [hides its order](History::hides_order).
+const HIDDEN: &str = "unknown";
 /// The field with the value that each object had at first.
 pub(crate) const INITIAL: &str = "initial";
 /// The field that shows that some events with equal times are in an arbitrary order.
@@ -20,7 +22,7 @@ pub(crate) const ORIGINAL_INDEX: &str = "original-index";
 /// The field with the process that an invocation had in its file, if the reader gave it another.
 pub(crate) const ORIGINAL_PROCESS: &str = "original-process";
 /// The field of any event whose recorded time did not fit its place in the file. It is `null` if
-/// a timeout or a fault had none, or any event of a file whose times go back.
+/// a timeout or a fault had none, or any event of a file that may need sorting.
 pub(crate) const ORIGINAL_TIME: &str = "original-time";
 /// The fields that parts of a history inherit.
 pub(crate) const INHERITED: [&str; 4] = [REAL_TIME, INITIAL, TIES, EXCERPT];
@@ -77,9 +79,9 @@ impl History {
         let is_whole = whole_key && !self.is_excerpt();
         let from_start = is_whole && self.ops().all(|op| op.key().is_some());
         // The selection may lack the line that shows why it is not sorted.
-        let (is_unordered, no) = (is_part && self.hides_order(), Value::Bool(false));
+        let hidden = (self.has_real_time() && self.hides_order()).then(|| Value::str(HIDDEN));
         let declarations = [
-            (REAL_TIME, is_unordered.then_some(&no).or(self.declared(REAL_TIME))),
+            (REAL_TIME, hidden.as_ref().or(self.declared(REAL_TIME))),
             (TIES, self.declared(TIES)),
             (EXCERPT, if lacks_end && !from_start { Some(&yes) } else { self.declared(EXCERPT) }),
             (INITIAL, self.declared(INITIAL).filter(|_| from_start)),
@@ -216,13 +218,14 @@ impl History {
         Some(History { assumes_refusals: self.assumes_refusals, ..rest })
     }
 
-    /// Returns whether the times of the file went back, but an invocation or an answer had none, so
-    /// that it could not be sorted. The order of its lines may then hide a violation, or fake one.
+    /// Returns whether the file may need sorting, but an invocation or an answer had no time. The
+    /// order of its lines may then hide a violation, or fake one.
     pub fn hides_order(&self) -> bool {
         let is_untimed = |event: EventView<'_>| {
             event.kind() != EventType::Info && event.field(ORIGINAL_TIME) == Some(&Value::Null)
         };
-        self.may_have_fields() && self.events().iter().any(is_untimed)
+        self.declared(REAL_TIME).and_then(Value::as_str) == Some(HIDDEN)
+            || self.may_have_fields() && self.events().iter().any(is_untimed)
     }
 
     /// Returns the history in the order of its recorded times, or `None` if the file had this
@@ -230,13 +233,13 @@ impl History {
     /// At equal times, an operation begins first, unless its client has just ended one. If it then
     /// follows the end of another client's operation, all operations that touch in time overlap.
     pub fn in_order_of_times(&self) -> Option<History> {
-        self.events()
-            .iter()
-            .find_map(|event| event.field(ORIGINAL_TIME).filter(|it| !it.is_null()))?;
         if self.hides_order() {
             // Nothing shows where such an event belongs.
             return Some(History::default());
         }
+        self.events()
+            .iter()
+            .find_map(|event| event.field(ORIGINAL_TIME).filter(|it| !it.is_null()))?;
         let mut unused = self.unused_processes();
         let mut latest: BTreeMap<Process, (i128, Process)> = BTreeMap::new();
         let mut timed: Vec<((i128, bool), Event)> = Vec::new();

@@ -92,14 +92,11 @@ type Missing = (Option<OpIndex>, usize);
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("total-queue").only(history, &OPERATIONS);
     findings.need_real_time(history);
+    findings.need_keys(history, "enqueue");
     let mut counts = Counts::default();
     let unfinished = final_phase::unfinished(history);
     for group in history.by_key().groups() {
         let queue = Queue::of(&group, &mut findings);
-        let mut sends = history.ops().filter(|op| op.verb() == "enqueue");
-        if group.key.is_none() && queue.sent.is_empty() && sends.next().is_some() {
-            findings.give_up("each operation needs the `key` of its queue".to_owned());
-        }
         let missing = queue.check_values(&mut counts, &mut findings);
         match &unfinished {
             Some(why) if !missing.is_empty() => findings.undecided(|| {

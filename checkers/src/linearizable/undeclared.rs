@@ -21,6 +21,8 @@ const STATUS: &str = "These results fit only a lock. If this is a semaphore, rec
 const LEAST: &str = "The history may be right if the priority queue returns the least item first. \
                      Then negate the items. If it must return the greatest first, use \
                      --model priority-queue";
+const AMOUNTS: &str = "The history only adds numbers, so it may be about a counter. If it is about \
+                       a set, use --model set";
 
 /// With fewer takes, one wrong item looks like the opposite order.
 const TAKES_MIN: usize = 4;
@@ -47,6 +49,12 @@ pub fn undeclared(
         let partition = history.by_key();
         let has_permits = partition.groups().any(|group| begins_with_acquire(&group));
         return has_permits.then_some(PERMITS).or((!is_checked).then_some(STATUS));
+    }
+    let is_amount = |op: OpView<'_>| {
+        op.verb() == "add" && op.input().as_int().is_some() && success(&op) != Some(false)
+    };
+    if kinds == [ModelKind::Set] && history.ops().all(is_amount) {
+        return Some(AMOUNTS);
     }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
     history.ops().filter(|op| op.verb() != "insert" && op.output().is_some()).nth(TAKES_MIN - 1)?;

@@ -301,7 +301,8 @@ fn missing_key(default: &Value) -> String {
 /// Returns the history in another order that its times allow, with the reason.
 pub(super) fn reorder(history: &History) -> Option<(History, String)> {
     let tied = history.with_ties_overlapping().map(|history| (history, TIES.to_owned()));
-    tied.or_else(|| Some((history.in_order_of_times()?, TIMES.to_owned())))
+    let why = || if history.hides_order() { super::NO_TIME } else { TIMES };
+    tied.or_else(|| Some((history.in_order_of_times()?, why().to_owned())))
 }
 
 /// Returns the history of sets or lists with its initial number as their only item.

@@ -107,14 +107,14 @@ pub(super) fn number_as_text(history: &History) -> Option<String> {
 /// Calls `see` with a value of the operation `f`, and with its parts, except the keys of maps. Of a
 /// step of a transaction, only its value counts, with the name of the step.
 fn visit<'a>(f: &'a str, value: &'a Value, see: &mut impl FnMut(&str, &'a Value)) {
-    let items = value.as_items().unwrap_or_default();
-    match (items.first().and_then(Value::as_str), items) {
-        (Some("poll"), [_, it]) => visit("poll", it, see),
-        (Some(step), [_, _, it]) if STEPS.contains(&step) => visit(step, it, see),
-        _ => {
-            see(f, value);
-            let values = value.as_map().into_iter().flatten().map(|pair| &pair.1);
-            items.iter().chain(values).for_each(|part| visit(f, part, see));
+    see(f, value);
+    let values = value.as_map().into_iter().flatten().map(|pair| &pair.1);
+    for part in value.as_items().unwrap_or_default().iter().chain(values) {
+        let items = part.as_items().unwrap_or_default();
+        match (items.first().and_then(Value::as_str), items) {
+            (Some("poll"), [_, it]) => visit("poll", it, see),
+            (Some(step), [_, _, it]) if STEPS.contains(&step) => visit(step, it, see),
+            _ => visit(f, part, see),
         }
     }
 }

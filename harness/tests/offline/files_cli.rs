@@ -205,6 +205,22 @@ fn a_completion_is_shown_with_the_key_of_its_invocation() {
 }
 
 #[test]
+fn a_selection_of_a_file_that_cannot_be_sorted_is_unknown_too() {
+    let line = |(process, key, step, time): (u32, &str, &str, &str)| {
+        let op = format!(":process {process} :f :txn :key :{key} :value [{step}]");
+        format!("{{:type :invoke {op} :time {time}}}\n{{:type :ok {op} :time {time}}}\n")
+    };
+    for read in ["[:r 1 nil]", "[:r 1 [1]]"] {
+        let ops = [(0, "a", "[:append 1 1]", "5"), (1, "a", read, "7")];
+        let others = [(2, "b", "[:r 1 nil]", "1"), (2, "b", "[:r 1 nil]", "nil")];
+        let text = ops.map(line).concat() + &others.map(line).concat();
+        let show = with_stdin(bench().path(), &["show", "-", "--key=a", "--format=json"], &text);
+        let printed = expect(&with_stdin(bench().path(), &["check", "-"], &expect(&show, 0)), 2);
+        assert!(printed.contains("Give each line a time"), "{printed}");
+    }
+}
+
+#[test]
 fn a_variant_keeps_its_name_beside_weaker_models() {
     let text = "0 :invoke :write 1\n0 :info :write 1\n1 :invoke :read nil\n1 :ok :read nil\n\
                 1 :invoke :read nil\n1 :ok :read 1\n";

@@ -1,8 +1,10 @@
 //! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
 
-use quorate_checkers::history::{ADDS, History, OpView};
+use quorate_checkers::history::{ADDS, EventType, History, OpView};
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
@@ -63,16 +65,21 @@ fn may_name_keys(history: &History) -> bool {
         && !is_transactional(history)
 }
 
-/// Names an operation that adds something without saying what.
+/// Names an operation that stores something without saying what.
 fn missing_argument(history: &History) -> Option<String> {
-    let lacks_argument = |op: &OpView<'_>| {
-        ADDS.contains(&op.f().as_str())
-            && op.input().is_null()
-            && op.output().is_some_and(|value| !matches!(value, Value::Null | Value::Bool(_)))
+    let is_value = |value: &Value| !matches!(value, Value::Null | Value::Bool(_));
+    let found = LazyCell::new(|| history.ops().filter_map(|op| op.output()).collect());
+    let was_found = |value: &Value| is_value(value) && BTreeSet::contains(&found, value);
+    let lacks_argument = |op: &OpView<'_>| match (op.f().as_str(), op.outcome) {
+        _ if !op.input().is_null() => false,
+        ("write" | "put" | "w", EventType::Info) => {
+            op.complete.is_some_and(|it| was_found(it.value()))
+        }
+        (f, _) => ADDS.contains(&f) && op.output().is_some_and(is_value),
     };
     let op = history.ops().find(lacks_argument)?;
     Some(format!(
-        "The {} at index {} has a value only in its completion, so it is unclear what it added. \
+        "The {} at index {} has a value only in its completion, so it is unclear what it stored. \
          Record the argument in the invocation",
         op.f(),
         op.invoke.index
