@@ -1,5 +1,6 @@
 """The store's client for Quorate: reads one operation per line, prints one answer per line."""
 
+import http.client
 import json
 import sys
 import urllib.error
@@ -31,6 +32,8 @@ def execute(f, key, value):
     except urllib.error.URLError as error:
         refused = isinstance(error.reason, ConnectionRefusedError)
         return {"type": "fail" if refused else "info", "error": str(error.reason)}
+    except (OSError, http.client.HTTPException) as error:
+        return {"type": "info", "error": str(error)}  # the connection was lost
 
 
 for line in sys.stdin:

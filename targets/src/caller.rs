@@ -38,6 +38,8 @@ pub struct Policy {
     pub total: Duration,
     /// The delay between two attempts.
     pub pause: Duration,
+    /// Whether the target may dequeue or append in one request, unlike the bundled ones.
+    pub is_external: bool,
 }
 
 impl Default for Policy {
@@ -46,6 +48,7 @@ impl Default for Policy {
             attempt: Duration::from_millis(700),
             total: Duration::from_secs(3),
             pause: Duration::from_millis(50),
+            is_external: false,
         }
     }
 }
@@ -53,7 +56,7 @@ impl Default for Policy {
 impl Policy {
     /// Creates a policy without retries.
     pub fn once(total: Duration) -> Policy {
-        Policy { attempt: total, total, pause: total }
+        Policy { attempt: total, total, pause: total, is_external: false }
     }
 }
 
@@ -246,6 +249,10 @@ impl ClientOperation {
     fn on_unknown(&mut self, why: String, now: Duration) -> NextAction {
         self.reached |= match &self.request {
             Request::Txn(request) => interactive::has_effect(request),
+            Request::Queue(_) if self.policy.is_external => true,
+            Request::Events(events::Request { op: events::Op::Append { .. }, .. }) => {
+                self.policy.is_external
+            }
             // A delivered message returns to its queue unless it is settled.
             Request::Queue(request) => !matches!(request, queue::Request::Dequeue { .. }),
             Request::Events(request) => matches!(request.op, events::Op::Commit(_)),

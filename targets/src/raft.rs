@@ -232,7 +232,8 @@ impl<V: Data> Consensus for Raft<V> {
     }
 
     fn open(&self) -> usize {
-        self.proposed.len()
+        // Proposals beyond the log were overwritten, and only new entries can end them.
+        self.proposed.len().min((self.log.last().0 - self.commit.0) as usize)
     }
 }
 

@@ -201,3 +201,15 @@ fn delivered_messages_are_settled() {
         assert_eq!(outcome, Outcome::Answered(Response::Queue(taken)));
     }
 }
+
+#[test]
+fn an_external_server_may_have_dequeued_without_an_answer() {
+    for is_external in [false, true] {
+        let policy = Policy { is_external, ..Policy::once(Duration::from_secs(1)) };
+        let dequeue = Request::Queue(queue::Request::Dequeue { queue: "q".to_owned() });
+        let (mut caller, _) = ClientOperation::start(policy, NodeId(1), dequeue, Duration::ZERO);
+        let outcome = if is_external { Outcome::Unknown } else { Outcome::Refused };
+        let next = caller.on(Event::Lost("reset".to_owned()), Duration::ZERO);
+        assert_eq!(next, NextAction::Finish(outcome("reset".to_owned())));
+    }
+}

@@ -36,6 +36,8 @@ pub struct Invariants {
     /// The last decision of the master that any node has applied, and that a follower has.
     applied: Index,
     learned: Index,
+    /// The last decision that each node had applied after its previous step.
+    by_node: BTreeMap<NodeId, Index>,
     counters: CoverageCounters,
 }
 
@@ -66,7 +68,9 @@ fn is_on_disk(
 impl Invariants {
     fn check_versions(&mut self, node: &Chunks) -> Checked {
         let applied = node.master.applied();
-        let is_learned = applied > self.learned && !node.is_master();
+        // A master that steps down still has the decisions that only it knows.
+        let is_new = self.by_node.insert(node.id, applied) != Some(applied);
+        let is_learned = is_new && applied > self.learned && !node.is_master();
         if applied <= self.applied && !is_learned {
             return Ok(());
         }

@@ -6,8 +6,8 @@
 //! value for a new one, and it would return. The same happens if a hint still has the value. So the
 //! first home of a key asks all nodes: homes must have exactly the same cell, and no node may have
 //! a hint or an open operation for the key. Even then, a message with the value may be in transit,
-//! however old the tombstones are. So the homes purge them only when all nodes confirm the same
-//! cell again a minute later. A key that changes all the time keeps its tombstones.
+//! however old the tombstones are. So the homes purge them only when all nodes have confirmed the
+//! same cell for a minute. A key that changes all the time keeps its tombstones.
 
 use super::Eventual;
 use super::message::{Key, Message, Record, Timer};
@@ -28,7 +28,7 @@ pub(super) struct PurgeCheck {
     hash: u64,
     before: u64,
     agreed: BTreeSet<NodeId>,
-    /// The time since all nodes first agreed on this cell, if they have.
+    /// For how long all nodes have agreed on this cell in each sweep, if they have.
     waited: Option<Duration>,
 }
 
@@ -61,8 +61,10 @@ impl Eventual {
         cx: &mut Context<'_, Eventual>,
     ) {
         let hash = self.store.digest(key);
-        let waited = earlier.filter(|check| check.hash == hash).and_then(|check| check.waited);
-        let waited = waited.map(|time| time + self.options.sweep);
+        // A node that did not agree may have sent the value in the meantime.
+        let all = self.config.members.len();
+        let earlier = earlier.filter(|check| check.hash == hash && check.agreed.len() == all);
+        let waited = earlier.and_then(|check| check.waited).map(|time| time + self.options.sweep);
         let check = PurgeCheck { hash, before, agreed: BTreeSet::new(), waited };
         self.collecting.insert(key.clone(), check);
         for node in self.ring.walk(key) {

@@ -25,6 +25,9 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 /// The maximum nesting of arrays and objects in a request. The JSON parser accepts 128 levels, and
 /// messages and journal records add some of their own.
 const NESTING_MAX: usize = 96;
+/// The beginning of the names that the JSON parser treats specially. A journal with one could not
+/// be read again.
+const RESERVED: &str = "$serde_json::private::";
 
 struct ServerState {
     inbox: mpsc::Sender<InboxItem>,
@@ -80,6 +83,10 @@ async fn request(State(server): State<Arc<ServerState>>, body: Bytes) -> Respons
         let text = format!("invalid request: more than {NESTING_MAX} levels of nesting\n");
         return (StatusCode::BAD_REQUEST, text).into_response();
     }
+    if has_reserved_name(&body) {
+        let text = format!("invalid request: no text may begin with {RESERVED}\n");
+        return (StatusCode::BAD_REQUEST, text).into_response();
+    }
     let request = match (server.parse)(&body) {
         Ok(request) => request,
         Err(error) => {
@@ -93,6 +100,17 @@ async fn request(State(server): State<Arc<ServerState>>, body: Bytes) -> Respons
     };
     let (reply, answer) = oneshot::channel();
     pass_to_node(&server, InboxItem::Request { request, reply }, answer).await
+}
+
+/// Checks whether a JSON text has a [`RESERVED`] name, even with escapes.
+fn has_reserved_name(json: &[u8]) -> bool {
+    let quotes = json.iter().enumerate().filter(|(at, byte)| {
+        **byte == b'"'
+            && !json[..*at].ends_with(b"\\")
+            && matches!(json.get(at + 1), Some(b'$' | b'\\'))
+    });
+    let text = |at: usize| serde_json::Deserializer::from_slice(&json[at..]).into_iter().next();
+    quotes.filter_map(|(at, _)| text(at)?.ok()).any(|text: String| text.starts_with(RESERVED))
 }
 
 /// Returns how deeply arrays and objects are nested in a JSON text.

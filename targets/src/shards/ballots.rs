@@ -30,10 +30,13 @@ use crate::api::txn::Response;
 use crate::node::{Context, NodeId};
 use crate::paxos::{Ballot, Proposal};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The number of idle sweeps after which a node starts a ballot. The coordinator is first; the
 /// others follow one by one, so that they do not outbid each other.
 const IDLE_SWEEPS: u32 = 2;
+/// In Paxos Commit, a shorter patience than this doubles with each ballot until it is this long.
+const PATIENCE_MAX: Duration = Duration::from_millis(200);
 
 impl Shards {
     /// Begins ballot 0 at the coordinator. From now on, other nodes can end the transaction
@@ -205,12 +208,18 @@ impl Shards {
 
     /// Continues without the nodes that do not answer, and starts ballots for idle transactions.
     pub(super) fn sweep_undecided(&mut self, cx: &mut Context<'_, Shards>) {
+        let backoff_max = match self.protocol {
+            Protocol::Paxos => PATIENCE_MAX.as_nanos().div_ceil(self.sweep.as_nanos()) as u32,
+            _ => 1,
+        };
         let open: Vec<TxnId> = self.undecided.keys().copied().collect();
         for txn in open {
             let rank = self.ballot_rank(txn);
             let Some(consensus) = self.undecided.get_mut(&txn) else { continue };
             consensus.silence += 1;
-            if consensus.silence > IDLE_SWEEPS + rank {
+            // A ballot that is replaced before its answers arrive never ends.
+            let backoff = 2_u32.pow(consensus.acceptor.promised().round.min(16) as u32);
+            if consensus.silence > (IDLE_SWEEPS + rank) * backoff.min(backoff_max) {
                 consensus.silence = 0;
                 self.start_ballot(txn, cx);
             } else if consensus.silence > 1 {
@@ -293,7 +302,9 @@ impl Shards {
     /// `next` is about to begin.
     pub(super) fn settled(&self, next: TxnId) -> u64 {
         let mut open = self.undecided.range(TxnId { number: 0, ..next }..=next);
-        open.next().map_or(next, |(txn, _)| *txn).number
+        // In three-phase commit, ballot 0 begins only after the votes.
+        let waiting = self.coordinator.oldest_open().unwrap_or(next);
+        open.next().map_or(next, |(txn, _)| *txn).min(waiting).number
     }
 
     /// Returns the outcome of a transaction if this node knows it. A coordinator knows all

@@ -73,6 +73,11 @@ impl Coordinator {
         self.attempts.contains_key(&txn)
     }
 
+    /// Returns the first transaction whose client waits for its outcome.
+    pub(super) fn oldest_open(&self) -> Option<TxnId> {
+        self.attempts.keys().next().copied()
+    }
+
     /// Checks whether results that the client needs are still missing.
     pub(super) fn lacks_results(&self, txn: TxnId) -> bool {
         self.attempts.get(&txn).is_some_and(|attempt| !attempt.missing.is_empty())

@@ -163,8 +163,10 @@ impl Stream {
         response: Response,
         cx: &mut Context<'_, Stream>,
     ) {
+        // After a restart, the transaction may have ended, and a poll would see its own messages.
+        let is_current = self.is_current();
         let txn = self.coordinated.get_mut(&name);
-        let txn = txn.filter(|txn| txn.done.len() == usize::from(step));
+        let txn = txn.filter(|txn| is_current && txn.done.len() == usize::from(step));
         if let Some(txn) = txn
             && !matches!(response, Response::Error { .. })
         {

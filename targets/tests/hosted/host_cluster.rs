@@ -167,6 +167,7 @@ async fn http_errors_contain_a_reason_or_the_help() {
         ("GET /status", "", 200, r#""role":"toy""#),
         ("POST /kv", r#"{"op":"write","key":"a","value":1}"#, 200, r#"{"result":"done"}"#),
         ("POST /kv", r#"{"op":"write","key":"a"}"#, 400, "missing field `value`"),
+        ("POST /kv", r#"{"value":{"\u0024serde_json::private::RawValue":5}}"#, 400, "may begin"),
         ("POST /kv", "{", 400, "EOF while parsing"),
         ("POST /kv", "", 400, "curl -d"),
         ("POST /txn", "{}", 404, "curl -d"),

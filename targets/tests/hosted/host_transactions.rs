@@ -17,6 +17,7 @@ const LONG_TIMEOUTS: Policy = Policy {
     attempt: Duration::from_secs(20),
     total: Duration::from_secs(30),
     pause: Duration::from_millis(50),
+    is_external: false,
 };
 
 fn request(ops: &Value, seq: u64) -> Request {

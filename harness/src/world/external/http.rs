@@ -25,7 +25,7 @@ impl Client {
     pub(super) fn new(node: NodeId, url: &Url, limit: Duration) -> Result<Client, CallError> {
         let book = AddressBook::default();
         book.set_url(node, url.as_str());
-        let transport = Transport::new(book, Policy::once(limit));
+        let transport = Transport::new(book, Policy { is_external: true, ..Policy::once(limit) });
         Ok(Client(transport.map_err(|error| CallError::Permanent(error.to_string()))?, node))
     }
 }

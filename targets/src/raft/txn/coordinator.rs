@@ -212,7 +212,11 @@ impl RaftKv {
         };
         let transact = match &open.state {
             State::Ended(end) => return respond(id, end.clone(), cx),
-            // A retry of the commit; the session ensures that it is applied once.
+            // A retry of the commit. Only a session ensures that it is applied once.
+            State::Committing(Transact { session: None, .. }) => {
+                let reason = "its commit is in progress".to_owned();
+                return respond(id, Response::Unknown { reason }, cx);
+            }
             State::Committing(transact) => transact.clone(),
             State::Active => Transact { work: open.commit(isolation, &config), session },
         };

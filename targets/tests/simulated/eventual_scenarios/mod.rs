@@ -33,6 +33,7 @@ scenarios! {
     siblings_remove,
     siblings_delete,
     hint_delays_purge,
+    late_hint,
     late_hint_ack,
     late_put_after_remove,
     bug_drop_hints,

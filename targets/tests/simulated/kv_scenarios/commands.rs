@@ -167,10 +167,13 @@ impl<N: ScenarioNode> ScenarioCluster<N, Commands> {
                 let (key, value) = ((*key).into(), serde_json::from_str(new)?);
                 self.log(node, log::Request::Send { key, value, session })?;
             }
-            // Keys and values alternate.
+            // Keys and values alternate. The value `poll` means a poll from the beginning.
             ("send-all", [node, sends @ ..]) => {
                 let (sends, _) = sends.as_chunks();
                 let step = |[key, new]: &[&str; 2]| -> Result<log::Request> {
+                    if *new == "poll" {
+                        return Ok(log::Request::Poll { key: (*key).into(), from: 0 });
+                    }
                     let (key, value) = ((*key).into(), serde_json::from_str(new)?);
                     Ok(log::Request::Send { key, value, session: None })
                 };
