@@ -50,14 +50,22 @@ impl Findings {
         }
     }
 
-    /// Assumes that operations without a key have an object of their own, which one of them
-    /// `changes`. If only those with a key do, the others have lost theirs.
-    pub(crate) fn need_keys(&mut self, history: &History, changes: &str) {
-        let mut all = history.ops().filter(|op| op.verb() == changes).peekable();
-        if all.peek().is_some()
-            && all.all(|op| op.key().is_some())
-            && let Some(op) = history.ops().find(|op| op.key().is_none())
-        {
+    /// Assumes that each of these operations can see the `changes`. It cannot if all of those have
+    /// a key and it has none, or the reverse.
+    pub(crate) fn need_keys<'a>(
+        &mut self,
+        ops: impl Iterator<Item = OpView<'a>> + Clone,
+        changes: &str,
+    ) {
+        let change =
+            |keyed| ops.clone().find(|op| op.verb() == changes && op.key().is_some() == keyed);
+        let any = |keyed| ops.clone().find(|op| op.key().is_some() == keyed);
+        let lacking = match [true, false].map(change) {
+            [Some(_), None] => any(false),
+            [None, Some(op)] => any(true).and(Some(op)),
+            _ => None,
+        };
+        if let Some(op) = lacking {
             let (f, index) = (op.f(), op.invoke.index);
             self.give_up(format!("the `{f}` at event {index} lacks the `key` of its object"));
         }

@@ -42,6 +42,9 @@ const ANSWERS_MIN: u64 = 50;
 /// The endings of errors that show that the system did not serve an operation.
 const OUTAGES: &[&str] =
     &["timeout", "unavailable", "overloaded", "refused", "rejected", "unknown", "indeterminate"];
+/// The words with which Jepsen chooses the nodes of an action.
+const CHOICES: &[&str] =
+    &["all", "one", "minority", "majority", "minority-third", "majorities-ring", "primaries"];
 
 /// The operations of some time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -153,9 +156,10 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
     let known = events.iter().copied().filter(has_nodes_as_keys).flat_map(keys).collect();
+    let statuses = statuses(&events, &known);
     let is_vague = |at: usize| {
         events.get(at + 1).is_some_and(|next| is_more_exact(*next, events[at], &known))
-            && !is_status(&events, at, &known)
+            && !statuses.contains(&at)
     };
     for (at, event) in events.iter().enumerate() {
         let (f, outcome) = (event.f().as_str(), outcome_of(*event));
@@ -182,7 +186,7 @@ fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
         }
         let is_second = at > 0 && is_vague(at - 1);
         let ends_all = |it| is_second && !begins && meant_all(it, *event, (kind, &active), &known);
-        let has_result = |it| is_result_of(*event, it) || is_status(&events, at, &known);
+        let has_result = |it| is_result_of(*event, it) || statuses.contains(&at);
         let action = events[..at].last().filter(|it| has_result(**it) || ends_all(**it));
         let targets = nodes(*action.unwrap_or(event), &known);
         let faults: BTreeSet<_> = targets.into_iter().map(|node| (kind, node)).collect();
@@ -323,14 +327,20 @@ fn is_result_of(event: EventView<'_>, action: EventView<'_>) -> bool {
     event.f() == action.f() && named == targets
 }
 
-/// Checks whether each action is recorded twice, and this event is the second of one that named
-/// nodes, with only a word such as `started`, or with `null`.
-fn is_status(events: &[EventView<'_>], at: usize, known: &BTreeSet<String>) -> bool {
+/// Returns the positions of the events that only complete an action that named nodes, with a word
+/// such as `started`, or with `null`. That needs each action to be recorded twice.
+fn statuses(events: &[EventView<'_>], known: &BTreeSet<String>) -> BTreeSet<usize> {
     let names = |at: usize| nodes(events[at], known).into_iter().flatten();
-    at % 2 == 1
-        && names(at - 1).any(|name| may_be_node(&name, known))
-        && !names(at).any(|name| may_be_node(&name, known) || name == "all")
-        && events.chunks_exact(2).all(|pair| pair[0].f() == pair[1].f())
+    let is_paired = events.len() != 3 && events.chunks_exact(2).all(|it| it[0].f() == it[1].f());
+    let seconds = (1..events.len()).step_by(2).filter(|_| is_paired);
+    // If a name is in both places, these are separate actions on nodes that have no numbers.
+    let firsts: BTreeSet<_> = (0..events.len()).step_by(2).flat_map(names).collect();
+    let are_words = !seconds.clone().flat_map(names).any(|name| firsts.contains(&name));
+    let is_node = |it: String| may_be_node(&it, known) || are_words && !CHOICES.contains(&&*it);
+    let is_status = |at: &usize| {
+        names(at - 1).any(is_node) && !names(*at).any(|it| may_be_node(&it, known) || it == "all")
+    };
+    seconds.filter(is_status).collect()
 }
 
 fn outcome_of(event: EventView<'_>) -> Option<&str> {

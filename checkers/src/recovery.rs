@@ -15,7 +15,7 @@
 pub use crate::final_phase::{FINAL_PHASE, INTERRUPTED, NODE_DIED};
 
 use crate::final_phase;
-use crate::history::{EventType, EventView, History, OpIndex, OpView};
+use crate::history::{ADDS, EventType, EventView, History, OpIndex, OpView};
 use crate::metastable;
 use crate::protocol::field;
 use crate::value::Value;
@@ -77,7 +77,7 @@ pub fn check(history: &History) -> CheckerReport {
     let latest = |node: &str| if node.is_empty() { last_answer } else { answers.get(node) };
     let is_silent = |it: &Request<'_>| sent[it.node] > 1 && latest(it.node) < Some(&it.last);
     let (unanswered, in_doubt): (Vec<_>, Vec<_>) =
-        unanswered.iter().partition(|it| it.sent > 1 || is_silent(it));
+        unanswered.iter().partition(|it| it.sent > 1 && !it.is_value || is_silent(it));
     let mut details = serde_json::Map::new();
     details.insert("final_phase".into(), begun.is_some().into());
     details.insert("unserved".into(), unanswered.len().into());
@@ -98,7 +98,8 @@ pub fn check(history: &History) -> CheckerReport {
             let node = if request.node.is_empty() { "the cluster" } else { request.node };
             let why = match request.sent {
                 0 => "no client process was ready to send it",
-                _ => "it was sent only once",
+                1 => "it was sent only once",
+                _ => "it answered a later one",
             };
             format!("{node} did not answer the final request for key {}, but {why}", request.key)
         }),
@@ -107,6 +108,7 @@ pub fn check(history: &History) -> CheckerReport {
 }
 
 /// A request of the final phase, with its last try.
+#[derive(Default)]
 struct Request<'a> {
     node: &'a str,
     key: String,
@@ -116,6 +118,8 @@ struct Request<'a> {
     sent: usize,
     /// Whether a try failed. Other tools also record answers so, such as that of an empty queue.
     is_unclear: bool,
+    /// Whether `key` is only a value to be stored, so that later requests use the same object.
+    is_value: bool,
 }
 
 fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = EventView<'a>> {
@@ -139,7 +143,9 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
-        let new = Request { node, key: key.clone(), last, tries: 0, sent: 0, is_unclear: false };
+        let stores = ADDS.contains(&op.verb()) || matches!(op.verb(), "write" | "cas");
+        let is_value = stores && !is_run && op.key().is_none();
+        let new = Request { node, key: key.clone(), last, is_value, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
         let may_answer = op.verb() != "read" || op.complete.and_then(EventView::error).is_some();

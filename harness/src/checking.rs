@@ -226,6 +226,9 @@ fn likely_beginnings(
     let accumulates = |op: OpView<'_>| op.key().is_some() && matches!(op.verb(), "add" | "append");
     let rest = history.without_first_reads();
     let is_shared = rest.is_none() || history.has_one_earlier_value();
+    // Staleness would count a read of `null` as wrong for another reason.
+    let finds_null = |op: OpView<'_>| op.verb() == "read" && op.output() == Some(&Value::Null);
+    let is_shared = is_shared && !(needs_reads && history.ops().any(finds_null));
     if is_shared && value.as_items().is_none() && !history.ops().any(accumulates) {
         let mut assumed = history.clone();
         assumed.set_initial(value.clone());

@@ -6,7 +6,8 @@
 //!
 //! * Events are renumbered if their indices are not consecutive from 0. The field
 //!   `original-index` keeps the old index.
-//! * An event whose time is missing, negative or earlier than that of the previous event gets the
+//! * If some times are negative, all count from the earliest.
+//! * An event whose time is missing or earlier than that of the previous event gets the
 //!   time of the previous event. The field `original-time` keeps the old time. The order of the
 //!   file counts, as it does for Jepsen, unless it was concatenated from parts (see
 //!   `merge_by_index`, `merge_by_time` and `has_unordered_parts`).
@@ -177,6 +178,7 @@ pub(super) fn assemble(
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
     tuples::split(&mut drafts, &mut notes);
+    shift_times(&mut drafts, &mut notes);
     let mut declared = put_in_order(&mut drafts, &mut notes);
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
     if options.synthesise {
@@ -236,15 +238,36 @@ pub(super) fn assemble(
 /// Returns whether the lines may not be in the order of real time: their times go back, or only
 /// some clients have times, as in concatenated files. Rising indices show the order anyway.
 fn may_need_sorting(drafts: &[Draft]) -> bool {
-    let indices = || drafts.iter().filter_map(|draft| draft.index);
-    if indices().nth(1).is_some() && indices().is_sorted_by(|a, b| a < b) {
+    let is_recorded = |draft: &&Draft| draft.extra.iter().all(|(name, _)| &**name != "synthetic");
+    let clients = || drafts.iter().filter(is_client).filter(is_recorded);
+    if clients().map(|draft| draft.index).is_sorted_by(|a, b| a.is_some() && a < b) {
         return false;
     }
-    let clients = || drafts.iter().filter(|draft| draft.process != Some(Process::Nemesis));
     let timed: BTreeSet<_> = clients().filter_map(|it| it.time.and(it.process)).collect();
     let is_timed = |draft: &Draft| draft.process.is_some_and(|it| timed.contains(&it));
     !drafts.iter().filter_map(|draft| draft.time).is_sorted()
         || !timed.is_empty() && !clients().all(is_timed)
+}
+
+fn is_client(draft: &&Draft) -> bool {
+    draft.process != Some(Process::Nemesis)
+}
+
+/// Adds the same amount to all times if some are negative, because the origin of a monotonic clock
+/// is arbitrary.
+fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
+    let time = |draft: &Draft| {
+        let original = || draft.extra.iter().find(|(name, _)| &**name == ORIGINAL_TIME)?.1.as_int();
+        draft.time.map(|time| i128::from(time.0)).or_else(|| original().map(i128::from))
+    };
+    let least = drafts.iter().filter_map(time).min().unwrap_or(0);
+    if least < 0 {
+        notes.add("some times are negative, so all times now count from the earliest");
+        for draft in drafts {
+            draft.time = time(draft).and_then(|time| u64::try_from(time - least).ok()).map(Nanos);
+            set_field(&mut draft.extra, ORIGINAL_TIME, None);
+        }
+    }
 }
 
 /// Merges the parts of a file. Returns the fields that describe the whole history.
@@ -272,7 +295,8 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
     let indices = || drafts.iter().filter_map(|draft| draft.index);
     if indices().is_sorted_by(|a, b| a < b) {
         let ends = drafts.iter().filter(|it| matches!(it.kind, EventType::Ok | EventType::Fail));
-        is_excerpt = !indices().is_sorted_by(|a, b| a + 1 == *b)
+        is_excerpt &= drafts.last().is_some_and(|last| last.index.is_none());
+        is_excerpt |= !indices().is_sorted_by(|a, b| a + 1 == *b)
             && ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n));
     }
     if is_excerpt {
@@ -349,7 +373,7 @@ fn has_unordered_parts(drafts: &[Draft]) -> bool {
     };
     let (first, rest) = (clients(&drafts[..begin]), clients(&drafts[begin..]));
     let is_split = !first.is_empty() && !rest.is_empty() && first.is_disjoint(&rest);
-    is_split && drafts.iter().all(|draft| draft.time.is_none())
+    is_split && drafts.iter().filter(is_client).all(|draft| draft.time.is_none())
 }
 
 /// Sorts events by index if each has an index of its own, unless the times agree only with the

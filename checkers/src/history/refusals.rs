@@ -38,9 +38,9 @@ impl History {
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
-    /// Returns 0 or `""` if it may have been found in a missing key, and no read returned `null`.
+    /// Returns 0 and `""` if they may have been found in a missing key, and no read returned `null`.
     /// A key may be missing after a delete, or if a `cas` expects `null` and nobody wrote that.
-    pub fn default_value(&self) -> Option<&Value> {
+    pub fn default_values(&self) -> BTreeSet<&Value> {
         let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
         let mut deleted = BTreeMap::new();
         for op in writes().filter(|op| op.written().is_null()) {
@@ -53,7 +53,7 @@ impl History {
         let read = || self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());
         let creates = writes().any(|op| op.verb() == "cas" && expected(&op) == Some(&Value::Null));
         if deleted.is_empty() && !creates || read().any(Value::is_null) {
-            return None;
+            return BTreeSet::new();
         }
         let is_default = |value: &&Value| **value == Value::Int(0) || value.as_str() == Some("");
         let done = writes().filter(|op| op.outcome != EventType::Fail);
@@ -62,7 +62,7 @@ impl History {
         let is_lease = creates && read().next().is_none();
         // An empty text in a refusal is no message if it is also read.
         let empty = read().find(|it| it.as_str() == Some(""));
-        self.ops().find_map(|op| {
+        let defaults = self.ops().filter_map(|op| {
             let detail = || op.complete?.error()?.as_list()?.get(1).filter(|it| Some(*it) == empty);
             let found = match op.verb() {
                 "cas" if op.outcome == EventType::Fail => refusal(&op)?.or_else(detail),
@@ -72,16 +72,18 @@ impl History {
             found
                 .filter(is_default)
                 .filter(|it| may_follow(&op) || creates && !written.contains(it))
-        })
+        });
+        defaults.collect()
     }
 
-    /// Returns this history with `null` in place of a value that may mean a missing key, and
-    /// that value. All events keep their indices.
+    /// Returns this history with `null` in place of the values that may mean a missing key, and
+    /// one of them. All events keep their indices.
     pub fn with_default_as_null(&self) -> Option<(History, &Value)> {
-        let default = self.default_value()?;
-        let is_missing = |value: &Value| value.is_null() || value == default;
+        let defaults = self.default_values();
+        let default = *defaults.first()?;
+        let is_missing = |value: &Value| value.is_null() || defaults.contains(value);
         let clear = |value: &mut Value| {
-            if value == default {
+            if is_missing(value) {
                 *value = Value::Null;
             }
         };
@@ -111,7 +113,7 @@ impl History {
             }
         }
         let mut history = self.with_events(events.into_iter());
-        if self.initial() == default {
+        if defaults.contains(self.initial()) {
             history.set_initial(Value::Null);
         }
         Some((history, default))
@@ -184,6 +186,11 @@ impl History {
                 .and_modify(|it| *it = None)
                 .or_insert(op.output());
         }
+        // An initial item may be found although its add was refused.
+        let initial = self.initial();
+        let lists = initial.as_map().into_iter().flatten().map(|it| &it.1).chain([initial]);
+        let old: BTreeSet<_> = lists.filter_map(Value::as_items).flatten().collect();
+        by_item.retain(|(_, item), _| !old.contains(item));
         let found =
             || self.ops().filter(|op| !is_add(op)).filter_map(|op| Some((op, op.output()?)));
         for (op, result) in found().filter(|_| !is_counter && !by_item.is_empty()) {

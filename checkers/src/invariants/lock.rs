@@ -64,12 +64,24 @@ pub fn check(history: &History) -> CheckerReport {
     let mut findings =
         Findings::new("mutual-exclusion").only(history, &["acquire", "write", "release", "read"]);
     findings.need_real_time(history);
-    let acquires = history.ops().filter(|op| op.f().as_str() == "acquire");
+    let acquires = || history.ops().filter(|op| op.f().as_str() == "acquire");
+    let locks: BTreeSet<_> = acquires().map(|op| op.key()).collect();
+    let holders: BTreeSet<_> = acquires().map(|op| (op.process(), op.input())).collect();
     // Another key may be that of a lock that nobody acquired, but all locks have a key or none has.
-    let keyed: BTreeSet<bool> = acquires.map(|op| op.key().is_some()).collect();
-    let is_stray = |op: &OpView<'_>| op.verb() != "read" && !keyed.contains(&op.key().is_some());
+    let keyed: BTreeSet<bool> = locks.iter().map(Option::is_some).collect();
+    let is_stray = |op: &OpView<'_>| {
+        let is_holder = !op.input().is_null() && holders.contains(&(op.process(), op.input()));
+        op.verb() != "read" && !keyed.contains(&op.key().is_some())
+            || op.verb() == "release" && is_holder && !locks.contains(&op.key())
+    };
     if let Some(op) = history.ops().find(is_stray) {
-        findings.undecided(|| format!("a `{}` does not have the key of its lock", op.f()));
+        findings.undecided(|| {
+            format!(
+                "the `{}` at event {} does not have the key of its lock",
+                op.f(),
+                op.invoke.index
+            )
+        });
     }
     let (mut held, shared) = (0, SharedFacts::default());
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();

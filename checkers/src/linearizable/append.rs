@@ -79,7 +79,9 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
             let mut report = register::decide(context, &calls);
             if let Some(found) = &mut report.anomaly {
                 found.explanation.push_str(" A single element means the list that ends with it.");
-                if report.algorithm != Algorithm::Zones {
+                let has_read =
+                    context.history.ops_at(&found.ops).iter().any(|op| op.verb() == "read");
+                if report.algorithm != Algorithm::Zones || !has_read {
                     add_read(context, found);
                 }
             }

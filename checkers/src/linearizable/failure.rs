@@ -1,6 +1,7 @@
 //! Turns a failure of the search into an anomaly with an explanation.
 
 use super::describe::{CHECKER, describe, events, of_key, success};
+use super::refusal;
 use super::search::{self, Failure};
 use crate::evidence::{Alternative, Evidence, LinearizedOperation, LongestPrefix};
 use crate::history::{EventType, KeyGroup, OpView};
@@ -107,8 +108,10 @@ fn sentence(group: &KeyGroup<'_>, culprit: &OpView<'_>, states: &[Json], placed:
         many => format!("after the {many} operations that can be ordered"),
     };
     let failed = if culprit.outcome == EventType::Fail { "the failure of " } else { "" };
+    let found =
+        refusal(culprit).flatten().map(|it| format!(", which found {it}")).unwrap_or_default();
     format!(
-        "No order of the operations{} explains {failed}{}: {after}, {state}, and this result is \
+        "No order of the operations{} explains {failed}{}{found}: {after}, {state}, and this result is \
          impossible in that state, even after any of the operations that were still open.",
         of_key(group.key),
         describe(culprit),

@@ -92,6 +92,8 @@ pub(crate) struct SharedFacts {
     pub(crate) returns: OnceLock<BTreeMap<Name, Returns>>,
     /// Whether the acquires of all locks, and their releases, have several results besides `false`.
     pub(crate) have_two_answers: [OnceLock<bool>; 2],
+    /// Whether `contains` answers with 0 and 1.
+    pub(crate) finds_bits: OnceLock<bool>,
     is_excerpt: OnceLock<bool>,
 }
 

@@ -398,10 +398,13 @@ pub(super) fn bit(op: &OpView<'_>) -> Option<bool> {
 
 /// Returns the functions that return only 0 or 1 instead of their argument, each with whether it
 /// returned 0 and whether it returned 1.
-pub(super) fn numeric_functions<'a>(group: &KeyGroup<'a>) -> BTreeMap<&'a str, [bool; 2]> {
+pub(super) fn numeric_functions<'a>(
+    ops: impl Iterator<Item = OpView<'a>>,
+) -> BTreeMap<&'a str, [bool; 2]> {
     let mut numeric: BTreeMap<&'a str, [bool; 2]> = BTreeMap::new();
     let (mut differing, mut others) = (BTreeSet::new(), BTreeSet::new());
-    for op in group.ops().filter(|op| op.output().is_some_and(|result| !result.is_null())) {
+    let recorded = ops.filter(|op| op.complete.is_some_and(|end| !end.is_synthetic()));
+    for op in recorded.filter(|op| op.output().is_some_and(|result| !result.is_null())) {
         let Some(is_one) = bit(&op) else {
             others.insert(name(&op));
             continue;

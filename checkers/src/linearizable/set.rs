@@ -22,10 +22,18 @@ use std::cell::LazyCell;
 /// remain if a number that never changes is only an acknowledgement, and if 0 means success.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let group = context.group;
-    let numeric = LazyCell::new(|| numeric_functions(&group));
+    let numeric = LazyCell::new(|| numeric_functions(group.ops()));
     let has_one = || numeric.values().any(|returned| returned[1]);
+    // On one key, each result of `contains` may happen to equal its argument.
+    let (history, shared) = (context.history, context.shared);
+    let of_all = || numeric_functions(history.ops()).contains_key("contains");
     let likely = |op: &OpView<'_>| {
-        bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one() || name(op) == "contains"))
+        bit(op).filter(|_| match name(op) {
+            "contains" => {
+                numeric.contains_key("contains") || *shared.finds_bits.get_or_init(of_all)
+            }
+            f => numeric.contains_key(f) && has_one(),
+        })
     };
     let report = check_with(context, likely)?;
     if report.outcome != Outcome::Violation {

@@ -33,7 +33,17 @@ pub fn undeclared(
     kinds: &[ModelKind],
     options: &Options<'_>,
 ) -> Option<&'static str> {
-    if history.events().first()?.field(INITIAL).is_some() {
+    let initial = history.events().first()?.field(INITIAL);
+    let is_amount = |op: OpView<'_>| {
+        let fits = op.input().is_null() || op.input().is_number();
+        op.verb() == "add" && fits && success(&op) != Some(false)
+    };
+    if kinds == [ModelKind::Set]
+        && initial.is_none_or(Value::is_number)
+        && history.ops().all(is_amount)
+    {
+        return Some(AMOUNTS);
+    } else if initial.is_some() {
         return None;
     }
     // The guess omits a semaphore that returns a status such as "OK", which only locks can check.
@@ -49,12 +59,6 @@ pub fn undeclared(
         let partition = history.by_key();
         let has_permits = partition.groups().any(|group| begins_with_acquire(&group));
         return has_permits.then_some(PERMITS).or((!is_checked).then_some(STATUS));
-    }
-    let is_amount = |op: OpView<'_>| {
-        op.verb() == "add" && op.input().as_int().is_some() && success(&op) != Some(false)
-    };
-    if kinds == [ModelKind::Set] && history.ops().all(is_amount) {
-        return Some(AMOUNTS);
     }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
     history.ops().filter(|op| op.verb() != "insert" && op.output().is_some()).nth(TAKES_MIN - 1)?;

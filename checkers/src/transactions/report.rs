@@ -372,7 +372,9 @@ impl Report<'_, '_> {
     fn not_ruled_out(&self, holds: &ModelVerdicts) -> KindSet {
         let held = Family::Transactions.models().filter(|model| holds.of(*model) == Valid::True);
         let absent = held.map(Model::contradicted_by).fold(KindSet::EMPTY, KindSet::or);
-        self.options.anomalies.iter().filter(|kind| !absent.contains(*kind)).collect()
+        // A model without real time may order a retry before the read of its first attempt.
+        let is_hidden = |kind| kind == AnomalyKind::G1a && self.table.has_read_before_retry();
+        self.options.anomalies.iter().filter(|it| !absent.contains(*it) || is_hidden(*it)).collect()
     }
 
     /// Returns the reason why an anomaly of a `possible` kind may exist although none was found.
@@ -409,7 +411,7 @@ impl Report<'_, '_> {
         let has_rows = self.workload == Workload::ClosedPredicate;
         // A value that was read too early, or twice, may come from the attempt before a retry.
         let may_hide_abort = AnomalyKind::DirtyUpdate.implies().with(G1b).contains(kind)
-            && (has(FutureRead) || has(DuplicateElements));
+            && (has(FutureRead) || has(DuplicateElements) || self.table.has_read_before_retry());
         let lacks_steps = |id| self.table.ops(id).is_empty();
         match kind {
             _ if has(AnomalyKind::GarbageRead) && self.table.ids().any(lacks_steps) => true,

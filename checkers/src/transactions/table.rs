@@ -10,7 +10,7 @@ use crate::FxMap;
 use crate::grouped::Grouped;
 use crate::history::OpIndex;
 use crate::value::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The row of a transaction. Rows are in the order of invocations.
@@ -402,6 +402,27 @@ impl Table {
             self.values_read(&op.action).iter().any(|value| retried.contains(&(op.key, *value)))
         };
         (!retried.is_empty()).then(|| self.without_reads(is_doubted))
+    }
+
+    /// Returns whether a read ended before the retry began that wrote its value again.
+    pub(super) fn has_read_before_retry(&self) -> bool {
+        let (mut aborted, mut begins) = (BTreeSet::new(), BTreeMap::new());
+        for id in self.ids() {
+            let txn = self.txn(id);
+            match txn.outcome {
+                Outcome::Fail => aborted.extend(self.writes(id)),
+                _ => self.writes(id).for_each(|it| _ = begins.entry(it).or_insert(txn.invoke)),
+            }
+        }
+        begins.retain(|write, _| aborted.contains(write));
+        self.ids().any(|id| {
+            let end = self.txn(id).complete;
+            let is_early = |write| begins.get(&write).is_some_and(|it| end.is_some() && end < *it);
+            let saw = |op: &MicroOp| {
+                self.values_read(&op.action).iter().any(|it| is_early((op.key, *it)))
+            };
+            !begins.is_empty() && self.ops(id).iter().any(saw)
+        })
     }
 
     /// Returns the values that a transaction wrote to registers or appended to lists, in order.

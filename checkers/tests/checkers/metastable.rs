@@ -164,6 +164,10 @@ fn the_result_of_an_action_shows_which_nodes_it_affected() {
         ("4:kill=1 4:kill==status 4:kill=2 4:kill==status 5:start=1 5:start==status", "never"),
         ("4:kill=n1 5:start=n1 6:start==n1", "not 14.0 s"),
         ("4:kill=n1,n2 4:kill=killed 5:start=n1 5:start=started", "\"kill\" never ended"),
+        ("4:kill=a 4:kill 4:kill=b 4:kill 5:start=a 5:start", "\"kill\" never ended"),
+        ("4:kill=a 4:kill=ok 5:start=a 5:start=ok", "fell"),
+        ("4:kill=a 4:kill=b 5:start=a 5:start=a", "\"kill\" never ended"),
+        ("4:kill=n1 4:kill=leader 5:start=n1", "\"kill\" never ended"),
         ("4:kill=n1 4:kill=killed 5:start=n1 5:start=started", "fell"),
         ("4:kill=n1,n2 4:kill=killed 5:start=n1 5:start=started 19:start=n2", "not 1.0 s"),
         (

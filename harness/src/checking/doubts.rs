@@ -328,7 +328,7 @@ fn has_appends(history: &History) -> bool {
 /// Returns the history after writes of the values that its first reads returned.
 fn earlier_writes(history: &History) -> Option<(History, String)> {
     let (assumed, value) = history.with_earlier_writes()?;
-    if history.default_value() == Some(&value) {
+    if history.default_values().contains(&value) {
         return Some((assumed, missing_key(&value)));
     } else if feed::is_feed(history) {
         let why = format!(

@@ -48,7 +48,7 @@ fn of_cycle(cycle: &Cycle) -> String {
     let kind = |at: usize| cycle.steps[at].kind.as_str();
     let is_proof = |at| !cycle.names.is_empty() && kind(at) == "ww";
     // What follows a colon explains the step.
-    let texts = cycle.steps.iter().filter_map(|step| step.text.split(": ").next());
+    let texts = cycle.steps.iter().map(|step| before(&step.text, ": ", |_| true));
     let texts: Vec<&str> = texts.collect();
     let text = match texts[..] {
         // A third transaction shows the order of two writes. This is the contradiction itself.
@@ -92,14 +92,22 @@ fn of_transaction(anomaly: &Anomaly) -> Option<String> {
     Some(phrase.replace("{key}", &key).replace("{value}", &value.to_string()))
 }
 
+/// Returns the text before the first `mark` that is not in a quoted value, and whose rest `fits`.
+fn before<'a>(text: &'a str, mark: &str, fits: fn(&str) -> bool) -> &'a str {
+    let (mut is_quoted, mut is_escaped) = (false, false);
+    let end = text.char_indices().find(|(at, c)| {
+        is_quoted ^= *c == '"' && !is_escaped;
+        is_escaped = *c == '\\' && !is_escaped;
+        !is_quoted && text[*at..].strip_prefix(mark).is_some_and(fits)
+    });
+    end.map_or(text, |(at, _)| &text[..at])
+}
+
 /// Returns the first sentence without its full stop, and without the details of operations that
 /// follow them in parentheses.
 fn first_sentence(explanation: &str) -> String {
     let line = explanation.lines().next().unwrap_or_default();
-    let end = line
-        .match_indices(". ")
-        .find(|(at, _)| line[at + 2..].starts_with(|next: char| !next.is_lowercase()));
-    let mut rest = end.map_or(line, |(at, _)| &line[..at]);
+    let mut rest = before(line, ". ", |next| next.starts_with(|c: char| !c.is_lowercase()));
     let mut text = String::with_capacity(rest.len());
     while let Some((before, details)) = rest.split_once(" (") {
         let is_detail =

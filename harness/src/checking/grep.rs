@@ -23,7 +23,7 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     let has_marks = marks().all(|it| !it.is_empty())
         && marks().any(|it| it.ends_with(':'))
         && !marks().take(1).any(is_hour);
-    let (mut rest, mut has_gaps, mut next) = (String::new(), false, 1);
+    let (mut rest, mut has_gaps, mut next) = (String::new(), false, ("", 1));
     for line in text.split_inclusive('\n') {
         if line.trim_end() == SEPARATOR {
             has_gaps = true;
@@ -33,8 +33,9 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
         let mark = if has_marks { mark(line) } else { "" };
         if let Some(Ok(number)) = mark.rsplit([':', '-']).nth(1).map(str::parse::<u32>) {
             // Each file has its own numbers.
-            has_gaps |= u64::from(number) != next && number != 1;
-            next = u64::from(number) + 1;
+            let file = mark.rsplitn(3, [':', '-']).nth(2).unwrap_or_default();
+            has_gaps |= (file, u64::from(number)) != next && number != 1;
+            next = (file, u64::from(number) + 1);
         }
         rest.push_str(&line[mark.len()..]);
     }

@@ -189,7 +189,7 @@ pub(super) fn expect_transactions(history: &History) -> Result<()> {
         return Ok(());
     }
     let why = "the history contains no transactions (operations `txn`), so it cannot be checked \
-               for isolation";
+               for isolation; single reads and writes qualify only if none is a delete";
     Err(usage_error(why))
 }
 

@@ -13,9 +13,10 @@ const STEPS: [&str; 8] = ["append", "insert", "r", "read", "rp", "send", "w", "w
 const FINDS: [&str; 5] = ["contains", "peek", "r", "read", "rp"];
 
 /// Returns the value of `--initial` as the history spells it, because JSON has no keywords or sets,
-/// and shells remove quotes. A part that occurs as it is stays. Takes linear time.
-pub fn as_recorded(given: &Value, history: &History) -> Value {
-    let mut parts = Vec::new();
+/// and shells remove quotes. A part that occurs as it is stays. Of several texts that spell a
+/// number, the one that the user has `typed` counts. Takes linear time.
+pub fn as_recorded(given: &Value, typed: &str, history: &History) -> Value {
+    let (mut parts, mut literal) = (Vec::new(), None);
     visit("", given, &mut |_, part| parts.extend((!part.is_null()).then_some(part)));
     let lengths: BTreeSet<_> = parts.iter().map(|part| length(part)).collect();
     let mut aliases: BTreeMap<_, _> = parts.iter().map(|part| (text(part), None)).collect();
@@ -33,6 +34,7 @@ pub fn as_recorded(given: &Value, history: &History) -> Value {
                 if !lengths.contains(&length(part)) || absent.remove(part) || is_plain {
                     return;
                 }
+                literal = literal.or((part.as_str() == Some(typed)).then_some(part));
                 if let Some(alias) = aliases.get_mut(&text(part)) {
                     *alias = Some(part);
                 } else if let Some(number) = number_in(part).filter(|it| absent.contains(it)) {
@@ -40,6 +42,9 @@ pub fn as_recorded(given: &Value, history: &History) -> Value {
                 }
             });
         }
+    }
+    if let Some(literal) = literal.filter(|_| given.is_number() && absent.contains(given)) {
+        return literal.clone();
     }
     respell(given, &|part| aliases.get(&text(part))?.filter(|_| absent.contains(part)).cloned())
 }

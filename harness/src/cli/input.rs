@@ -23,15 +23,9 @@ impl Input {
     /// Declares the initial value of a history, if the user has named one.
     pub(super) fn apply(&self, history: &mut History) -> Result<()> {
         let Some(text) = self.initial.as_deref() else { return Ok(()) };
-        let (value, literal) = (initial_value(text)?, Value::str(text));
-        let occurs = || history.events().iter().any(|event| *event.value() == literal);
-        let initial = match as_recorded(&value, history) {
-            _ if history.zero_is_null && value == Value::Int(0) => Value::Null,
-            // Several texts may spell the same number, as "1.1" and "1.10" do.
-            Value::Str(_) if value.is_number() && occurs() => literal,
-            recorded => recorded,
-        };
-        history.set_initial(initial);
+        let value = initial_value(text)?;
+        let is_null = history.zero_is_null && value == Value::Int(0);
+        history.set_initial(if is_null { Value::Null } else { as_recorded(&value, text, history) });
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use super::Object;
 use crate::counter::is_subset_sum;
 use crate::final_phase::{key_text, node};
-use crate::history::{ADDS, Event, EventType, EventView, History, Nanos, OpIndex, OpView};
+use crate::history::{ADDS, ASKS, Event, EventType, EventView, History, Nanos, OpIndex, OpView};
 use crate::invariants::feed::feeds;
 use crate::linearizable::{ModelKind, Returns, guess, returns, success};
 use crate::value::Value;
@@ -204,13 +204,9 @@ impl<'a> Collection<'a> {
 /// Returns the history after adds of the items that were there at first, and some of these.
 pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut all, is_log) = (Collections::new(), crate::invariants::is_log(history));
-    let [is_list, has_drain] = ["append", "drain"].map(|f| !is_log && history.names().contains(f));
+    let verbs = history.verbs();
     for op in history.ops() {
-        if is_log {
-            collect_steps(op, &mut all)
-        } else {
-            collect(op, is_list, has_drain, &mut all)
-        }?;
+        if is_log { collect_steps(op, &mut all) } else { collect(op, &verbs, &mut all) }?;
     }
     let names = || history.ops().map(|op| op.verb());
     let usual = if names().any(|f| matches!(f, "dequeue" | "drain")) { "enqueue" } else { "add" };
@@ -221,7 +217,10 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut events, mut example) = (Vec::new(), None);
     let has_removes = names().any(|f| f == "remove");
     for collection in all.values_mut() {
-        let ((key, log), items) = (collection.object, collection.old_items(has_removes, is_list));
+        let ((key, log), items) = (
+            collection.object,
+            collection.old_items(has_removes, !is_log && verbs.contains("append")),
+        );
         for (&item, process) in items.iter().zip(&mut unused) {
             example.get_or_insert_with(|| Value::list([item.clone()]));
             let value = match log {
@@ -236,30 +235,26 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
 }
 
 /// Notes what an operation added or saw. Returns `None` if it is not one of a collection.
-fn collect<'a>(
-    op: OpView<'a>,
-    is_list: bool,
-    has_drain: bool,
-    all: &mut Collections<'a>,
-) -> Option<()> {
+fn collect<'a>(op: OpView<'a>, verbs: &BTreeSet<&str>, all: &mut Collections<'a>) -> Option<()> {
     let collection = Collection::of(all, (op.key(), None));
     // Only the checker of queues with a drain uses the results of operations that timed out.
     let is_partial = op.outcome == EventType::Info
         && matches!(op.verb(), "dequeue" | "drain")
-        && (has_drain || op.complete.is_some_and(|end| end.value().is_number()));
+        && (verbs.contains("drain") || op.complete.is_some_and(|end| end.value().is_number()));
     let completion = op.complete.filter(|_| op.outcome == EventType::Ok || is_partial);
     let result = completion.map_or(&Value::Null, |event| event.value());
     let answer = result.as_list().and_then(<[Value]>::last).unwrap_or(result);
     let answered = |yes| result != op.input() && *answer == Value::Bool(yes);
     let items = match op.verb() {
-        "add" if answered(false) => vec![op.input()],
+        // A queue may be full, and a read would show an item that a set has.
+        "add" if answered(false) && !ASKS.iter().any(|f| verbs.contains(f)) => vec![op.input()],
         "contains" | "remove" if answered(true) => vec![op.input()],
         "contains" | "remove" | "redrive" => return Some(()),
         "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),
         "dequeue" | "pop" | "poll" | "peek" => {
             Vec::from_iter((!result.is_null()).then_some(result))
         }
-        "write" if is_list => {
+        "write" if verbs.contains("append") => {
             for item in op.input().as_items().unwrap_or_default() {
                 collection.added.entry(item).or_insert(op.invoke.index);
             }

@@ -212,7 +212,9 @@ impl<'a> Steps<'a> {
         let requested = op.input().as_list()?;
         let result = op.complete.and_then(|event| event.value().as_list());
         let done = result.filter(|done| done.len() == requested.len());
-        if op.outcome == EventType::Ok && done.is_none() {
+        let has_more = op.outcome == EventType::Info
+            && result.is_some_and(|all| all.len() > requested.len() && all[0].as_list().is_some());
+        if op.outcome == EventType::Ok && done.is_none() || has_more {
             return None;
         }
         for (step, requested) in done.unwrap_or(requested).iter().zip(requested) {

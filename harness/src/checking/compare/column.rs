@@ -87,7 +87,8 @@ impl Column {
         let is_decided = cells.get(&Model::Linearizable).is_some_and(|it| match it.valid {
             Valid::False => {
                 is_intact_run(history)
-                    || history.with_earlier_writes().is_none() && history.default_value().is_none()
+                    || history.with_earlier_writes().is_none()
+                        && history.default_values().is_empty()
             }
             valid => valid == Valid::True,
         });

@@ -3,8 +3,7 @@
 use quorate_checkers::history::{ADDS, EventType, History, OpView};
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
-use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
@@ -18,6 +17,7 @@ pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<Stri
     let has_objects = || history.ops().filter_map(|op| op.output()).any(Value::has_java_object);
     missing_argument(history)
         .filter(|_| !need_no_arguments)
+        .or_else(|| late_init(history))
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
@@ -65,17 +65,36 @@ fn may_name_keys(history: &History) -> bool {
         && !is_transactional(history)
 }
 
+/// Names an `init` of rows that did not precede all transactions of its database.
+fn late_init(history: &History) -> Option<String> {
+    let mut first = BTreeMap::new();
+    for op in history.ops().filter(|op| op.verb() == "txn") {
+        first.entry(op.key()).or_insert(op);
+    }
+    let has_rows = |op: &OpView<'_>| {
+        op.verb() == "init"
+            && op.output().is_some()
+            && op.input().as_map().is_some_and(|it| !it.is_empty())
+    };
+    let is_late = |op: &OpView<'_>| first.get(&op.key()).is_some_and(|txn| !op.precedes(txn));
+    let op = history.ops().filter(has_rows).find(is_late).filter(|_| history.has_real_time())?;
+    Some(format!(
+        "The init at index {} ended after a transaction had begun, so its rows may not have \
+         existed at the start. Let all transactions wait for it",
+        op.invoke.index
+    ))
+}
+
 /// Names an operation that stores something without saying what.
 fn missing_argument(history: &History) -> Option<String> {
-    let is_value = |value: &Value| !matches!(value, Value::Null | Value::Bool(_));
-    let found = LazyCell::new(|| history.ops().filter_map(|op| op.output()).collect());
-    let was_found = |value: &Value| is_value(value) && BTreeSet::contains(&found, value);
-    let lacks_argument = |op: &OpView<'_>| match (op.f().as_str(), op.outcome) {
-        _ if !op.input().is_null() => false,
-        ("write" | "put" | "w", EventType::Info) => {
-            op.complete.is_some_and(|it| was_found(it.value()))
-        }
-        (f, _) => ADDS.contains(&f) && op.output().is_some_and(is_value),
+    let lacks_argument = |op: &OpView<'_>| {
+        let (f, value) = (op.f().as_str(), op.complete.map_or(&Value::Null, |end| end.value()));
+        let may_store = match op.outcome {
+            EventType::Info => ADDS.contains(&f) || matches!(f, "write" | "put" | "w"),
+            EventType::Ok => ADDS.contains(&f) && !matches!(value, Value::Bool(_)),
+            _ => false,
+        };
+        may_store && op.input().is_null() && !value.is_null()
     };
     let op = history.ops().find(lacks_argument)?;
     Some(format!(
