@@ -3,7 +3,7 @@
 use crate::evidence::Evidence;
 use crate::figures::Figures;
 use crate::final_phase::key_text;
-use crate::history::{EventView, History, OpIndex, OpView};
+use crate::history::{EventType, EventView, History, OpIndex, OpView};
 use crate::linearizable::describe::events;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -59,7 +59,9 @@ impl Findings {
     ) {
         let change =
             |keyed| ops.clone().find(|op| op.verb() == changes && op.key().is_some() == keyed);
-        let any = |keyed| ops.clone().find(|op| op.key().is_some() == keyed);
+        let any = |keyed| {
+            ops.clone().find(|op| op.key().is_some() == keyed && op.outcome != EventType::Fail)
+        };
         let lacking = match [true, false].map(change) {
             [Some(_), None] => any(false),
             [None, Some(op)] => any(true).and(Some(op)),

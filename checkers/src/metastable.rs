@@ -126,7 +126,10 @@ pub fn measure(history: &History) -> Result<Measurement, String> {
     if let Some(why) = final_phase::disturbance(history) {
         return Err(why);
     }
-    let (faults, load) = (time_of_faults(history)?, time_under_load(history));
+    // A word without digits may be a node or a status, so the faults must have ended either way.
+    let (one, other) = (time_of_faults(history, false)?, time_of_faults(history, true)?);
+    let faults = one.start.min(other.start)..one.end.max(other.end);
+    let load = time_under_load(history);
     // Earlier operations may belong to a setup or a ramp, whose low rate is too easy to reach.
     let begin = load.start.max(faults.start.saturating_sub(PERIODS * PERIOD));
     let before = Load::of(history, begin..faults.start);
@@ -149,14 +152,14 @@ pub fn measure(history: &History) -> Result<Measurement, String> {
 
 /// Returns the time from the first fault to the end of the last. An event that ends a fault ends
 /// all of its kind, as in Jepsen, unless it names only nodes that such faults have named.
-fn time_of_faults(history: &History) -> Result<Range<u64>, String> {
+fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, String> {
     let (events, restarts) = faults(history);
     let (mut active, mut begin, mut end) = (BTreeSet::new(), None, 0);
     let (mut first_events, mut just_ended, mut named) = (BTreeMap::new(), None, BTreeSet::new());
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
     let known = events.iter().copied().filter(has_nodes_as_keys).flat_map(keys).collect();
-    let statuses = statuses(&events, &known);
+    let statuses = statuses(&events, &known, has_words);
     let is_vague = |at: usize| {
         events.get(at + 1).is_some_and(|next| is_more_exact(*next, events[at], &known))
             && !statuses.contains(&at)
@@ -328,15 +331,17 @@ fn is_result_of(event: EventView<'_>, action: EventView<'_>) -> bool {
 }
 
 /// Returns the positions of the events that only complete an action that named nodes, with a word
-/// such as `started`, or with `null`. That needs each action to be recorded twice.
-fn statuses(events: &[EventView<'_>], known: &BTreeSet<String>) -> BTreeSet<usize> {
+/// such as `started`, or with `null`. That needs each action to be recorded twice. If the nemesis
+/// `has_words` for nodes, these need no digits.
+fn statuses(
+    events: &[EventView<'_>],
+    known: &BTreeSet<String>,
+    has_words: bool,
+) -> BTreeSet<usize> {
     let names = |at: usize| nodes(events[at], known).into_iter().flatten();
     let is_paired = events.len() != 3 && events.chunks_exact(2).all(|it| it[0].f() == it[1].f());
     let seconds = (1..events.len()).step_by(2).filter(|_| is_paired);
-    // If a name is in both places, these are separate actions on nodes that have no numbers.
-    let firsts: BTreeSet<_> = (0..events.len()).step_by(2).flat_map(names).collect();
-    let are_words = !seconds.clone().flat_map(names).any(|name| firsts.contains(&name));
-    let is_node = |it: String| may_be_node(&it, known) || are_words && !CHOICES.contains(&&*it);
+    let is_node = |it: String| may_be_node(&it, known) || has_words && !CHOICES.contains(&&*it);
     let is_status = |at: &usize| {
         names(at - 1).any(is_node) && !names(*at).any(|it| may_be_node(&it, known) || it == "all")
     };

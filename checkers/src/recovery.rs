@@ -143,7 +143,8 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
-        let stores = ADDS.contains(&op.verb()) || matches!(op.verb(), "write" | "cas");
+        let stores =
+            ADDS.contains(&op.verb()) || matches!(op.verb(), "write" | "cas" | "remove" | "txn");
         let is_value = stores && !is_run && op.key().is_none();
         let new = Request { node, key: key.clone(), last, is_value, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);

@@ -238,19 +238,32 @@ pub(super) fn assemble(
 /// Returns whether the lines may not be in the order of real time: their times go back, or only
 /// some clients have times, as in concatenated files. Rising indices show the order anyway.
 fn may_need_sorting(drafts: &[Draft]) -> bool {
-    let is_recorded = |draft: &&Draft| draft.extra.iter().all(|(name, _)| &**name != "synthetic");
-    let clients = || drafts.iter().filter(is_client).filter(is_recorded);
-    if clients().map(|draft| draft.index).is_sorted_by(|a, b| a.is_some() && a < b) {
+    if has_rising_indices(drafts) {
         return false;
     }
+    let clients = || recorded_by_clients(drafts);
     let timed: BTreeSet<_> = clients().filter_map(|it| it.time.and(it.process)).collect();
     let is_timed = |draft: &Draft| draft.process.is_some_and(|it| timed.contains(&it));
     !drafts.iter().filter_map(|draft| draft.time).is_sorted()
         || !timed.is_empty() && !clients().all(is_timed)
 }
 
-fn is_client(draft: &&Draft) -> bool {
-    draft.process != Some(Process::Nemesis)
+fn recorded_by_clients(drafts: &[Draft]) -> impl Iterator<Item = &Draft> {
+    drafts.iter().filter(|draft| {
+        draft.process != Some(Process::Nemesis)
+            && draft.extra.iter().all(|(name, _)| &**name != "synthetic")
+    })
+}
+
+/// Returns whether indices show the order of all operations. A fault may lack its index.
+fn has_rising_indices(drafts: &[Draft]) -> bool {
+    recorded_by_clients(drafts).map(|draft| draft.index).is_sorted_by(|a, b| a.is_some() && a < b)
+}
+
+/// Returns the positions of the neighbours among the events with an index, where that goes back.
+fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
+    let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
+    indexed().zip(indexed().skip(1)).filter(|(a, b)| drafts[*b].index < drafts[*a].index)
 }
 
 /// Adds the same amount to all times if some are negative, because the origin of a monotonic clock
@@ -260,7 +273,9 @@ fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
         let original = || draft.extra.iter().find(|(name, _)| &**name == ORIGINAL_TIME)?.1.as_int();
         draft.time.map(|time| i128::from(time.0)).or_else(|| original().map(i128::from))
     };
-    let least = drafts.iter().filter_map(time).min().unwrap_or(0);
+    // The time of a timeout may be a placeholder, which then counts as missing.
+    let certain = drafts.iter().filter(|draft| draft.kind != EventType::Info);
+    let least = certain.filter_map(time).min().unwrap_or(0);
     if least < 0 {
         notes.add("some times are negative, so all times now count from the earliest");
         for draft in drafts {
@@ -281,7 +296,11 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
-        let has_ties = merge_by_time(drafts, notes);
+        // Times can place a fault without an index, unless they contradict the indices.
+        let times = recorded_by_clients(drafts).filter_map(|draft| draft.time);
+        let is_skewed = !times.is_sorted() && has_rising_indices(drafts);
+        let is_sorted = is_skewed && drafts.iter().any(|draft| draft.index.is_none());
+        let has_ties = !is_sorted && merge_by_time(drafts, notes);
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
@@ -291,13 +310,14 @@ fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)
         }
     }
     // If the indices rise, the first and the last show what is missing. But if completions leave
-    // no indices for their invocations, added ones fill no gap.
+    // no indices for their invocations, added ones fill no gap. Nor do events without an index.
     let indices = || drafts.iter().filter_map(|draft| draft.index);
     if indices().is_sorted_by(|a, b| a < b) {
         let ends = drafts.iter().filter(|it| matches!(it.kind, EventType::Ok | EventType::Fail));
         is_excerpt &= drafts.last().is_some_and(|last| last.index.is_none());
         is_excerpt |= !indices().is_sorted_by(|a, b| a + 1 == *b)
-            && ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n));
+            && (ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n))
+                || drafts.iter().any(|draft| draft.index.is_none()));
     }
     if is_excerpt {
         set_field(&mut declared, EXCERPT, Some(true.into()));
@@ -364,16 +384,15 @@ fn skips_indices(drafts: &[Draft]) -> bool {
 
 /// Returns whether the file has no times, and its indices begin again with other processes.
 fn has_unordered_parts(drafts: &[Draft]) -> bool {
-    let goes_back = |at: &usize| drafts[*at].index.is_some_and(|n| Some(n) < drafts[*at - 1].index);
-    let follows_nemesis = |at: &usize| drafts[*at - 1].process == Some(Process::Nemesis);
-    let begin = (1..drafts.len()).skip_while(follows_nemesis).find(goes_back);
-    let Some(begin) = begin else { return false };
+    let begins_file =
+        |at: usize| drafts[..at].iter().all(|it| it.process == Some(Process::Nemesis));
+    let Some((_, begin)) = seams(drafts).find(|(_, at)| !begins_file(*at)) else { return false };
     let clients = |part: &[Draft]| -> BTreeSet<Process> {
         part.iter().filter_map(|draft| draft.process).filter(|it| *it != Process::Nemesis).collect()
     };
     let (first, rest) = (clients(&drafts[..begin]), clients(&drafts[begin..]));
     let is_split = !first.is_empty() && !rest.is_empty() && first.is_disjoint(&rest);
-    is_split && drafts.iter().filter(is_client).all(|draft| draft.time.is_none())
+    is_split && recorded_by_clients(drafts).all(|draft| draft.time.is_none())
 }
 
 /// Sorts events by index if each has an index of its own, unless the times agree only with the
@@ -413,10 +432,9 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
     marks.iter().filter(|at| Some(**at) < clients).for_each(|at| drafts[*at].f = UNTIMED.into());
     if drafts.is_sorted_by_key(|draft| draft.time) {
         // Only the indices can show that a part begins at the time at which another ends.
-        return drafts.iter().zip(drafts.iter().skip(1)).any(|(a, b)| {
-            let begins = b.index.is_some() && b.index < a.index && a.process != b.process;
-            begins && a.time.is_some() && a.time == b.time
-        });
+        return seams(drafts)
+            .map(|(a, b)| (&drafts[a], &drafts[b]))
+            .any(|(a, b)| a.process != b.process && a.time.is_some() && a.time == b.time);
     }
     // Within a part, time may go back a little, because threads read the clock before they write.
     let nanos = |at: usize| drafts[at].time.unwrap_or_default().0;

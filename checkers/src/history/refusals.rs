@@ -57,8 +57,16 @@ impl History {
         }
         let is_default = |value: &&Value| **value == Value::Int(0) || value.as_str() == Some("");
         let done = writes().filter(|op| op.outcome != EventType::Fail);
-        let written: BTreeSet<_> = done.map(|op| op.written()).filter(is_default).collect();
+        let mut written = BTreeMap::new();
+        for op in done.filter(|op| is_default(&op.written())) {
+            written.entry((op.key(), op.written())).or_insert(op.invoke.index);
+        }
+        let was_written = |op: &OpView<'_>, value| {
+            let end = op.end().filter(|_| op.outcome != EventType::Info && self.has_real_time());
+            written.get(&(op.key(), value)).is_some_and(|at| end.is_none_or(|end| *at < end))
+        };
         // In a lease, `null` is the missing key, and 0 is a holder like any other.
+        let holders: BTreeSet<_> = written.keys().map(|(_, value)| *value).collect();
         let is_lease = creates && read().next().is_none();
         // An empty text in a refusal is no message if it is also read.
         let empty = read().find(|it| it.as_str() == Some(""));
@@ -66,12 +74,12 @@ impl History {
             let detail = || op.complete?.error()?.as_list()?.get(1).filter(|it| Some(*it) == empty);
             let found = match op.verb() {
                 "cas" if op.outcome == EventType::Fail => refusal(&op)?.or_else(detail),
-                "cas" => expected(&op).filter(|it| !(is_lease && written.contains(it))),
+                "cas" => expected(&op).filter(|it| !(is_lease && holders.contains(it))),
                 verb => op.output().filter(|_| verb == "read"),
             };
             found
                 .filter(is_default)
-                .filter(|it| may_follow(&op) || creates && !written.contains(it))
+                .filter(|it| may_follow(&op) || creates && !was_written(&op, it))
         });
         defaults.collect()
     }
@@ -102,7 +110,8 @@ impl History {
                 match op.verb() {
                     "read" | "write" => clear(value),
                     "cas" => {
-                        for pair in [value].into_iter().chain(error) {
+                        let found = error.as_mut().filter(|_| refusal(&op).flatten().is_some());
+                        for pair in [value].into_iter().chain(found) {
                             if let Value::List(pair) = pair {
                                 pair.iter_mut().for_each(clear);
                             }

@@ -47,7 +47,8 @@ struct Bank {
 /// that the database `has_stale_reads`.
 pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerReport {
     let mut findings = Findings::new("bank").only(history, &["open", "transfer", "read"]);
-    findings.need_keys(history.ops().filter(|op| op.verb() != "transfer"), "open");
+    let needs_open = |op: &OpView<'_>| rules.total.is_none() && op.verb() != "transfer";
+    findings.need_keys(history.ops().filter(needs_open), "open");
     let mut reads = 0;
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {

@@ -393,7 +393,8 @@ pub(crate) fn set_operation<'a>(
 
 /// Returns whether an operation returned 1, if it returned 0 or 1.
 pub(super) fn bit(op: &OpView<'_>) -> Option<bool> {
-    op.output().and_then(Value::as_int).filter(|result| matches!(result, 0 | 1)).map(|n| n == 1)
+    let result = op.output()?.as_int().filter(|result| matches!(result, 0 | 1))?;
+    (!op.complete?.is_synthetic()).then_some(result == 1)
 }
 
 /// Returns the functions that return only 0 or 1 instead of their argument, each with whether it

@@ -372,9 +372,15 @@ impl Report<'_, '_> {
     fn not_ruled_out(&self, holds: &ModelVerdicts) -> KindSet {
         let held = Family::Transactions.models().filter(|model| holds.of(*model) == Valid::True);
         let absent = held.map(Model::contradicted_by).fold(KindSet::EMPTY, KindSet::or);
-        // A model without real time may order a retry before the read of its first attempt.
-        let is_hidden = |kind| kind == AnomalyKind::G1a && self.table.has_read_before_retry();
-        self.options.anomalies.iter().filter(|it| !absent.contains(*it) || is_hidden(*it)).collect()
+        let is_open = |kind: &AnomalyKind| !absent.contains(*kind) || self.precedes_retry(*kind);
+        self.options.anomalies.iter().filter(is_open).collect()
+    }
+
+    /// Returns whether a read of an aborted attempt may be an anomaly of this kind, although a
+    /// model without real time can order the retry before it.
+    fn precedes_retry(&self, kind: AnomalyKind) -> bool {
+        AnomalyKind::DirtyUpdate.implies().with(AnomalyKind::G1b).contains(kind)
+            && self.table.has_read_before_retry()
     }
 
     /// Returns the reason why an anomaly of a `possible` kind may exist although none was found.
@@ -411,10 +417,11 @@ impl Report<'_, '_> {
         let has_rows = self.workload == Workload::ClosedPredicate;
         // A value that was read too early, or twice, may come from the attempt before a retry.
         let may_hide_abort = AnomalyKind::DirtyUpdate.implies().with(G1b).contains(kind)
-            && (has(FutureRead) || has(DuplicateElements) || self.table.has_read_before_retry());
+            && (has(FutureRead) || has(DuplicateElements));
         let lacks_steps = |id| self.table.ops(id).is_empty();
         match kind {
             _ if has(AnomalyKind::GarbageRead) && self.table.ids().any(lacks_steps) => true,
+            _ if self.precedes_retry(kind) => true,
             _ if may_hide_abort && self.table.without_reads_of_retries().is_some() => true,
             // Lost updates are found by their first read, and only if its version is certain.
             AnomalyKind::LostUpdate => {

@@ -407,22 +407,31 @@ impl Table {
     /// Returns whether a read ended before the retry began that wrote its value again.
     pub(super) fn has_read_before_retry(&self) -> bool {
         let (mut aborted, mut begins) = (BTreeSet::new(), BTreeMap::new());
-        for id in self.ids() {
-            let txn = self.txn(id);
-            match txn.outcome {
-                Outcome::Fail => aborted.extend(self.writes(id)),
-                _ => self.writes(id).for_each(|it| _ = begins.entry(it).or_insert(txn.invoke)),
+        for (txn, op) in
+            self.ids().flat_map(|id| self.ops(id).iter().map(move |op| (self.txn(id), op)))
+        {
+            let (Action::Write(value) | Action::Append(value) | Action::Insert(value)) = op.action
+            else {
+                continue;
+            };
+            if txn.outcome == Outcome::Fail {
+                aborted.insert((op.key, value));
+            } else {
+                begins.entry((op.key, value)).or_insert(txn.invoke);
             }
         }
         begins.retain(|write, _| aborted.contains(write));
-        self.ids().any(|id| {
-            let end = self.txn(id).complete;
-            let is_early = |write| begins.get(&write).is_some_and(|it| end.is_some() && end < *it);
-            let saw = |op: &MicroOp| {
-                self.values_read(&op.action).iter().any(|it| is_early((op.key, *it)))
-            };
-            !begins.is_empty() && self.ops(id).iter().any(saw)
-        })
+        self.ids().filter(|id| !begins.is_empty() && self.txn(*id).outcome == Outcome::Ok).any(
+            |id| {
+                let end = self.txn(id).complete;
+                let is_early =
+                    |write| begins.get(&write).is_some_and(|it| end.is_some() && end < *it);
+                self.ops(id).iter().any(|op| match op.action {
+                    Action::ReadWhere(rows) => self.rows(rows).iter().copied().any(is_early),
+                    _ => self.values_read(&op.action).iter().any(|it| is_early((op.key, *it))),
+                })
+            },
+        )
     }
 
     /// Returns the values that a transaction wrote to registers or appended to lists, in order.

@@ -167,6 +167,7 @@ fn the_result_of_an_action_shows_which_nodes_it_affected() {
         ("4:kill=a 4:kill 4:kill=b 4:kill 5:start=a 5:start", "\"kill\" never ended"),
         ("4:kill=a 4:kill=ok 5:start=a 5:start=ok", "fell"),
         ("4:kill=a 4:kill=b 5:start=a 5:start=a", "\"kill\" never ended"),
+        ("4:kill=a 4:kill=b 5:start=a!down 5:start=b", "\"kill\" never ended"),
         ("4:kill=n1 4:kill=leader 5:start=n1", "\"kill\" never ended"),
         ("4:kill=n1 4:kill=killed 5:start=n1 5:start=started", "fell"),
         ("4:kill=n1,n2 4:kill=killed 5:start=n1 5:start=started 19:start=n2", "not 1.0 s"),

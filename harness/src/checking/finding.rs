@@ -89,7 +89,8 @@ fn of_transaction(anomaly: &Anomaly) -> Option<String> {
         Json::String(name) => name.clone(),
         number => format!("key {number}"),
     };
-    Some(phrase.replace("{key}", &key).replace("{value}", &value.to_string()))
+    let parts: Vec<_> = phrase.split("{value}").map(|it| it.replace("{key}", &key)).collect();
+    Some(parts.join(&value.to_string()))
 }
 
 /// Returns the text before the first `mark` that is not in a quoted value, and whose rest `fits`.
@@ -109,7 +110,9 @@ fn first_sentence(explanation: &str) -> String {
     let line = explanation.lines().next().unwrap_or_default();
     let mut rest = before(line, ". ", |next| next.starts_with(|c: char| !c.is_lowercase()));
     let mut text = String::with_capacity(rest.len());
-    while let Some((before, details)) = rest.split_once(" (") {
+    loop {
+        let before = before(rest, " (", |_| true);
+        let Some(details) = rest[before.len()..].strip_prefix(" (") else { break };
         let is_detail =
             ["client ", "customer ", "event ", "key "].iter().any(|word| details.starts_with(word));
         if let Some((_, after)) = details.split_once(')').filter(|_| is_detail) {

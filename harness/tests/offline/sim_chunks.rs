@@ -60,3 +60,10 @@ fn invariants_detect_the_bugs_where_they_happen() {
         check(bug, from, "", invariant);
     }
 }
+
+/// In this run, a master decides alone, steps down, and loses the decision in a power failure.
+#[test]
+fn a_deposed_master_may_forget_what_only_it_knew() {
+    let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/chunks_deposed_master.json");
+    expect(&quorate(tempfile::tempdir().unwrap().path(), &["sim", "--plan", plan]), 0);
+}

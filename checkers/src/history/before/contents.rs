@@ -248,6 +248,7 @@ fn collect<'a>(op: OpView<'a>, verbs: &BTreeSet<&str>, all: &mut Collections<'a>
     let items = match op.verb() {
         // A queue may be full, and a read would show an item that a set has.
         "add" if answered(false) && !ASKS.iter().any(|f| verbs.contains(f)) => vec![op.input()],
+        "add" if answered(false) && verbs.contains("read") => return Some(()),
         "contains" | "remove" if answered(true) => vec![op.input()],
         "contains" | "remove" | "redrive" => return Some(()),
         "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),

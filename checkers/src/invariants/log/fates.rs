@@ -340,7 +340,7 @@ fn find(
         return true;
     }
     let is_certain =
-        |(_, since): &Span| !(steps.polls_crashed || is_moved_past(steps, number, *since));
+        |(_, since): &Span| !(steps.lacks_polls || is_moved_past(steps, number, *since));
     if let Some((past, _)) = past.filter(is_certain) {
         report("lost-write", past, &|| {
             let why = format!("No poll returned it, but consumers of {} read past it", key());

@@ -70,8 +70,8 @@ pub(super) struct Steps<'a> {
     pub(super) messages: Vec<Message<'a>>,
     pub(super) sent: Vec<Step>,
     pub(super) polled: Vec<Step>,
-    /// Whether a poll crashed, so that its result is unknown.
-    pub(super) polls_crashed: bool,
+    /// Whether a poll crashed, or polls and assignments may precede an excerpt.
+    pub(super) lacks_polls: bool,
     key_numbers: FxMap<Value, u32>,
     message_numbers: FxMap<(u32, &'a Value), u32>,
 }
@@ -86,7 +86,7 @@ impl<'a> Steps<'a> {
             messages: Vec::new(),
             sent: Vec::new(),
             polled: Vec::new(),
-            polls_crashed: false,
+            lacks_polls: history.lacks_beginning(),
             key_numbers: FxMap::default(),
             // Growing the table would fetch every value again.
             message_numbers: FxMap::with_capacity_and_hasher(count / 2, FxBuildHasher),
@@ -230,7 +230,7 @@ impl<'a> Steps<'a> {
                         self.poll(op, key, messages.as_list()?)?;
                     }
                     // An empty result of a poll that crashed may be only a placeholder.
-                    self.polls_crashed |=
+                    self.lacks_polls |=
                         op.outcome == EventType::Info && self.polled.len() == before;
                 }
                 _ => return None,

@@ -71,10 +71,10 @@ fn late_init(history: &History) -> Option<String> {
     for op in history.ops().filter(|op| op.verb() == "txn") {
         first.entry(op.key()).or_insert(op);
     }
+    let lists_rows = |value: &Value| value.as_map().is_some_and(|rows| !rows.is_empty());
     let has_rows = |op: &OpView<'_>| {
         op.verb() == "init"
-            && op.output().is_some()
-            && op.input().as_map().is_some_and(|it| !it.is_empty())
+            && op.output().is_some_and(|it| lists_rows(it) || lists_rows(op.input()))
     };
     let is_late = |op: &OpView<'_>| first.get(&op.key()).is_some_and(|txn| !op.precedes(txn));
     let op = history.ops().filter(has_rows).find(is_late).filter(|_| history.has_real_time())?;
