@@ -139,12 +139,25 @@ impl KeyPhase {
         self.has_flags && last.is_some_and(is_early)
     }
 
+    /// Returns a test whether a read began no earlier than the first final read of its node.
+    fn is_due<'a>(self, group: &KeyGroup<'a>) -> impl Fn(&OpView<'_>) -> bool + use<'a> {
+        let mut firsts = BTreeMap::new();
+        let later = group.ops().filter(|op| self.has_flags && Some(op.invoke.index) > self.over);
+        for op in later.filter(|op| is_final(op) && !node(op).is_empty()) {
+            firsts.entry(node(&op)).or_insert(op.invoke.index);
+        }
+        move |op| firsts.get(node(op)).is_none_or(|first| *first <= op.invoke.index)
+    }
+
     /// Explains that a node answered none of its final reads. Without a final phase, one answer at
     /// any node is enough. A run records such silence itself, but other tools do not.
     pub(crate) fn unanswered(self, group: &KeyGroup<'_>, has_phase: bool) -> Option<String> {
         let is_late = |op: &OpView<'_>| Some(op.invoke.index) > self.over;
         let reads = || group.ops().filter(|op| op.verb() == "read" && is_late(op));
-        let counts = |op: &OpView<'_>| op.output().is_some() && Some(op.invoke.index) >= self.from;
+        let is_due = self.is_due(group);
+        let counts = |op: &OpView<'_>| {
+            op.output().is_some() && Some(op.invoke.index) >= self.from && is_due(op)
+        };
         let answered: BTreeSet<_> = reads().filter(counts).map(|op| node(&op)).collect();
         let lost = LazyCell::new(|| not_retried(group, reads(), reads().filter(counts)));
         let is_silent = |op: &OpView<'_>| match node(op) {
@@ -272,13 +285,14 @@ pub(crate) type LastReads<'a> = BTreeMap<(&'a str, Option<Process>), Vec<usize>>
 pub(crate) fn last_reads<'a>(
     reads: impl Iterator<Item = (usize, OpView<'a>)> + Clone,
     group: &KeyGroup<'_>,
-    KeyPhase { mut from, .. }: KeyPhase,
+    phase: KeyPhase,
 ) -> LastReads<'a> {
+    let (mut from, is_due) = (phase.from, phase.is_due(group));
     let finals = reads.clone().filter(|(_, op)| node(op).is_empty() && is_final(op));
     let as_nodes: BTreeSet<Process> = finals.map(|(_, op)| op.process()).collect();
     let replaced = replaced(group, reads.clone().map(|(_, op)| op));
     let mut by_node: BTreeMap<_, Vec<(Option<OpIndex>, usize)>> = BTreeMap::new();
-    for (number, op) in reads.filter(|(_, op)| !replaced.contains(&op.process())) {
+    for (number, op) in reads.filter(|(_, op)| !replaced.contains(&op.process()) && is_due(op)) {
         // The final phase may have begun earlier for other keys.
         if from.take_if(|from| op.invoke.index >= *from).is_some() {
             by_node.clear();

@@ -15,7 +15,7 @@
 pub use crate::final_phase::{FINAL_PHASE, INTERRUPTED, NODE_DIED};
 
 use crate::final_phase;
-use crate::history::{ADDS, EventType, EventView, History, OpIndex, OpView};
+use crate::history::{EventType, EventView, History, OpIndex, OpView};
 use crate::metastable;
 use crate::protocol::field;
 use crate::value::Value;
@@ -118,7 +118,7 @@ struct Request<'a> {
     sent: usize,
     /// Whether a try failed. Other tools also record answers so, such as that of an empty queue.
     is_unclear: bool,
-    /// Whether `key` is only a value to be stored, so that later requests use the same object.
+    /// Whether `key` is only an argument, so that later requests may use the same object.
     is_value: bool,
 }
 
@@ -143,9 +143,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
-        let stores =
-            ADDS.contains(&op.verb()) || matches!(op.verb(), "write" | "cas" | "remove" | "txn");
-        let is_value = stores && !is_run && op.key().is_none();
+        let is_value = !is_run && op.key().is_none() && !op.input().is_null();
         let new = Request { node, key: key.clone(), last, is_value, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);

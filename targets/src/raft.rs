@@ -233,7 +233,7 @@ impl<V: Data> Consensus for Raft<V> {
 
     fn open(&self) -> usize {
         // Proposals beyond the log were overwritten, and only new entries can end them.
-        self.proposed.len().min((self.log.last().0 - self.commit.0) as usize)
+        self.proposed.len().min(self.log.last().0.saturating_sub(self.commit.0) as usize)
     }
 }
 

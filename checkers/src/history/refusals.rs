@@ -57,16 +57,18 @@ impl History {
         }
         let is_default = |value: &&Value| **value == Value::Int(0) || value.as_str() == Some("");
         let done = writes().filter(|op| op.outcome != EventType::Fail);
-        let mut written = BTreeMap::new();
+        let (mut written, mut holders) = (BTreeMap::new(), BTreeSet::new());
         for op in done.filter(|op| is_default(&op.written())) {
-            written.entry((op.key(), op.written())).or_insert(op.invoke.index);
+            holders.insert(op.written());
+            if op.outcome == EventType::Ok {
+                written.entry((op.key(), op.written())).or_insert(op);
+            }
         }
         let was_written = |op: &OpView<'_>, value| {
-            let end = op.end().filter(|_| op.outcome != EventType::Info && self.has_real_time());
-            written.get(&(op.key(), value)).is_some_and(|at| end.is_none_or(|end| *at < end))
+            let write = written.get(&(op.key(), value));
+            write.is_some_and(|write| write.precedes(op) || !self.has_real_time())
         };
         // In a lease, `null` is the missing key, and 0 is a holder like any other.
-        let holders: BTreeSet<_> = written.keys().map(|(_, value)| *value).collect();
         let is_lease = creates && read().next().is_none();
         // An empty text in a refusal is no message if it is also read.
         let empty = read().find(|it| it.as_str() == Some(""));

@@ -33,6 +33,9 @@ struct Table<'a> {
 /// Checks whether rows become visible in the order of their insertion.
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("causal-reverse").only(history, &["write", "insert", "read"]);
+    for changes in ["write", "insert"] {
+        findings.need_keys(history.ops(), changes);
+    }
     findings.need_real_time(history);
     let mut tables = tables(history);
     let mut reads = 0;

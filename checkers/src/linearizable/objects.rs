@@ -401,7 +401,7 @@ pub(super) fn bit(op: &OpView<'_>) -> Option<bool> {
 /// returned 0 and whether it returned 1.
 pub(super) fn numeric_functions<'a>(
     ops: impl Iterator<Item = OpView<'a>>,
-) -> BTreeMap<&'a str, [bool; 2]> {
+) -> BTreeMap<String, [bool; 2]> {
     let mut numeric: BTreeMap<&'a str, [bool; 2]> = BTreeMap::new();
     let (mut differing, mut others) = (BTreeSet::new(), BTreeSet::new());
     let recorded = ops.filter(|op| op.complete.is_some_and(|end| !end.is_synthetic()));
@@ -416,7 +416,7 @@ pub(super) fn numeric_functions<'a>(
         }
     }
     numeric.retain(|f, _| differing.contains(f) && !others.contains(f));
-    numeric
+    numeric.into_iter().map(|(f, returned)| (f.to_owned(), returned)).collect()
 }
 
 /// Gives a change that returned `false` an unknown outcome. It may have been refused, or have found

@@ -11,29 +11,22 @@ use super::Outcome;
 use super::by_model::{ModelCalls, malformed_output};
 use super::call::Call;
 use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
-use super::objects::{bit, name, numeric_functions, set_operation};
+use super::objects::{bit, name, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::history::{EventView, OpView};
 use crate::model::{Membership, MembershipInput, MembershipOutput};
-use std::cell::LazyCell;
+use std::collections::BTreeMap;
 
 /// Checks one set. The results 1 and 0 mean true and false, as for `SADD`. But a violation must
 /// remain if a number that never changes is only an acknowledgement, and if 0 means success.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let group = context.group;
-    let numeric = LazyCell::new(|| numeric_functions(group.ops()));
-    let has_one = || numeric.values().any(|returned| returned[1]);
-    // On one key, each result of `contains` may happen to equal its argument.
-    let (history, shared) = (context.history, context.shared);
-    let of_all = || numeric_functions(history.ops()).contains_key("contains");
+    let has_bits = group.ops().any(|op| bit(&op).is_some());
+    let numeric = if has_bits { context.numeric() } else { BTreeMap::new() };
+    let has_one = numeric.values().any(|returned| returned[1]);
     let likely = |op: &OpView<'_>| {
-        bit(op).filter(|_| match name(op) {
-            "contains" => {
-                numeric.contains_key("contains") || *shared.finds_bits.get_or_init(of_all)
-            }
-            f => numeric.contains_key(f) && has_one(),
-        })
+        bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one || name(op) == "contains"))
     };
     let report = check_with(context, likely)?;
     if report.outcome != Outcome::Violation {

@@ -36,7 +36,7 @@ pub fn undeclared(
     let initial = history.events().first()?.field(INITIAL);
     let is_amount = |op: OpView<'_>| {
         let fits = op.input().is_null() || op.input().is_number();
-        op.verb() == "add" && fits && success(&op) != Some(false)
+        op.verb() == "add" && fits && op.output().is_none_or(|it| *it == Value::Bool(true))
     };
     if kinds == [ModelKind::Set]
         && initial.is_none_or(Value::is_number)

@@ -241,6 +241,16 @@ impl<'h> OrderHistory<'h> {
                 int(op, details, name)?;
             }
             let order = self.orders.entry(id).or_default();
+            let differs = |op: &OpView<'_>| {
+                let pairs = op.input().as_map().unwrap_or_default().iter();
+                pairs
+                    .filter_map(|(name, it)| Some((details.get(name.as_str()?)?, it)))
+                    .any(|(a, b)| a != b)
+            };
+            let mut placed = order.ops.iter().filter(|op| op.f().as_str() == "place").peekable();
+            if placed.peek().is_some() && placed.all(differs) {
+                return Err(malformed(op, "each order as it was placed"));
+            }
             order.details = Some(details);
             if order.last.replace(stage).is_some_and(|other| other != stage) {
                 return Err(malformed(op, "one stage for each order"));

@@ -137,9 +137,9 @@ fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = orders.filter(|order| !order.effects.is_empty() && !facts.is_settled(order));
     let open: BTreeSet<&str> =
         open.filter_map(|order| field(order, "item").and_then(Value::as_str)).collect();
-    let settled = shipping.accounts.iter().filter(|(item, _)| !open.contains(*item));
-    let differ = settled.filter_map(|(item, sent)| {
-        let initial = stock.initial;
+    let items: BTreeSet<_> = shipping.accounts.keys().chain(stock.accounts.keys()).collect();
+    let differ = items.into_iter().filter(|item| !open.contains(**item)).filter_map(|item| {
+        let (initial, sent) = (stock.initial, shipping.accounts.get(item).unwrap_or(&0));
         let left = stock.accounts.get(item).copied().unwrap_or(initial);
         let explanation = format!(
             "The stock of {item} was {initial} at first, and {sent} were shipped, but {left} are \

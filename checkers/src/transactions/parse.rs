@@ -216,12 +216,20 @@ pub(super) fn shows(history: &History, workloads: &[Workload]) -> bool {
         let steps = best_event(&op).value().as_list().unwrap_or_default().iter();
         steps.filter_map(Value::as_list).any(|step| {
             let name = step.first().and_then(Value::as_str).unwrap_or_default();
-            // The invocation of a read may have any placeholder.
-            let is_asked = || {
-                op.input().as_list().unwrap_or_default().iter().any(|it| it.as_list() == Some(step))
+            // A read that has no result may have any placeholder.
+            let is_void = || match op.output() {
+                Some(result) => result.is_null(),
+                None => {
+                    op.outcome == EventType::Fail
+                        || op
+                            .input()
+                            .as_list()
+                            .unwrap_or_default()
+                            .iter()
+                            .any(|it| it.as_list() == Some(step))
+                }
             };
-            fits(name, step.get(2).unwrap_or(&Value::Null))
-                && !(name == "r" && op.outcome != EventType::Ok && is_asked())
+            fits(name, step.get(2).unwrap_or(&Value::Null)) && !(name == "r" && is_void())
         })
     };
     let ops = (0..history.operations().len()).into_par_iter().map(|at| history.op(at));

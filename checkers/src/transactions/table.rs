@@ -410,9 +410,12 @@ impl Table {
         for (txn, op) in
             self.ids().flat_map(|id| self.ops(id).iter().map(move |op| (self.txn(id), op)))
         {
-            let (Action::Write(value) | Action::Append(value) | Action::Insert(value)) = op.action
-            else {
-                continue;
+            let value = match op.action {
+                Action::Write(it) | Action::Append(it) | Action::Insert(it) | Action::Init(it) => {
+                    it
+                }
+                Action::Delete => ValueId::NIL,
+                _ => continue,
             };
             if txn.outcome == Outcome::Fail {
                 aborted.insert((op.key, value));

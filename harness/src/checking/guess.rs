@@ -189,7 +189,7 @@ pub(super) fn expect_transactions(history: &History) -> Result<()> {
         return Ok(());
     }
     let why = "the history contains no transactions (operations `txn`), so it cannot be checked \
-               for isolation; single reads and writes qualify only if none is a delete";
+               for isolation in this way; record each read or write as a transaction";
     Err(usage_error(why))
 }
 

@@ -7,7 +7,7 @@
 //! first home of a key asks all nodes: homes must have exactly the same cell, and no node may have
 //! a hint or an open operation for the key. Even then, a message with the value may be in transit,
 //! however old the tombstones are. So the homes purge them only when all nodes have confirmed the
-//! same cell for a minute. A key that changes all the time keeps its tombstones.
+//! same cell for a minute. A key keeps its tombstones while it is busy, or messages get lost.
 
 use super::Eventual;
 use super::message::{Key, Message, Record, Timer};

@@ -205,8 +205,15 @@ impl<'a> Collection<'a> {
 pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let (mut all, is_log) = (Collections::new(), crate::invariants::is_log(history));
     let verbs = history.verbs();
+    let mut shown = BTreeSet::new();
+    if history.ops().any(|op| op.verb() == "add" && success(&op) == Some(false)) {
+        for op in history.ops().filter(|op| op.verb() == "read") {
+            let items = op.output().and_then(Value::as_items).unwrap_or_default();
+            shown.extend(items.iter().map(|item| (op.key(), item)));
+        }
+    }
     for op in history.ops() {
-        if is_log { collect_steps(op, &mut all) } else { collect(op, &verbs, &mut all) }?;
+        if is_log { collect_steps(op, &mut all) } else { collect(op, &verbs, &shown, &mut all) }?;
     }
     let names = || history.ops().map(|op| op.verb());
     let usual = if names().any(|f| matches!(f, "dequeue" | "drain")) { "enqueue" } else { "add" };
@@ -235,7 +242,12 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
 }
 
 /// Notes what an operation added or saw. Returns `None` if it is not one of a collection.
-fn collect<'a>(op: OpView<'a>, verbs: &BTreeSet<&str>, all: &mut Collections<'a>) -> Option<()> {
+fn collect<'a>(
+    op: OpView<'a>,
+    verbs: &BTreeSet<&str>,
+    shown: &BTreeSet<(Option<&Value>, &Value)>,
+    all: &mut Collections<'a>,
+) -> Option<()> {
     let collection = Collection::of(all, (op.key(), None));
     // Only the checker of queues with a drain uses the results of operations that timed out.
     let is_partial = op.outcome == EventType::Info
@@ -246,9 +258,14 @@ fn collect<'a>(op: OpView<'a>, verbs: &BTreeSet<&str>, all: &mut Collections<'a>
     let answer = result.as_list().and_then(<[Value]>::last).unwrap_or(result);
     let answered = |yes| result != op.input() && *answer == Value::Bool(yes);
     let items = match op.verb() {
-        // A queue may be full, and a read would show an item that a set has.
+        // A bounded collection may have refused the item. If it has it, a read shows that.
+        "add" if answered(false) && verbs.contains("read") => {
+            match shown.get(&(op.key(), op.input())) {
+                Some(_) => vec![op.input()],
+                None => return Some(()),
+            }
+        }
         "add" if answered(false) && !ASKS.iter().any(|f| verbs.contains(f)) => vec![op.input()],
-        "add" if answered(false) && verbs.contains("read") => return Some(()),
         "contains" | "remove" if answered(true) => vec![op.input()],
         "contains" | "remove" | "redrive" => return Some(()),
         "read" | "drain" => result.as_items().unwrap_or_default().iter().collect(),

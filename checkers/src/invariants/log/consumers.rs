@@ -146,10 +146,12 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                 txn += 1;
             }
             "assign" if op.outcome != EventType::Fail => {
-                let keys = op.input();
-                if !keys.is_null() && keys.as_items().is_none() && keys.as_map().is_none() {
-                    let index = op.invoke.index;
-                    findings.give_up(format!("the assign at event {index} needs a list of logs"));
+                if !names_logs(steps, &op) {
+                    findings.give_up(format!(
+                        "the assign at event {} needs a list of logs, or a map from logs to \
+                         offsets, in its invocation",
+                        op.invoke.index
+                    ));
                 }
                 consumers.assign(client, &op);
             }
@@ -175,6 +177,24 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
         most = Some((*key, *reached));
     }
     consumers.readings
+}
+
+/// Checks whether an `assign` has logs only where they belong, and no offsets only in its result.
+fn names_logs(steps: &Steps<'_>, op: &OpView<'_>) -> bool {
+    let is_log = |value: &Value| steps.known_key(value).is_some();
+    let hides_log = |value: &Value| {
+        let pairs = value.as_map().unwrap_or_default().iter().flat_map(|(key, it)| [key, it]);
+        !is_log(value) && value.as_items().unwrap_or_default().iter().chain(pairs).any(is_log)
+    };
+    let keys = op.input();
+    let offsets = op.output().and_then(Value::as_map).unwrap_or_default();
+    match (keys.as_items(), keys.as_map()) {
+        (Some(items), _) => !items.iter().any(hides_log) && !offsets.iter().any(|it| is_log(&it.0)),
+        (_, Some(pairs)) => {
+            !pairs.iter().any(|(key, it)| !is_log(key) && !it.is_number() && is_log(it))
+        }
+        _ => keys.is_null(),
+    }
 }
 
 impl<'a> Consumers<'_, 'a> {

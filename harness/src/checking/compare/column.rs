@@ -205,7 +205,9 @@ fn add_doubts(
         return;
     }
     let (first, mut remaining) = (anomalies.clone(), BTreeMap::new());
-    for (reading, why) in doubts::readings(history, &Claims::default()) {
+    let objects = linearizable::guess(history);
+    let claims = Claims { objects: objects.clone(), ..Claims::default() };
+    for (reading, why) in doubts::readings(history, &claims) {
         let results;
         (results, remaining) = check(&reading);
         let violated = cells.iter_mut().filter(|(_, cell)| cell.valid == Valid::False);
@@ -223,7 +225,6 @@ fn add_doubts(
         }
     }
     // Each model has its own name for an effect without a cause, so none of the types is certain.
-    let objects = linearizable::guess(history);
     let doubt = |ignored: Option<Model>| {
         let all = remaining.iter().chain(&first).filter(|(model, _)| Some(**model) != ignored);
         let found: Vec<_> = all.map(|(_, anomaly)| anomaly.kind.clone()).collect();

@@ -87,13 +87,16 @@ pub(in crate::checking) fn of_excerpt(
     // The last reads may be in the gaps, or after the end.
     let lacks_reads = history.has_gaps() || final_phase::begin(history).is_none();
     // After a gap, such a failure may be that of a later transaction.
-    let fails_blankly = |op: OpView<'_>| {
-        op.outcome == EventType::Fail && op.complete.is_some_and(|end| end.value().is_null())
+    let fails_otherwise = |op: OpView<'_>| {
+        op.outcome == EventType::Fail
+            && op.complete.is_some_and(|end| end.value() != op.input() || end.value().is_null())
     };
     let is_uncaused = |kind: &String| {
         UNCAUSED.contains(&kind.as_str())
             || lacks_reads && OF_LAST_READS.contains(&kind.as_str())
-            || kind == "G1a" && history.has_gaps() && history.ops().any(fails_blankly)
+            || matches!(kind.as_str(), "G1a" | "dirty-update")
+                && history.has_gaps()
+                && history.ops().any(fails_otherwise)
     };
     // Such an effect may also come between the last reads of two replicas, or before a snapshot.
     let may_follow = |kind: &String| {

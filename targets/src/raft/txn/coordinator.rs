@@ -249,10 +249,17 @@ impl RaftKv {
                 return None;
             }
             (LeaderRequest::Commit(number), command::Response::Txn(response)) => {
-                let over =
-                    matches!(response, Response::Committed { .. } | Response::Aborted { .. });
-                if let Some(open) = self.txns.open.get_mut(&number).filter(|_| over) {
-                    open.state = State::Ended(response.clone());
+                let open = self.txns.open.get_mut(&number);
+                match (&response, open.map(|open| &mut open.state)) {
+                    (Response::Committed { .. } | Response::Aborted { .. }, Some(state)) => {
+                        *state = State::Ended(response.clone());
+                    }
+                    // Without a session, this was its only attempt.
+                    (
+                        Response::Refused { reason },
+                        Some(state @ State::Committing(Transact { session: None, .. })),
+                    ) => *state = State::Ended(Response::Aborted { reason: reason.clone() }),
+                    _ => {}
                 }
                 response
             }

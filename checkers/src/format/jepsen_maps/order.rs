@@ -1,0 +1,231 @@
+//! Finds the order of the events in a file that may have been concatenated from parts.
+//!
+//! Indices decide if each event has its own, and otherwise times. If neither can, the history says
+//! so in its first event.
+
+use super::{Draft, NO_TIME, Notes, detach_unfinished};
+use crate::final_phase::FINAL_PHASE;
+use crate::history::{
+    EXCERPT, EventType, INHERITED, Nanos, ORIGINAL_TIME, Process, REAL_TIME, TIES, set_field,
+};
+use crate::value::{Name, Value};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Returns whether the lines may not be in the order of real time: their times go back, or only
+/// some clients have times, as in concatenated files. Rising indices show the order anyway.
+pub(super) fn may_need_sorting(drafts: &[Draft]) -> bool {
+    if has_rising_indices(drafts) {
+        return false;
+    }
+    let clients = || recorded_by_clients(drafts);
+    let timed: BTreeSet<_> = clients().filter_map(|it| it.time.and(it.process)).collect();
+    let is_timed = |draft: &Draft| draft.process.is_some_and(|it| timed.contains(&it));
+    !clients().filter_map(|draft| draft.time).is_sorted()
+        || !timed.is_empty() && !clients().all(is_timed)
+}
+
+fn recorded_by_clients(drafts: &[Draft]) -> impl Iterator<Item = &Draft> {
+    drafts.iter().filter(|draft| {
+        draft.process != Some(Process::Nemesis)
+            && draft.extra.iter().all(|(name, _)| &**name != "synthetic")
+    })
+}
+
+/// Returns whether indices show the order of all operations. A fault may lack its index.
+fn has_rising_indices(drafts: &[Draft]) -> bool {
+    recorded_by_clients(drafts).map(|draft| draft.index).is_sorted_by(|a, b| a.is_some() && a < b)
+}
+
+/// Returns the positions of the neighbours among the events with an index, where that goes back.
+fn seams(drafts: &[Draft]) -> impl Iterator<Item = (usize, usize)> {
+    let indexed = || (0..drafts.len()).filter(|at| drafts[*at].index.is_some());
+    indexed().zip(indexed().skip(1)).filter(|(a, b)| drafts[*b].index < drafts[*a].index)
+}
+
+/// Adds the same amount to all times if some are negative, because the origin of a monotonic clock
+/// is arbitrary.
+fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
+    let time = |draft: &Draft| {
+        let original = || draft.extra.iter().find(|(name, _)| &**name == ORIGINAL_TIME)?.1.as_int();
+        draft.time.map(|time| i128::from(time.0)).or_else(|| original().map(i128::from))
+    };
+    // The time of a timeout may be a placeholder, which then counts as missing.
+    let certain = drafts.iter().filter(|draft| draft.kind != EventType::Info);
+    let least = certain.filter_map(time).min().unwrap_or(0);
+    if least < 0 && !has_rising_indices(drafts) {
+        notes.add("some times are negative, so all times now count from the earliest");
+        for draft in drafts {
+            draft.time = time(draft).and_then(|time| u64::try_from(time - least).ok()).map(Nanos);
+            set_field(&mut draft.extra, ORIGINAL_TIME, None);
+        }
+    }
+}
+
+/// Merges the parts of a file. Returns the fields that describe the whole history.
+pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)> {
+    shift_times(drafts, notes);
+    // What the first event says about the whole history also holds if another becomes the first.
+    let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
+    declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
+    let mut is_excerpt = false;
+    if !drafts.is_sorted_by(|a, b| a.index < b.index) {
+        is_excerpt = skips_indices(drafts);
+        merge_by_index(drafts, notes);
+        // After the merge, the events of other parts would seem to fill the gaps in a part.
+        detach_unfinished(drafts, false, notes);
+        // Times can place a fault without an index, unless they contradict the indices.
+        let times = recorded_by_clients(drafts).filter_map(|draft| draft.time);
+        let is_skewed = !times.is_sorted() && has_rising_indices(drafts);
+        let is_sorted = is_skewed && !drafts.is_sorted_by(|a, b| a.index < b.index);
+        let has_ties = !is_sorted && merge_by_time(drafts, notes);
+        if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
+            declared.push((TIES.into(), Value::Bool(true)));
+        }
+        if has_unordered_parts(drafts) {
+            notes.add("the file consists of parts without times, so their order is unknown");
+            set_field(&mut declared, REAL_TIME, Some(false.into()));
+        }
+    }
+    // If the indices rise, the first and the last show what is missing. But if completions leave
+    // no indices for their invocations, added ones fill no gap. Nor do events without an index.
+    let indices = || drafts.iter().filter_map(|draft| draft.index);
+    if indices().is_sorted_by(|a, b| a < b) {
+        let ends = drafts.iter().filter(|it| matches!(it.kind, EventType::Ok | EventType::Fail));
+        is_excerpt = !indices().is_sorted_by(|a, b| a + 1 == *b)
+            && (ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n))
+                || drafts.iter().any(|draft| draft.index.is_none()));
+    }
+    if is_excerpt {
+        set_field(&mut declared, EXCERPT, Some(true.into()));
+    }
+    declared
+}
+
+/// Returns whether an event with an index above 1 lacks its predecessor. The parts of the file may
+/// share one numbering and copies of the nemesis's events, or each may have its own.
+fn skips_indices(drafts: &[Draft]) -> bool {
+    let mut all: BTreeMap<u32, Vec<Option<Process>>> = BTreeMap::new();
+    let events = || drafts.iter().filter_map(|draft| Some((draft.index?, draft.process)));
+    for (index, process) in events() {
+        all.entry(index).or_default().push(process);
+    }
+    let at = |index: u32| all.get(&index).map(Vec::as_slice).unwrap_or_default();
+    let parts = |index: u32| BTreeSet::from_iter(at(index)).len();
+    // In concatenated parts with their own indices, the end of another part is no predecessor.
+    let is_concatenated =
+        all.keys().any(|index| parts(*index) > 1) && !drafts.is_sorted_by_key(|draft| draft.time);
+    let jumps = events().zip(events().skip(1)).any(|((before, _), (index, process))| {
+        index > 1 && before != index - 1 && !at(index - 1).contains(&process)
+    });
+    let begins_late = events().next().is_some_and(|(index, _)| index > 1);
+    is_concatenated && (begins_late || jumps)
+        || all.keys().any(|index| *index > 1 && parts(*index) > at(*index - 1).len())
+}
+
+/// Returns whether the file has no times, and its indices begin again with other processes.
+fn has_unordered_parts(drafts: &[Draft]) -> bool {
+    let begins_file =
+        |at: usize| drafts[..at].iter().all(|it| it.process == Some(Process::Nemesis));
+    let Some((_, begin)) = seams(drafts).find(|(_, at)| !begins_file(*at)) else { return false };
+    let clients = |part: &[Draft]| -> BTreeSet<Process> {
+        part.iter().filter_map(|draft| draft.process).filter(|it| *it != Process::Nemesis).collect()
+    };
+    let (first, rest) = (clients(&drafts[..begin]), clients(&drafts[begin..]));
+    let is_split = !first.is_empty() && !rest.is_empty() && first.is_disjoint(&rest);
+    is_split && recorded_by_clients(drafts).all(|draft| draft.time.is_none())
+}
+
+/// Sorts events by index if each has an index of its own, unless the times agree only with the
+/// order of the file.
+fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
+    let counts = |draft: &&Draft| draft.index.is_some() || draft.process != Some(Process::Nemesis);
+    let places = drafts.iter().filter(counts).map(|draft| Some((draft.index?, draft.time)));
+    let Some(mut places) = places.collect::<Option<Vec<_>>>() else { return };
+    let is_done = places.is_sorted();
+    places.sort_unstable();
+    let agrees = places.is_sorted_by_key(|it| it.1);
+    // Times that agree with the indices also place a fault without one. Otherwise, it stays behind
+    // the previous line.
+    let has_times = agrees && places.iter().all(|it| it.1.is_some());
+    let is_needed = places.len() == drafts.len() || !has_times && !is_done;
+    let fits = agrees || !drafts.is_sorted_by_key(|draft| draft.time);
+    if is_needed && fits && places.is_sorted_by(|a, b| a.0 < b.0) {
+        let mut last = None;
+        let place = |draft: Draft| {
+            last = draft.index.or(last);
+            (last, draft)
+        };
+        let mut placed: Vec<_> = drafts.drain(..).map(place).collect();
+        placed.sort_by_key(|(place, _)| *place);
+        drafts.extend(placed.into_iter().map(|(_, draft)| draft));
+        notes.add("events were sorted by index");
+    }
+}
+
+/// The new name of a `final-phase` if nothing shows when it began. No checker knows this name.
+const UNTIMED: &str = "final-phase-without-time";
+
+/// Sorts events by time if only their times show which operations overlapped. Either each
+/// completion directly follows its invocation, or time goes back furthest where the events of other
+/// processes begin, as in concatenated files. The order of such a file would claim that its parts
+/// were sequential. Returns whether equal times left the order open.
+fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
+    // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
+    let (mut last, mut marks) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
+    for (at, draft) in drafts.iter_mut().enumerate() {
+        if draft.kind == EventType::Info && draft.time.is_none() && last.is_some() {
+            notes.count(NO_TIME);
+            draft.time = last;
+            draft.keep(ORIGINAL_TIME, Value::Null);
+            marks.extend((draft.f.as_str() == FINAL_PHASE).then_some(at));
+        }
+        last = draft.time;
+    }
+    // Before all operations, such a mark is from a file of the nemesis that was put first.
+    let clients = drafts.iter().position(|draft| draft.process != Some(Process::Nemesis));
+    marks.iter().filter(|at| Some(**at) < clients).for_each(|at| drafts[*at].f = UNTIMED.into());
+    if drafts.is_sorted_by_key(|draft| draft.time) {
+        // Only the indices can show that a part begins at the time at which another ends.
+        return seams(drafts)
+            .map(|(a, b)| (&drafts[a], &drafts[b]))
+            .any(|(a, b)| a.process != b.process && a.time.is_some() && a.time == b.time);
+    }
+    // Within a part, time may go back a little, because threads read the clock before they write.
+    let nanos = |at: usize| drafts[at].time.unwrap_or_default().0;
+    let step_back = |at: &usize| nanos(*at - 1).saturating_sub(nanos(*at));
+    let part_begin = (1..drafts.len()).max_by_key(step_back).unwrap_or(0);
+    // At equal times, operations begin (0) before others end (2). In between (1) are the events of
+    // a client that ends one operation and begins the next. If several do, no order is right.
+    let mut places: Vec<(Option<Nanos>, u8)> = Vec::new();
+    let (mut latest, mut turning) = (BTreeMap::new(), BTreeMap::new());
+    let (mut previous, mut has_ties) = (None, false);
+    let (mut is_interleaved, mut spans_parts) = (false, false);
+    for Draft { time, process, kind, .. } in &*drafts {
+        // Each part may have events of the nemesis.
+        let is_client = *process != Some(Process::Nemesis);
+        let ends = *kind != EventType::Invoke && is_client;
+        let last: Option<usize> = latest.insert(process, places.len()).filter(|_| is_client);
+        let before = last.and_then(|at| places[at].0);
+        spans_parts |= last.is_some_and(|at| at < part_begin && part_begin <= places.len());
+        is_interleaved |= ends && previous != Some(process);
+        if time.is_none() || *time < before || is_interleaved && spans_parts {
+            return false;
+        }
+        previous = Some(process);
+        let turns = *kind == EventType::Invoke && *time == before;
+        // A missing invocation will directly follow the previous event of its process.
+        if let Some(at) = last.filter(|at| turns || ends && drafts[*at].kind != EventType::Invoke) {
+            has_ties |= *turning.entry(before).or_insert(*process) != *process;
+            places[at].1 = 1;
+        }
+        places.push((*time, if ends { 2 } else { u8::from(turns) }));
+    }
+    for at in marks {
+        drafts[at].f = UNTIMED.into();
+    }
+    let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
+    placed.sort_by_key(|(place, _)| *place);
+    drafts.extend(placed.into_iter().map(|(_, draft)| draft));
+    notes.add("the order of the lines hides overlaps, so events were sorted by time");
+    has_ties
+}
