@@ -139,14 +139,21 @@ impl KeyPhase {
         self.has_flags && last.is_some_and(is_early)
     }
 
-    /// Returns a test whether a read began no earlier than the first final read of its node.
+    /// Returns a test whether a read began no earlier than the first final read of its node. The
+    /// process takes the place of a node that is not named.
     fn is_due<'a>(self, group: &KeyGroup<'a>) -> impl Fn(&OpView<'_>) -> bool + use<'a> {
-        let mut firsts = BTreeMap::new();
+        let (mut of_node, mut of_process) = (BTreeMap::new(), BTreeMap::new());
         let later = group.ops().filter(|op| self.has_flags && Some(op.invoke.index) > self.over);
-        for op in later.filter(|op| is_final(op) && !node(op).is_empty()) {
-            firsts.entry(node(&op)).or_insert(op.invoke.index);
+        for op in later.filter(is_final) {
+            match node(&op) {
+                "" => of_process.entry(op.process()).or_insert(op.invoke.index),
+                node => of_node.entry(node).or_insert(op.invoke.index),
+            };
         }
-        move |op| firsts.get(node(op)).is_none_or(|first| *first <= op.invoke.index)
+        move |op| match of_node.get(node(op)).or(of_process.get(&op.process())) {
+            Some(first) => *first <= op.invoke.index,
+            None => of_process.is_empty() || !node(op).is_empty(),
+        }
     }
 
     /// Explains that a node answered none of its final reads. Without a final phase, one answer at

@@ -148,7 +148,8 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
         let may_answer = op.verb() != "read" || op.complete.and_then(EventView::error).is_some();
-        request.is_unclear |= !is_run && may_answer && metastable::is_unclear(&op);
+        request.is_unclear |=
+            !is_run && may_answer && (metastable::is_unclear(&op) || metastable::is_answered(&op));
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));

@@ -43,7 +43,7 @@ impl History {
     pub fn default_values(&self) -> BTreeSet<&Value> {
         let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
         let mut deleted = BTreeMap::new();
-        for op in writes().filter(|op| op.written().is_null()) {
+        for op in writes().filter(|op| op.written().is_null() && op.outcome != EventType::Fail) {
             deleted.entry(op.key()).or_insert(op.invoke.time());
         }
         let may_follow = |op: &OpView<'_>| {
@@ -61,12 +61,13 @@ impl History {
         for op in done.filter(|op| is_default(&op.written())) {
             holders.insert(op.written());
             if op.outcome == EventType::Ok {
-                written.entry((op.key(), op.written())).or_insert(op);
+                let end = written.entry((op.key(), op.written())).or_insert(op.end());
+                *end = op.end().min(*end);
             }
         }
         let was_written = |op: &OpView<'_>, value| {
             let write = written.get(&(op.key(), value));
-            write.is_some_and(|write| write.precedes(op) || !self.has_real_time())
+            write.is_some_and(|end| *end < Some(op.invoke.index) || !self.has_real_time())
         };
         // In a lease, `null` is the missing key, and 0 is a holder like any other.
         let is_lease = creates && read().next().is_none();
@@ -87,10 +88,11 @@ impl History {
     }
 
     /// Returns this history with `null` in place of the values that may mean a missing key, and
-    /// one of them. All events keep their indices.
-    pub fn with_default_as_null(&self) -> Option<(History, &Value)> {
+    /// these values as text. All events keep their indices.
+    pub fn with_default_as_null(&self) -> Option<(History, String)> {
         let defaults = self.default_values();
-        let default = *defaults.first()?;
+        let names =
+            defaults.iter().map(ToString::to_string).reduce(|a, b| format!("{a} or {b}"))?;
         let is_missing = |value: &Value| value.is_null() || defaults.contains(value);
         let clear = |value: &mut Value| {
             if is_missing(value) {
@@ -127,7 +129,7 @@ impl History {
         if defaults.contains(self.initial()) {
             history.set_initial(Value::Null);
         }
-        Some((history, default))
+        Some((history, names))
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.
@@ -200,7 +202,8 @@ impl History {
         // An initial item may be found although its add was refused.
         let initial = self.initial();
         let lists = initial.as_map().into_iter().flatten().map(|it| &it.1).chain([initial]);
-        let old: BTreeSet<_> = lists.filter_map(Value::as_items).flatten().collect();
+        let old: BTreeSet<_> =
+            lists.flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it))).collect();
         by_item.retain(|(_, item), _| !old.contains(item));
         let found =
             || self.ops().filter(|op| !is_add(op)).filter_map(|op| Some((op, op.output()?)));

@@ -47,9 +47,14 @@ struct Bank {
 /// that the database `has_stale_reads`.
 pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerReport {
     let mut findings = Findings::new("bank").only(history, &["open", "transfer", "read"]);
-    // If the total is known, an `open` with a key may be that of one account.
-    let is_account =
-        |op: &OpView<'_>| rules.total.is_some() && op.verb() == "open" && op.key().is_some();
+    // If the total is known, an `open` with a key before all reads may be that of one account.
+    let read = history.ops().find(|op| op.verb() == "read");
+    let is_account = |op: &OpView<'_>| {
+        rules.total.is_some()
+            && op.verb() == "open"
+            && op.key().is_some()
+            && read.is_some_and(|read| op.precedes(&read))
+    };
     let needs_open =
         |op: &OpView<'_>| op.outcome != Fail && op.verb() != "transfer" && !is_account(op);
     findings.need_keys(history.ops().filter(needs_open), "open");

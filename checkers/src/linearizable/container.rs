@@ -50,7 +50,7 @@ pub(crate) fn check(
     if report.outcome != Outcome::Violation {
         return Ok(report);
     }
-    let numeric = numeric_functions(context.group.ops());
+    let numeric = numeric_functions(context);
     let may_be_refused = |op: &OpView<'_>| {
         let has_both = numeric.get(name(op)) == Some(&[true, true]);
         has_both && !op.input().is_null() && bit(op) == Some(false)

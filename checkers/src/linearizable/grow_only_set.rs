@@ -23,7 +23,7 @@
 use super::by_model::{ModelCalls, interval, malformed_output, unsupported};
 use super::describe::{describe, had_ended, success};
 use super::key::{Algorithm, KeyContext, KeyReport, Violation, decided};
-use super::objects::{bit, name};
+use super::objects::{bit, name, numeric_functions};
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::FxMap;
@@ -56,7 +56,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
                    the add was refused, record it as fail";
         return Err(Unknown::Input(why.into()));
     }
-    if found.is_some() && context.numeric().get("add") == Some(&[true, true]) {
+    if found.is_some() && numeric_functions(context).get("add") == Some(&[true, true]) {
         let without_zeros = decide(context, |op| bit(op) == Some(false))?;
         let Some(both) = without_zeros.zip(decide(context, |op| bit(op) == Some(true))?) else {
             let why = "adds return 0 and 1, and the verdict depends on whether one of these means \

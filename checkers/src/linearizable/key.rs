@@ -3,7 +3,6 @@
 use super::Outcome;
 use super::describe::{CHECKER, events, on_key};
 use super::meter::Meter;
-use super::objects::numeric_functions;
 use super::options::Unknown;
 use super::returns::Returns;
 use super::variant::Deadlines;
@@ -93,21 +92,14 @@ pub(crate) struct SharedFacts {
     pub(crate) returns: OnceLock<BTreeMap<Name, Returns>>,
     /// Whether the acquires of all locks, and their releases, have several results besides `false`.
     pub(crate) have_two_answers: [OnceLock<bool>; 2],
-    /// The [`numeric_functions`] of the whole history.
-    numeric: OnceLock<BTreeMap<String, [bool; 2]>>,
+    /// The functions that return only 0 or 1, and which of these they return.
+    pub(crate) numeric: OnceLock<BTreeMap<String, [bool; 2]>>,
     is_excerpt: OnceLock<bool>,
 }
 
 impl<'a> KeyContext<'a, '_> {
     pub(crate) fn is_excerpt(&self) -> bool {
         *self.shared.is_excerpt.get_or_init(|| self.history.is_excerpt())
-    }
-
-    /// Returns the [`numeric_functions`]. The few results of one key may all be the same, or happen
-    /// to equal their arguments, so those of the whole history count first.
-    pub(crate) fn numeric(&self) -> BTreeMap<String, [bool; 2]> {
-        let of_all = self.shared.numeric.get_or_init(|| numeric_functions(self.history.ops()));
-        numeric_functions(self.group.ops()).into_iter().chain(of_all.clone()).collect()
     }
 
     /// Returns the operation at this position among those of the key.

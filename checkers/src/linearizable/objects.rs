@@ -398,10 +398,14 @@ pub(super) fn bit(op: &OpView<'_>) -> Option<bool> {
 }
 
 /// Returns the functions that return only 0 or 1 instead of their argument, each with whether it
-/// returned 0 and whether it returned 1.
-pub(super) fn numeric_functions<'a>(
-    ops: impl Iterator<Item = OpView<'a>>,
-) -> BTreeMap<String, [bool; 2]> {
+/// returned 0 and whether it returned 1. The few results of one key may all be the same, or happen
+/// to equal their arguments, so those of the whole history count first.
+pub(super) fn numeric_functions(context: &KeyContext<'_, '_>) -> BTreeMap<String, [bool; 2]> {
+    let of_all = context.shared.numeric.get_or_init(|| numeric_among(context.history.ops()));
+    numeric_among(context.group.ops()).into_iter().chain(of_all.clone()).collect()
+}
+
+fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, [bool; 2]> {
     let mut numeric: BTreeMap<&'a str, [bool; 2]> = BTreeMap::new();
     let (mut differing, mut others) = (BTreeSet::new(), BTreeSet::new());
     let recorded = ops.filter(|op| op.complete.is_some_and(|end| !end.is_synthetic()));

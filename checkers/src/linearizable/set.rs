@@ -11,7 +11,7 @@ use super::Outcome;
 use super::by_model::{ModelCalls, malformed_output};
 use super::call::Call;
 use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
-use super::objects::{bit, name, set_operation};
+use super::objects::{bit, name, numeric_functions, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::history::{EventView, OpView};
@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let group = context.group;
     let has_bits = group.ops().any(|op| bit(&op).is_some());
-    let numeric = if has_bits { context.numeric() } else { BTreeMap::new() };
+    let numeric = if has_bits { numeric_functions(context) } else { BTreeMap::new() };
     let has_one = numeric.values().any(|returned| returned[1]);
     let likely = |op: &OpView<'_>| {
         bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one || name(op) == "contains"))

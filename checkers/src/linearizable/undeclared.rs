@@ -52,7 +52,9 @@ pub fn undeclared(
     let has_count = |op: &OpView<'_>| op.position >= attempts && !op.input().is_null();
     let counts_or_tries = |op: OpView<'_>| has_count(&op) || success(&op).is_some();
     let may_count = kinds.contains(&ModelKind::Mutex)
-        && history.ops().all(|op| fits_semaphore(op) && token(&op).is_none_or(|n| n == op.input()))
+        && history.ops().all(|op| {
+            fits_semaphore(op) && token(&op).is_none_or(|n| n == op.input() || *n == Value::Int(0))
+        })
         && history.ops().any(counts_or_tries);
     let is_checked = kinds.contains(&ModelKind::Semaphore);
     if may_count || is_checked {

@@ -286,7 +286,10 @@ fn add_micro_ops<'h>(
             Some(outer) => table.key_id(&Value::list([outer.clone(), key.clone()])),
         };
         // A read that repeats its invocation has a placeholder, such as `0` or `[]`, not a result.
-        let is_unknown = !has_results && (value.is_null() || invoked.get(position) == Some(item));
+        let is_unknown = !has_results
+            && (op.outcome == EventType::Fail
+                || value.is_null()
+                || invoked.get(position) == Some(item));
         let action = match (verb, value, rows) {
             ("r", ..) | ("rp", _, Some(_)) if is_unknown => Action::ReadUnknown,
             ("r", Value::List(list), None) => {

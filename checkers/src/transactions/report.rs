@@ -372,7 +372,10 @@ impl Report<'_, '_> {
     fn not_ruled_out(&self, holds: &ModelVerdicts) -> KindSet {
         let held = Family::Transactions.models().filter(|model| holds.of(*model) == Valid::True);
         let absent = held.map(Model::contradicted_by).fold(KindSet::EMPTY, KindSet::or);
-        let is_open = |kind: &AnomalyKind| !absent.contains(*kind) || self.precedes_retry(*kind);
+        let may_precede = holds.of(Model::StrongReadCommitted) != Valid::True;
+        let is_open = |kind: &AnomalyKind| {
+            !absent.contains(*kind) || may_precede && self.precedes_retry(*kind)
+        };
         self.options.anomalies.iter().filter(is_open).collect()
     }
 

@@ -274,7 +274,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         );
         (reading, why)
     });
-    let deleted = history.with_default_as_null().map(|(it, default)| (it, missing_key(default)));
+    let deleted = history.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
     let mut reordered_results = Vec::new();
     for (reading, why) in refused.chain(deleted) {
         reordered_results.extend(and_earlier(reorder(&reading).map(|it| it.0), &why));
@@ -292,7 +292,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     all
 }
 
-fn missing_key(default: &Value) -> String {
+fn missing_key(default: &str) -> String {
     format!(
         "The history may be right if {default} means a missing key. Record a missing key as null"
     )
@@ -329,7 +329,7 @@ fn has_appends(history: &History) -> bool {
 fn earlier_writes(history: &History) -> Option<(History, String)> {
     let (assumed, value) = history.with_earlier_writes()?;
     if history.default_values().contains(&value) {
-        return Some((assumed, missing_key(&value)));
+        return Some((assumed, missing_key(&value.to_string())));
     } else if feed::is_feed(history) {
         let why = format!(
             "If the feed had events up to position {value} before the history began, the history \

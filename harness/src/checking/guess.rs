@@ -27,7 +27,8 @@ const SIBLINGS: &str = "Reads return lists of written values, and values vanish 
 /// for Quorate's own runs.
 pub(super) fn guess(history: &History, requested: &ModelOptions) -> Result<Request> {
     if let Some(checker) = own_checker(history) {
-        let limit = if *checker == SET { ", which allows stale reads" } else { "" };
+        let is_weak = [&SET, &CAUSAL_REVERSE].contains(&checker);
+        let limit = if is_weak { ", which allows stale reads" } else { "" };
         let source = format!("checked as {}{limit} (guessed from the operations)", checker.name);
         let claims = Claims { guarantees: vec![checker], ..Claims::default() };
         return Ok(Request { source: Some(source), ..claims.into() });

@@ -73,11 +73,14 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
-        // Times can place a fault without an index, unless they contradict the indices.
-        let times = recorded_by_clients(drafts).filter_map(|draft| draft.time);
-        let is_skewed = !times.is_sorted() && has_rising_indices(drafts);
-        let is_sorted = is_skewed && !drafts.is_sorted_by(|a, b| a.index < b.index);
-        let has_ties = !is_sorted && merge_by_time(drafts, notes);
+        // If only faults lack a fitting index, times place them, unless those of clients go back.
+        let is_ordered =
+            has_rising_indices(drafts) && !drafts.is_sorted_by(|a, b| a.index < b.index);
+        let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
+        if is_ordered && !is_skewed && drafts.iter().all(|draft| draft.time.is_some()) {
+            drafts.sort_by_key(|draft| draft.time);
+        }
+        let has_ties = !(is_ordered && is_skewed) && merge_by_time(drafts, notes) && !is_ordered;
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
@@ -124,15 +127,14 @@ fn skips_indices(drafts: &[Draft]) -> bool {
 
 /// Returns whether the file has no times, and its indices begin again with other processes.
 fn has_unordered_parts(drafts: &[Draft]) -> bool {
-    let begins_file =
-        |at: usize| drafts[..at].iter().all(|it| it.process == Some(Process::Nemesis));
-    let Some((_, begin)) = seams(drafts).find(|(_, at)| !begins_file(*at)) else { return false };
-    let clients = |part: &[Draft]| -> BTreeSet<Process> {
-        part.iter().filter_map(|draft| draft.process).filter(|it| *it != Process::Nemesis).collect()
+    let begins = seams(drafts).map(|(_, at)| at);
+    let bounds: Vec<_> = [0].into_iter().chain(begins).chain([drafts.len()]).collect();
+    let clients = |part: &[usize]| -> BTreeSet<_> {
+        recorded_by_clients(&drafts[part[0]..part[1]]).map(|draft| draft.process).collect()
     };
-    let (first, rest) = (clients(&drafts[..begin]), clients(&drafts[begin..]));
-    let is_split = !first.is_empty() && !rest.is_empty() && first.is_disjoint(&rest);
-    is_split && recorded_by_clients(drafts).all(|draft| draft.time.is_none())
+    let parts: Vec<_> = bounds.windows(2).map(clients).filter(|it| !it.is_empty()).collect();
+    parts.windows(2).any(|pair| pair[0].is_disjoint(&pair[1]))
+        && recorded_by_clients(drafts).all(|draft| draft.time.is_none())
 }
 
 /// Sorts events by index if each has an index of its own, unless the times agree only with the
@@ -186,9 +188,11 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
     marks.iter().filter(|at| Some(**at) < clients).for_each(|at| drafts[*at].f = UNTIMED.into());
     if drafts.is_sorted_by_key(|draft| draft.time) {
         // Only the indices can show that a part begins at the time at which another ends.
-        return seams(drafts)
-            .map(|(a, b)| (&drafts[a], &drafts[b]))
-            .any(|(a, b)| a.process != b.process && a.time.is_some() && a.time == b.time);
+        return seams(drafts).map(|(a, b)| (&drafts[a], &drafts[b])).any(|(a, b)| {
+            (a.process != b.process || a.process == Some(Process::Nemesis))
+                && a.time.is_some()
+                && a.time == b.time
+        });
     }
     // Within a part, time may go back a little, because threads read the clock before they write.
     let nanos = |at: usize| drafts[at].time.unwrap_or_default().0;

@@ -10,7 +10,7 @@ use crate::final_phase::{self, FINAL_PHASE};
 use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of empty polls in a row after which a log counts as read to its end.
 const EMPTY_POLLS: u32 = 3;
@@ -103,6 +103,8 @@ struct Client {
     subscribed: bool,
     /// The position in the history of its last `assign`.
     assigned: Option<u32>,
+    /// The logs that it named.
+    logs: Option<BTreeSet<u32>>,
     positions: ByKey<Position>,
     /// For each log, the last operation that polled a repeated value without saying which copy.
     unplaced: ByKey<u32>,
@@ -141,18 +143,24 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
         let client = clients.entry(op.process()).or_default();
         match op.f().as_str() {
             f if TRANSACTIONS.contains(&f) => {
+                let mut polled =
+                    steps.polled_by(txn).iter().map(|it| steps.messages[it.message as usize].key);
+                if let Some((logs, at)) = client.logs.as_ref().zip(client.assigned)
+                    && !client.subscribed
+                    && polled.any(|key| !logs.contains(&key))
+                {
+                    findings.give_up(unclear_assign(&steps.history.op(at as usize)));
+                }
                 consumers.polls(client, txn, &op, findings);
                 consumers.sends(client, txn, &op, findings);
                 txn += 1;
             }
             "assign" if op.outcome != EventType::Fail => {
-                if !names_logs(steps, &op) {
-                    findings.give_up(format!(
-                        "the assign at event {} needs a list of logs, or a map from logs to \
-                         offsets, in its invocation",
-                        op.invoke.index
-                    ));
+                let logs = assigned_logs(steps, &op);
+                if logs.is_none() {
+                    findings.give_up(unclear_assign(&op));
                 }
+                client.logs = logs.filter(|_| !op.input().is_null());
                 consumers.assign(client, &op);
             }
             "subscribe" if op.outcome != EventType::Fail => {
@@ -179,22 +187,26 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     consumers.readings
 }
 
-/// Checks whether an `assign` has logs only where they belong, and no offsets only in its result.
-fn names_logs(steps: &Steps<'_>, op: &OpView<'_>) -> bool {
-    let is_log = |value: &Value| steps.known_key(value).is_some();
-    let hides_log = |value: &Value| {
-        let pairs = value.as_map().unwrap_or_default().iter().flat_map(|(key, it)| [key, it]);
-        !is_log(value) && value.as_items().unwrap_or_default().iter().chain(pairs).any(is_log)
-    };
+fn unclear_assign(op: &OpView<'_>) -> String {
+    format!(
+        "the assign at event {} needs a list of logs, or a map from logs to offsets, in its \
+         invocation, with the names that polls use",
+        op.invoke.index
+    )
+}
+
+/// Returns the logs that an `assign` names, or `None` if it has another form than a list or a map,
+/// or an offset only in its result.
+fn assigned_logs(steps: &Steps<'_>, op: &OpView<'_>) -> Option<BTreeSet<u32>> {
     let keys = op.input();
-    let offsets = op.output().and_then(Value::as_map).unwrap_or_default();
-    match (keys.as_items(), keys.as_map()) {
-        (Some(items), _) => !items.iter().any(hides_log) && !offsets.iter().any(|it| is_log(&it.0)),
-        (_, Some(pairs)) => {
-            !pairs.iter().any(|(key, it)| !is_log(key) && !it.is_number() && is_log(it))
-        }
-        _ => keys.is_null(),
-    }
+    let offsets = op.output().filter(|it| *it != keys).and_then(Value::as_map).unwrap_or_default();
+    let has_offset = |(_, offset): &(Value, Value)| offset.as_int() > Some(0);
+    let pairs = keys.as_map().unwrap_or_default();
+    let is_late = offsets.iter().any(|it| has_offset(it) && steps.known_key(&it.0).is_some());
+    let is_whole = !is_late || pairs.iter().any(|(_, from)| !from.is_null());
+    let names = keys.as_items().unwrap_or_default().iter().chain(pairs.iter().map(|it| &it.0));
+    (is_whole && (keys.is_null() || keys.as_items().is_some() || keys.as_map().is_some()))
+        .then(|| names.filter_map(|name| steps.known_key(name)).collect())
 }
 
 impl<'a> Consumers<'_, 'a> {

@@ -221,6 +221,7 @@ impl<'a> Steps<'a> {
         if op.outcome == EventType::Ok && done.is_none() || has_more {
             return None;
         }
+        self.lacks_polls |= op.outcome == EventType::Info && requested.is_empty();
         for (step, requested) in done.unwrap_or(requested).iter().zip(requested) {
             match (step.as_list()?, requested.as_list()?) {
                 ([f, key, sent], [_, _, value]) if f.as_str() == Some("send") => {

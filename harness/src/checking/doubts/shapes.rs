@@ -68,7 +68,7 @@ fn may_name_keys(history: &History) -> bool {
 /// Names an `init` of rows that did not precede all transactions of its database.
 fn late_init(history: &History) -> Option<String> {
     let mut first = BTreeMap::new();
-    for op in history.ops().filter(|op| op.verb() == "txn") {
+    for op in history.ops().filter(|op| op.verb() != "init") {
         first.entry(op.key()).or_insert(op);
     }
     let lists_rows = |value: &Value| value.as_map().is_some_and(|rows| !rows.is_empty());
