@@ -35,8 +35,7 @@ const EXPLAINED_MAX: usize = 8;
 /// Builds the value of one of the nemesis events listed above.
 pub fn value(node: &str, why: &str, line: Option<&str>) -> Value {
     let pairs = [("node", Some(node)), ("why", Some(why)), ("line", line)];
-    let pairs = pairs.iter().filter_map(|(name, text)| Some((Value::str(*name), (*text)?.into())));
-    Value::Map(pairs.collect())
+    Value::object(pairs.into_iter().filter_map(|(name, text)| Some((name, text?))))
 }
 
 /// Returns whether there is anything to report.

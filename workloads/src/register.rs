@@ -136,10 +136,8 @@ struct KeyLoad {
 impl Generator for KeyLoad {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         let readers = self.roles.readers.min(context.threads.len() / 2);
-        match self.turn.take(allowed) {
-            Some(thread) => Next::Op { thread, invocation: self.draw(thread < readers) },
-            None => Next::Pending(None),
-        }
+        let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
+        Next::Op { thread, invocation: self.draw(thread < readers) }
     }
 
     fn update(&mut self, _: &Context<'_>, _: usize, event: &Event) {

@@ -325,8 +325,6 @@ const G_COUNTER: Entry = Entry {
 /// Finds the workload called `name`.
 pub fn find(name: &str) -> Result<&'static Entry, UnknownName> {
     let known = WORKLOADS.iter().map(|entry| entry.name);
-    WORKLOADS
-        .iter()
-        .find(|entry| entry.name == name)
-        .ok_or_else(|| UnknownName::new("workload", name, known))
+    let found = WORKLOADS.iter().find(|entry| entry.name == name);
+    found.ok_or_else(|| UnknownName::new("workload", name, known))
 }

@@ -88,10 +88,8 @@ impl<G: Generator + Clone + 'static> Workload for Store<G> {
 
     fn encode(&self, invocation: &Invocation, session: Session) -> api::Request {
         let op = operation(self.object, invocation);
-        let token = self
-            .tokens
-            .as_ref()
-            .map(|tokens| tokens.get(&session.client).cloned().unwrap_or_default());
+        let tokens = self.tokens.as_ref();
+        let token = tokens.map(|tokens| tokens.get(&session.client).cloned().unwrap_or_default());
         let read_quorum = (self.is_final && op.is_read_only()).then_some(1);
         let session = Some(session);
         api::Request::Store(Request { op, session, token, read_quorum, write_quorum: None })

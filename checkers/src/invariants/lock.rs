@@ -75,13 +75,8 @@ pub fn check(history: &History) -> CheckerReport {
             || op.verb() == "release" && is_holder && !locks.contains(&op.key())
     };
     if let Some(op) = history.ops().find(is_stray) {
-        findings.undecided(|| {
-            format!(
-                "the `{}` at event {} does not have the key of its lock",
-                op.f(),
-                op.invoke.index
-            )
-        });
+        let (f, at) = (op.f(), op.invoke.index);
+        findings.undecided(|| format!("the `{f}` at event {at} does not have the key of its lock"));
     }
     let (mut held, shared) = (0, SharedFacts::default());
     let mut with_two_holders: BTreeSet<Option<&Value>> = BTreeSet::new();

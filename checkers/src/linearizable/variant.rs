@@ -183,7 +183,7 @@ fn is_numbered_for(history: &History, clients: u64) -> bool {
         last.filter(|last| last.process() != op.process()).is_none_or(|last| {
             (is_selection || last.outcome == EventType::Info)
                 && last.process() < op.process()
-                && last.complete.is_some_and(|end| end.index < op.invoke.index)
+                && last.precedes(&op)
         })
     })
 }

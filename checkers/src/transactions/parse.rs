@@ -213,21 +213,15 @@ pub(super) fn shows(history: &History, workloads: &[Workload]) -> bool {
     let fits =
         |name: &str, value: &Value| sign(name, value).is_some_and(|it| workloads.contains(&it));
     let is_one = |op: OpView<'_>| {
+        let invoked = op.input().as_list().unwrap_or_default();
         let steps = best_event(&op).value().as_list().unwrap_or_default().iter();
         steps.filter_map(Value::as_list).any(|step| {
             let name = step.first().and_then(Value::as_str).unwrap_or_default();
+            let is_invoked = || invoked.iter().any(|it| it.as_list() == Some(step));
             // A read that has no result may have any placeholder.
             let is_void = || match op.output() {
                 Some(result) => result.is_null(),
-                None => {
-                    op.outcome == EventType::Fail
-                        || op
-                            .input()
-                            .as_list()
-                            .unwrap_or_default()
-                            .iter()
-                            .any(|it| it.as_list() == Some(step))
-                }
+                None => op.outcome == EventType::Fail || is_invoked(),
             };
             fits(name, step.get(2).unwrap_or(&Value::Null)) && !(name == "r" && is_void())
         })

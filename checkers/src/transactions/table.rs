@@ -407,9 +407,8 @@ impl Table {
     /// Returns whether a read ended before the retry began that wrote its value again.
     pub(super) fn has_read_before_retry(&self) -> bool {
         let (mut aborted, mut begins) = (BTreeSet::new(), BTreeMap::new());
-        for (txn, op) in
-            self.ids().flat_map(|id| self.ops(id).iter().map(move |op| (self.txn(id), op)))
-        {
+        let of = |id| self.ops(id).iter().map(move |op| (self.txn(id), op));
+        for (txn, op) in self.ids().flat_map(of) {
             let value = match op.action {
                 Action::Write(it) | Action::Append(it) | Action::Insert(it) | Action::Init(it) => {
                     it
@@ -424,17 +423,16 @@ impl Table {
             }
         }
         begins.retain(|write, _| aborted.contains(write));
-        self.ids().filter(|id| !begins.is_empty() && self.txn(*id).outcome == Outcome::Ok).any(
-            |id| {
-                let end = self.txn(id).complete;
-                let is_early =
-                    |write| begins.get(&write).is_some_and(|it| end.is_some() && end < *it);
-                self.ops(id).iter().any(|op| match op.action {
-                    Action::ReadWhere(rows) => self.rows(rows).iter().copied().any(is_early),
-                    _ => self.values_read(&op.action).iter().any(|it| is_early((op.key, *it))),
-                })
-            },
-        )
+        let has_early_read = |id: TxnId| {
+            let end = self.txn(id).complete;
+            let is_early = |write| begins.get(&write).is_some_and(|it| end.is_some() && end < *it);
+            self.ops(id).iter().any(|op| match op.action {
+                Action::ReadWhere(rows) => self.rows(rows).iter().copied().any(is_early),
+                _ => self.values_read(&op.action).iter().any(|it| is_early((op.key, *it))),
+            })
+        };
+        let mut committed = self.ids().filter(|id| self.txn(*id).outcome == Outcome::Ok);
+        !begins.is_empty() && committed.any(has_early_read)
     }
 
     /// Returns the values that a transaction wrote to registers or appended to lists, in order.

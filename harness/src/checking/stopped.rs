@@ -17,8 +17,7 @@ pub const CHECKER: &str = "invariants";
 
 /// Returns the value of the event.
 pub fn value(what: &str, reason: &str) -> Value {
-    let pairs = [("what".into(), Value::str(what)), ("reason".into(), Value::str(reason))];
-    Value::Map(pairs.into())
+    Value::object([("what", what), ("reason", reason)])
 }
 
 /// Returns the event, if there is one.

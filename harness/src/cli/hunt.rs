@@ -333,19 +333,16 @@ fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]
         let name = format!("run {}", failure.number + 1);
         outln!();
         outln!("  {}  {}", style.bold(&name), failure.folder.display());
+        let minimal = failure.folder.join(file::MINIMAL_RUN);
         if let Some(shrunk) = &failure.shrunk {
             outln!("    before  {}", describe_size(shrunk.before));
             let runs = text::count(shrunk.runs as usize, "run");
             outln!("    after   {}  ({runs})", describe_size(shrunk.after));
             outln!("    rerun   {} --events", shrunk.plan.command);
-            let report = failure.folder.join(file::MINIMAL_RUN).join(file::REPORT);
-            outln!("    report  {}", report.display());
+            outln!("    report  {}", minimal.join(file::REPORT).display());
         }
-        let minimal = failure.shrunk.as_ref().map(|_| failure.folder.join(file::MINIMAL_RUN));
-        outln!(
-            "    causes  {}",
-            command::about("why", minimal.as_ref().unwrap_or(&failure.folder))
-        );
+        let smallest = if failure.shrunk.is_some() { &minimal } else { &failure.folder };
+        outln!("    causes  {}", command::about("why", smallest));
     }
     print_coverage(tally, style);
 }

@@ -51,11 +51,8 @@ fn files(path: &Path) -> Result<Vec<PathBuf>> {
         return Ok(vec![path.to_path_buf()]);
     }
     let cannot = |error| file_error(error, format!("cannot read {}", path.display()));
-    let entries =
-        fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(cannot)?;
-    let mut files: Vec<PathBuf> = entries.into_iter().map(|entry| entry.path()).collect();
+    let mut files = results::list(path).map_err(cannot)?;
     files.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
-    files.sort();
     if files.is_empty() {
         return Err(usage_error(format!(
             "{} contains no plans; `quorate run --keep {0}` saves those of invalid runs",

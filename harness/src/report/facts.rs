@@ -124,12 +124,8 @@ fn command(command: &str) -> Markup {
 
 fn plan(plan: &Plan) -> Markup {
     let rate = if plan.rate > 0.0 { format!("{}/s", plan.rate) } else { "unlimited".into() };
-    let options: Vec<String> = plan
-        .target_options
-        .iter()
-        .chain(&plan.workload_options)
-        .map(|(key, value)| format!("{key}={value}"))
-        .collect();
+    let options = plan.target_options.iter().chain(&plan.workload_options);
+    let options: Vec<String> = options.map(|(key, value)| format!("{key}={value}")).collect();
     let or_none = |list: Vec<String>| if list.is_empty() { "none".into() } else { list.join(", ") };
     let rows = [
         ("target", plan.target.clone()),

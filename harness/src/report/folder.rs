@@ -8,7 +8,6 @@ use crate::run::results::{self, Began, file};
 use anyhow::{Context, Result};
 use quorate_checkers::history::History;
 use quorate_checkers::verdict::Verdict;
-use std::fs;
 use std::path::Path;
 
 /// Writes `report.html` into a run's folder.
@@ -73,10 +72,7 @@ fn names(folder: &Path) -> Result<Vec<String>> {
     if !folder.is_dir() {
         return Ok(Vec::new());
     }
-    let entries = fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let entries = entries.with_context(|| format!("cannot list {}", folder.display()))?;
-    let mut names: Vec<_> =
-        entries.iter().filter_map(|it| it.file_name().into_string().ok()).collect();
-    names.sort();
-    Ok(names)
+    let paths =
+        results::list(folder).with_context(|| format!("cannot list {}", folder.display()))?;
+    Ok(paths.iter().filter_map(|path| path.file_name()?.to_str()).map(str::to_owned).collect())
 }

@@ -73,9 +73,7 @@ pub(super) fn around(
 
 /// Renders the messages around a jump of the likelihood of a violation, and marks its events.
 pub(super) fn of_jump(sources: &Sources<'_>, windows: &[Window], jump: &Jump) -> Markup {
-    let causes = jump.events.first().map(|first| first.at_ns);
-    let causes = jump.events.iter().take_while(|event| Some(event.at_ns) == causes).count();
-    let causes = &jump.events[..causes];
+    let causes = jump.events.chunk_by(|a, b| a.at_ns == b.at_ns).next().unwrap_or_default();
     let is_named = |op: &OpView<'_>| causes.iter().any(|cause| cause.at_ns == ops::start(op));
     let ops = sources.history.ops().filter(is_named);
     figure(sources, windows, jump.messages.iter().collect(), ops, causes)

@@ -222,6 +222,14 @@ pub fn repair_latest(results: &Path, newest: Option<&Path>) -> Result<()> {
 /// The maximum size of a file that is read as a whole; only histories are longer.
 const SMALL_MAX: u64 = 64 << 20;
 
+/// Returns the paths in a folder, ordered by name.
+pub fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
+    let mut paths: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).collect();
+    paths.sort();
+    Ok(paths)
+}
+
 /// Opens a file of a run. Fails for pipes and devices, which could block forever, because a run
 /// folder may come from a stranger.
 pub fn open(path: &Path) -> io::Result<fs::File> {

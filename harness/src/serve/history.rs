@@ -5,6 +5,7 @@
 
 use super::{page as whole_page, problem};
 use crate::plan::duration;
+use crate::report::parts;
 use crate::run::results;
 use crate::text;
 use anyhow::Result;
@@ -62,6 +63,7 @@ pub(super) fn page(path: &Path, name: &str, query: &str) -> Result<Response> {
     let mut rows: Vec<_> = rows.take(PAGE as usize + 1).collect();
     let next = rows.drain(rows.len().min(PAGE as usize)..).find_map(|(index, _)| index);
     let first = rows.first().and_then(|(index, _)| *index).filter(|first| *first > 0);
+    let columns = [&["index", "time"][..], &FIELDS[..]].concat();
     let body = html! {
         header.bar {
             h1 { "History" span.of { (text::visible(name)) } }
@@ -74,12 +76,7 @@ pub(super) fn page(path: &Path, name: &str, query: &str) -> Result<Response> {
             form { input type="search" name="index" placeholder="go to an index: 1207" aria-label="Go to an index"; }
             form { input type="search" name="time" placeholder="go to a time: 12.5s, 3h" aria-label="Go to a time"; }
         }
-        div.scroll {
-            table {
-                thead { tr { @for name in ["index", "time"].iter().chain(&FIELDS) { th scope="col" { (name) } } } }
-                tbody { @for (_, row) in &rows { (row) } }
-            }
-        }
+        div.scroll { (parts::table(&columns, &html! { @for (_, row) in &rows { (row) } })) }
         @if rows.is_empty() { p.empty { "The history ends before that." } }
     };
     Ok(whole_page("History", None, &body))

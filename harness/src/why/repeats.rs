@@ -111,10 +111,10 @@ fn repeats(folder: &Path, plan: &Plan) -> Result<Vec<(PathBuf, StoredVerdict)>> 
         (is_aimed, Plan { seed: Seed(0), command, schedule, ..plan.clone() })
     };
     let parent = folder.join("..");
-    let entries = parent.read_dir().and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let entries = results::list(&parent);
     let mut entries = entries.with_context(|| format!("cannot list {}", parent.display()))?;
-    entries.retain(|entry| !entry.path().is_symlink());
-    entries.sort_by_key(|it| (Some(it.file_name().as_os_str()) == folder.file_name(), it.path()));
+    entries.retain(|entry| !entry.is_symlink());
+    entries.sort_by_key(|entry| entry.file_name() == folder.file_name());
     let read = |folder: PathBuf| {
         let path = folder.join(file::PLAN);
         results::parse_plan(&path, results::read(&path))
@@ -122,7 +122,7 @@ fn repeats(folder: &Path, plan: &Plan) -> Result<Vec<(PathBuf, StoredVerdict)>> 
             .filter(|it| test(it) == test(plan))?;
         StoredVerdict::read(&folder).map(|verdict| (folder, verdict))
     };
-    Ok(entries.iter().rev().map(std::fs::DirEntry::path).filter_map(read).collect())
+    Ok(entries.into_iter().rev().filter_map(read).collect())
 }
 
 /// Returns the differences that would be significant alone. Factors of the same runs count

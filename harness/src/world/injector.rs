@@ -85,7 +85,9 @@ impl Injector {
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(Command::Apply(action)) => {
-                        let outcome = self.apply(&action).await;
+                        let no_leader = self.status_source.no_leader();
+                        let skipped = || FaultOutcome::Skipped(no_leader.into());
+                        let outcome = action.apply(&mut self).await.unwrap_or_else(skipped);
                         let _ = self.events.send(WorldEvent::Injected(outcome));
                     }
                     Some(Command::Stop(done)) => {
@@ -115,11 +117,6 @@ impl Injector {
         let now = self.network.as_ref().map_or(0, Network::affected);
         let messages = self.before.remove(kind).map_or(0, |before| now.saturating_sub(before));
         serde_json::json!({ self.unit: messages })
-    }
-
-    async fn apply(&mut self, action: &Action) -> FaultOutcome {
-        let outcome = action.apply(self).await;
-        outcome.unwrap_or_else(|| FaultOutcome::Skipped(self.status_source.no_leader().into()))
     }
 }
 

@@ -182,12 +182,10 @@ impl Rpc {
                 number if number.as_int().is_some() => Ok(number.clone()),
                 _ => Err(format!("a whole number in `{name}`")),
             },
-            Form::Transaction => {
-                let done = field("txn")?;
-                let fits = are_same(&invocation.value, done);
-                let wanted = || "the requested operations in `txn`, in the same order";
-                if fits { Ok(with_nothing(done)) } else { Err(wanted().to_owned()) }
-            }
+            Form::Transaction => match field("txn")? {
+                done if are_same(&invocation.value, done) => Ok(with_nothing(done)),
+                _ => Err("the requested operations in `txn`, in the same order".into()),
+            },
             Form::Offset => {
                 let offset = field("offset")?.clone();
                 let _ = offset.as_int().ok_or("a whole number in `offset`")?;

@@ -223,11 +223,9 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.to_event() };
     let (mut events, mut example) = (Vec::new(), None);
     let has_removes = names().any(|f| f == "remove");
+    let is_list = !is_log && verbs.contains("append");
     for collection in all.values_mut() {
-        let ((key, log), items) = (
-            collection.object,
-            collection.old_items(has_removes, !is_log && verbs.contains("append")),
-        );
+        let ((key, log), items) = (collection.object, collection.old_items(has_removes, is_list));
         for (&item, process) in items.iter().zip(&mut unused) {
             example.get_or_insert_with(|| Value::list([item.clone()]));
             let value = match log {
@@ -259,12 +257,8 @@ fn collect<'a>(
     let answered = |yes| result != op.input() && *answer == Value::Bool(yes);
     let items = match op.verb() {
         // A bounded collection may have refused the item. If it has it, a read shows that.
-        "add" if answered(false) && verbs.contains("read") => {
-            match shown.get(&(op.key(), op.input())) {
-                Some(_) => vec![op.input()],
-                None => return Some(()),
-            }
-        }
+        "add" if answered(false) && shown.contains(&(op.key(), op.input())) => vec![op.input()],
+        "add" if answered(false) && verbs.contains("read") => return Some(()),
         "add" if answered(false) && !ASKS.iter().any(|f| verbs.contains(f)) => vec![op.input()],
         "contains" | "remove" if answered(true) => vec![op.input()],
         "contains" | "remove" | "redrive" => return Some(()),

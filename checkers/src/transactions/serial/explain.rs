@@ -190,12 +190,10 @@ fn cycle_steps(problem: &Problem<'_, '_>, links: &[Link]) -> Vec<CycleStep> {
             }
             (Some(from), None) => before = Some(from),
             (None, Some(to)) => {
-                if let Some(from) = before.take() {
-                    let registers = problem.registers;
-                    let (a, b) = (registers.name(from), registers.name(to));
-                    let text = format!("{a} ended before {b} began");
-                    steps.push(CycleStep { from, kind: "realtime", text });
-                }
+                let Some(from) = before.take() else { continue };
+                let [a, b] = [from, to].map(|node| problem.registers.name(node));
+                let text = format!("{a} ended before {b} began");
+                steps.push(CycleStep { from, kind: "realtime", text });
             }
             (None, None) => {}
         }

@@ -27,7 +27,9 @@ pub(super) trait Connection: Send {
 
     /// Returns whether it can carry another request after one that ended with this error, or
     /// without any.
-    fn is_usable(&self, error: Option<&CallError>) -> bool;
+    fn is_usable(&self, _error: Option<&CallError>) -> bool {
+        true
+    }
 
     /// Returns the status of the server, if it reports any.
     fn status(&mut self) -> BoxFuture<'_, Option<Status>> {

@@ -60,10 +60,6 @@ impl Connection for Client {
         })
     }
 
-    fn is_usable(&self, _: Option<&CallError>) -> bool {
-        true
-    }
-
     fn status(&mut self) -> BoxFuture<'_, Option<Status>> {
         Box::pin(async { self.gateway.status().await.ok() })
     }

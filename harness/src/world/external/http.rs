@@ -45,10 +45,6 @@ impl Connection for Client {
         })
     }
 
-    fn is_usable(&self, _: Option<&CallError>) -> bool {
-        true
-    }
-
     fn status(&mut self) -> BoxFuture<'_, Option<Status>> {
         Box::pin(self.0.status(self.1))
     }

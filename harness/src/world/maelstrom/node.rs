@@ -48,7 +48,14 @@ impl Launch for Nodes {
     }
 
     fn start(&self, node: NodeId, incarnation: u32) -> BoxFuture<'_, Result<Child, ClusterError>> {
-        Box::pin(self.start_node(node, incarnation))
+        Box::pin(async move {
+            let child = self.spawn(node)?;
+            tokio::select! {
+                ended = child.end() => return Err(ClusterError::Ended { node, ended }),
+                initialized = self.initialize(node, incarnation) => initialized?,
+            }
+            Ok(child)
+        })
     }
 
     fn forget(&self, node: NodeId) {
@@ -57,15 +64,6 @@ impl Launch for Nodes {
 }
 
 impl Nodes {
-    async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Child, ClusterError> {
-        let child = self.spawn(node)?;
-        tokio::select! {
-            ended = child.end() => return Err(ClusterError::Ended { node, ended }),
-            initialized = self.initialize(node, incarnation) => initialized?,
-        }
-        Ok(child)
-    }
-
     fn spawn(&self, node: NodeId) -> anyhow::Result<Child> {
         let arguments = secret::reveal_arguments(&self.plan.arguments);
         let arguments = arguments.iter().map(String::as_str);

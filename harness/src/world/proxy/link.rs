@@ -117,8 +117,7 @@ impl Receiver {
 /// stream can be read.
 fn has_ended(stream: &TcpStream) -> bool {
     match stream.try_read(&mut [0; 16]) {
-        Ok(0) => true,
-        Ok(_) => false,
+        Ok(length) => length == 0,
         Err(error) => error.kind() != io::ErrorKind::WouldBlock,
     }
 }
