@@ -139,20 +139,19 @@ impl KeyPhase {
         self.has_flags && last.is_some_and(is_early)
     }
 
-    /// Returns a test whether a read began no earlier than the first final read of its node. The
-    /// process takes the place of a node that is not named.
+    /// Returns a test whether a read counts. One in the final phase does not if it precedes the
+    /// first read with the field `final?` of its node, or else of its process.
     fn is_due<'a>(self, group: &KeyGroup<'a>) -> impl Fn(&OpView<'_>) -> bool + use<'a> {
         let (mut of_node, mut of_process) = (BTreeMap::new(), BTreeMap::new());
         let later = group.ops().filter(|op| self.has_flags && Some(op.invoke.index) > self.over);
         for op in later.filter(is_final) {
-            match node(&op) {
-                "" => of_process.entry(op.process()).or_insert(op.invoke.index),
-                node => of_node.entry(node).or_insert(op.invoke.index),
-            };
+            of_node.entry(node(&op)).or_insert(op.invoke.index);
+            of_process.entry(op.process()).or_insert(op.invoke.index);
         }
-        move |op| match of_node.get(node(op)).or(of_process.get(&op.process())) {
-            Some(first) => *first <= op.invoke.index,
-            None => of_process.is_empty() || !node(op).is_empty(),
+        of_node.remove("");
+        move |op| {
+            let first = of_node.get(node(op)).or(of_process.get(&op.process()));
+            Some(op.invoke.index) < self.from || first.is_none_or(|it| *it <= op.invoke.index)
         }
     }
 

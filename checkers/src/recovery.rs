@@ -52,8 +52,8 @@ pub fn check(history: &History) -> CheckerReport {
         return CheckerReport::unknown(format!("the database may need a person to recover: {how}"));
     }
     let is_open = |it: &Request<'_>| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
-    if !unanswered.is_empty()
-        && unanswered.iter().all(is_open)
+    if unanswered.iter().any(is_open)
+        && unanswered.iter().all(|it| is_open(it) || it.sent <= 1)
         && nemesis_events(history, final_phase::RUN_ENDED).next().is_none()
     {
         return CheckerReport::unknown("the history ends before its final requests do".to_owned());

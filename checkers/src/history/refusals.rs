@@ -47,7 +47,7 @@ impl History {
             deleted.entry(op.key()).or_insert(op.invoke.time());
         }
         let may_follow = |op: &OpView<'_>| {
-            let end = op.output().and(op.complete).filter(|_| self.has_real_time());
+            let end = op.complete.filter(|_| op.outcome != EventType::Info && self.has_real_time());
             deleted.get(&op.key()).is_some_and(|at| end.is_none_or(|end| *at <= end.time()))
         };
         let read = || self.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output());

@@ -75,6 +75,8 @@ struct Store<'a> {
     rivals: BTreeMap<Change<'a>, (&'a Value, OpView<'a>)>,
     /// The put of each revision, if it is known.
     puts: BTreeMap<i64, OpView<'a>>,
+    /// The first revision that two puts returned.
+    repeated: Option<i64>,
     /// The puts that wrote each pair without returning a revision.
     attempts: BTreeMap<Pair<'a>, Attempts<'a>>,
 }
@@ -98,6 +100,9 @@ pub fn check(history: &History) -> CheckerReport {
         if store.put(op).is_none() {
             malformed(&op, &mut findings);
         }
+    }
+    if let Some(revision) = store.repeated {
+        findings.undecided(|| format!("two puts returned revision {revision}; each needs its own"));
     }
     let looks = history.ops().filter(|op| op.f().as_str() == "watch");
     let looks: Vec<_> = looks.map(|op| (op, op.output().map(messages))).collect();
@@ -188,7 +193,7 @@ impl<'a> Store<'a> {
         let [revision, written] = output.as_list()? else { return None };
         let (revision, written) = (revision.as_int()?, pairs(written)?);
         if !written.is_empty() {
-            self.puts.insert(revision, op);
+            self.repeated = self.repeated.or(self.puts.insert(revision, op).and(Some(revision)));
         }
         for (key, value) in written {
             let before = self.changes.insert((revision, key), (value, op));

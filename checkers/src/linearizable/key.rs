@@ -94,6 +94,8 @@ pub(crate) struct SharedFacts {
     pub(crate) have_two_answers: [OnceLock<bool>; 2],
     /// The functions that return only 0 or 1, and which of these they return.
     pub(crate) numeric: OnceLock<BTreeMap<String, [bool; 2]>>,
+    /// Whether an operation of any lock returns the status 1.
+    pub(crate) has_one: OnceLock<bool>,
     is_excerpt: OnceLock<bool>,
 }
 

@@ -137,7 +137,8 @@ fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = orders.filter(|order| !order.effects.is_empty() && !facts.is_settled(order));
     let open: BTreeSet<&str> =
         open.filter_map(|order| field(order, "item").and_then(Value::as_str)).collect();
-    let unshipped = stock.accounts.keys().filter(|item| !shipping.entries.contains_key(*item));
+    let names_items = shipping.entries.keys().all(|it| shipping.accounts.contains_key(it));
+    let unshipped = stock.accounts.keys().filter(|_| names_items);
     let items: BTreeSet<_> = shipping.accounts.keys().chain(unshipped).collect();
     let differ = items.into_iter().filter(|item| !open.contains(**item)).filter_map(|item| {
         let (initial, sent) = (stock.initial, shipping.accounts.get(item).unwrap_or(&0));

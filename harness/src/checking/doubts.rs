@@ -23,8 +23,8 @@ use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
 use std::slice;
 
-const TIES: &str = "Several clients end one operation and begin the next at the same time, and the \
-                    verdict may depend on the order of these events. Record times with a finer clock";
+const TIES: &str = "Events of several clients have the same time, and the verdict may depend on \
+                    the order of these events. Record times with a finer clock";
 
 const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \
                      in the order of the times. Give each line a time and sort them, or remove \

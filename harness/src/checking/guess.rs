@@ -165,7 +165,11 @@ fn reads_whole_rows(history: &History) -> bool {
 pub(super) fn siblings(history: &History, request: &Request, verdict: &Verdict) -> Option<String> {
     let is_table = request.source.is_none() && request.claims.guarantees.contains(&&CAUSAL_REVERSE);
     // No register returns the value of a failed or a later write either.
-    let is_certain = verdict.anomaly_types.iter().any(|kind| kind == "unexpected-row");
+    // But a version beside a value may equal one.
+    let rows =
+        history.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output()?.as_items());
+    let is_certain = verdict.anomaly_types.iter().any(|kind| kind == "unexpected-row")
+        && (rows.clone().count() < 2 || rows.clone().any(|it| !matches!(it.len(), 0 | 2)));
     if is_table || is_certain || !linearizable::has_rows(history) || !reads_whole_rows(history) {
         return None;
     }

@@ -84,7 +84,7 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }
-        if has_unordered_parts(drafts) {
+        if !is_ordered && has_unordered_parts(drafts) {
             notes.add("the file consists of parts without times, so their order is unknown");
             set_field(&mut declared, REAL_TIME, Some(false.into()));
         }
@@ -97,6 +97,7 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         is_excerpt = !indices().is_sorted_by(|a, b| a + 1 == *b)
             && (ends.zip(0..).any(|(it, n)| it.index.is_some_and(|index| index <= 2 * n))
                 || drafts.iter().any(|draft| draft.index.is_none()));
+        is_excerpt |= indices().next() > Some(1) && drafts[0].index.is_none();
     }
     if is_excerpt {
         set_field(&mut declared, EXCERPT, Some(true.into()));

@@ -207,7 +207,9 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let verbs = history.verbs();
     let mut shown = BTreeSet::new();
     if history.ops().any(|op| op.verb() == "add" && success(&op) == Some(false)) {
-        for op in history.ops().filter(|op| op.verb() == "read") {
+        let mut keys = BTreeSet::new();
+        let reads = history.ops().filter(|op| op.verb() == "read" && op.output().is_some());
+        for op in reads.filter(|op| keys.insert(op.key())) {
             let items = op.output().and_then(Value::as_items).unwrap_or_default();
             shown.extend(items.iter().map(|item| (op.key(), item)));
         }
@@ -256,7 +258,7 @@ fn collect<'a>(
     let answer = result.as_list().and_then(<[Value]>::last).unwrap_or(result);
     let answered = |yes| result != op.input() && *answer == Value::Bool(yes);
     let items = match op.verb() {
-        // A bounded collection may have refused the item. If it has it, a read shows that.
+        // A bounded collection may have refused the item. If it had it, the first read shows that.
         "add" if answered(false) && shown.contains(&(op.key(), op.input())) => vec![op.input()],
         "add" if answered(false) && verbs.contains("read") => return Some(()),
         "add" if answered(false) && !ASKS.iter().any(|f| verbs.contains(f)) => vec![op.input()],

@@ -103,8 +103,8 @@ struct Client {
     subscribed: bool,
     /// The position in the history of its last `assign`.
     assigned: Option<u32>,
-    /// The logs that it named.
-    logs: Option<BTreeSet<u32>>,
+    /// Whether that [`names_no_log`].
+    lacks_logs: bool,
     positions: ByKey<Position>,
     /// For each log, the last operation that polled a repeated value without saying which copy.
     unplaced: ByKey<u32>,
@@ -138,16 +138,15 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     let (highest, is_excerpt) = (ByKey::default(), OnceCell::new());
     let mut consumers = Consumers { steps, offsets, readings, highest, groups, is_excerpt };
     let mut clients: FxMap<Process, Client> = FxMap::default();
+    let used: BTreeSet<u32> = steps.messages.iter().map(|message| message.key).collect();
     let mut txn = 0;
     for op in steps.history.ops() {
         let client = clients.entry(op.process()).or_default();
         match op.f().as_str() {
             f if TRANSACTIONS.contains(&f) => {
-                let mut polled =
-                    steps.polled_by(txn).iter().map(|it| steps.messages[it.message as usize].key);
-                if let Some((logs, at)) = client.logs.as_ref().zip(client.assigned)
-                    && !client.subscribed
-                    && polled.any(|key| !logs.contains(&key))
+                if let Some(at) =
+                    client.assigned.filter(|_| client.lacks_logs && !client.subscribed)
+                    && !steps.polled_by(txn).is_empty()
                 {
                     findings.give_up(unclear_assign(&steps.history.op(at as usize)));
                 }
@@ -156,11 +155,10 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                 txn += 1;
             }
             "assign" if op.outcome != EventType::Fail => {
-                let logs = assigned_logs(steps, &op);
-                if logs.is_none() {
+                if !has_its_starts(steps, &op) {
                     findings.give_up(unclear_assign(&op));
                 }
-                client.logs = logs.filter(|_| !op.input().is_null());
+                client.lacks_logs = names_no_log(steps, op.input(), &used);
                 consumers.assign(client, &op);
             }
             "subscribe" if op.outcome != EventType::Fail => {
@@ -195,18 +193,28 @@ fn unclear_assign(op: &OpView<'_>) -> String {
     )
 }
 
-/// Returns the logs that an `assign` names, or `None` if it has another form than a list or a map,
-/// or an offset only in its result.
-fn assigned_logs(steps: &Steps<'_>, op: &OpView<'_>) -> Option<BTreeSet<u32>> {
-    let keys = op.input();
-    let offsets = op.output().filter(|it| *it != keys).and_then(Value::as_map).unwrap_or_default();
-    let has_offset = |(_, offset): &(Value, Value)| offset.as_int() > Some(0);
-    let pairs = keys.as_map().unwrap_or_default();
-    let is_late = offsets.iter().any(|it| has_offset(it) && steps.known_key(&it.0).is_some());
-    let is_whole = !is_late || pairs.iter().any(|(_, from)| !from.is_null());
-    let names = keys.as_items().unwrap_or_default().iter().chain(pairs.iter().map(|it| &it.0));
-    (is_whole && (keys.is_null() || keys.as_items().is_some() || keys.as_map().is_some()))
-        .then(|| names.filter_map(|name| steps.known_key(name)).collect())
+/// Checks whether an `assign` has a list or a map, and no later start only in its result.
+fn has_its_starts(steps: &Steps<'_>, op: &OpView<'_>) -> bool {
+    let (keys, result) = (op.input(), op.output().and_then(Value::as_map).unwrap_or_default());
+    let asked = keys.as_map().unwrap_or_default();
+    let is_asked = |log: &Value| asked.iter().any(|(key, from)| key == log && !from.is_null());
+    let is_late = |(log, from): &(Value, Value)| {
+        steps.known_key(log).is_some() && start(from) > Some(0) && !is_asked(log)
+    };
+    (keys.is_null() || keys.as_items().is_some() || keys.as_map().is_some())
+        && !result.iter().any(is_late)
+}
+
+/// Checks whether the argument of an `assign` names none of the logs that are `used`, as with
+/// `{"topic":"a","offset":1}`. A number can only be the name of an empty log.
+fn names_no_log(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
+    let mapped = keys.as_map().unwrap_or_default().iter().map(|(key, _)| key);
+    let mut names = keys.as_items().unwrap_or_default().iter().chain(mapped).peekable();
+    let is_log = |name: &Value| {
+        steps.known_key(name).is_some_and(|key| used.contains(&key))
+            || final_phase::key_text(name).parse::<i64>().is_ok()
+    };
+    names.peek().is_some() && !names.any(is_log)
 }
 
 impl<'a> Consumers<'_, 'a> {

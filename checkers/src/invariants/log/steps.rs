@@ -210,13 +210,15 @@ impl<'a> Steps<'a> {
     /// Stores the steps of an operation. Returns `None` if they are malformed.
     fn read(&mut self, op: &OpView<'a>) -> Option<()> {
         let result = op.complete.and_then(|event| event.value().as_list());
-        // An aborted transaction has no offsets, so its completion can replace an empty invocation.
-        let is_step = |step: &Value| step.as_list().is_some();
+        // Without offsets, the completion of a failure can replace an empty invocation.
+        let is_step = |step: &Value| {
+            step.as_list().is_some_and(|it| it.get(2).and_then(Value::as_list).is_none())
+        };
         let listed = result.filter(|all| op.outcome == EventType::Fail && all.iter().all(is_step));
         let requested = op.input().as_list()?;
         let requested = listed.filter(|_| requested.is_empty()).unwrap_or(requested);
         let done = result.filter(|done| done.len() == requested.len());
-        let has_more = op.outcome == EventType::Info
+        let has_more = op.outcome != EventType::Ok
             && result.is_some_and(|all| all.len() > requested.len() && all[0].as_list().is_some());
         if op.outcome == EventType::Ok && done.is_none() || has_more {
             return None;

@@ -216,7 +216,8 @@ fn step(problem: &Problem<'_, '_>, link: Link) -> String {
             registers.written(from, key)
         ),
         Cause::Overlap { key } => {
-            format!("{a} began before {b} ended and both wrote {}", registers.key_text(key))
+            let key = registers.key_text(key);
+            format!("{a} must have taken its snapshot before {b} committed, and both wrote {key}")
         }
         Cause::Anti { key, writer } => registers.missed(from, writer, to, key),
     }
