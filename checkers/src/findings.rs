@@ -54,7 +54,7 @@ impl Findings {
     /// a key and it has none, or the reverse.
     pub(crate) fn need_keys<'a>(
         &mut self,
-        ops: impl Iterator<Item = OpView<'a>> + Clone,
+        ops: &(impl Iterator<Item = OpView<'a>> + Clone),
         changes: &str,
     ) {
         let change =

@@ -34,7 +34,7 @@ struct Table<'a> {
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("causal-reverse").only(history, &["write", "insert", "read"]);
     for changes in ["write", "insert"] {
-        findings.need_keys(history.ops(), changes);
+        findings.need_keys(&history.ops(), changes);
     }
     findings.need_real_time(history);
     let mut tables = tables(history);

@@ -49,7 +49,7 @@ struct Floor<'a> {
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("monotonic").only(history, &["inc", "read"]);
     findings.need_real_time(history);
-    findings.need_keys(history.ops(), "add");
+    findings.need_keys(&history.ops(), "add");
     let initial = history.initial().as_int();
     if initial.is_none() && !history.initial().is_null() {
         return CheckerReport::unknown("the initial value is not a 64-bit integer".to_owned());

@@ -173,6 +173,7 @@ async fn a_refused_connection_is_reported_as_refused() {
 async fn the_outcome_is_unknown_after_a_timeout() {
     let (addr, count) = server(&[Reaction::Hang]).await;
     let short = Policy {
+        is_external: false,
         attempt: Duration::from_millis(60),
         total: Duration::from_millis(200),
         pause: Duration::from_millis(1),

@@ -77,10 +77,14 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         let is_ordered =
             has_rising_indices(drafts) && !drafts.is_sorted_by(|a, b| a.index < b.index);
         let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
-        if is_ordered && !is_skewed && drafts.iter().all(|draft| draft.time.is_some()) {
-            drafts.sort_by_key(|draft| draft.time);
+        let has_ties = !is_ordered && merge_by_time(drafts, notes);
+        if is_ordered && !is_skewed {
+            if drafts.iter().all(|draft| draft.time.is_some()) {
+                drafts.sort_by_key(|draft| draft.time);
+            } else {
+                merge_by_time(drafts, notes);
+            }
         }
-        let has_ties = !(is_ordered && is_skewed) && merge_by_time(drafts, notes) && !is_ordered;
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
         }

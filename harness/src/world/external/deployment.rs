@@ -132,13 +132,14 @@ impl Inner {
         if let Some(template) = &self.file.cleanup {
             match self.hosts() {
                 Some(it) => it.at_exit(first, &self.render_on_host(first, template), self.shell)?,
+                None if self.file.embedded.is_empty() => {
+                    self.scratch.set_cleanup(&self.render(first, template))?;
+                }
+                // The process that cleans up is older than the folder.
                 None => {
-                    let mut script = self.render(first, template);
-                    // The process that cleans up is older than the folder.
-                    if !self.file.embedded.is_empty() {
-                        script = format!("cd {}\n{script}", self.file.folder.display());
-                    }
-                    self.scratch.set_cleanup(&script)?;
+                    let (folder, script) =
+                        (self.file.folder.display(), self.render(first, template));
+                    self.scratch.set_cleanup(&format!("cd {folder}\n{script}"))?;
                 }
             }
         }
