@@ -23,7 +23,7 @@ use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeSet;
 use std::slice;
 
-const TIES: &str = "Events of several clients have the same time, and the verdict may depend on \
+const TIES: &str = "Several clients have events with the same time, and the verdict may depend on \
                     the order of these events. Record times with a finer clock";
 
 const TIMES: &str = "The order of the lines contradicts their times, and the history may be right \
