@@ -166,8 +166,7 @@ impl<'a> Set<'a> {
             numbers: FxMap::default(),
             twice: BTreeSet::new(),
             finality: Finality::Phase,
-            doubt: "the history has no final phase, and no final reads that agree and name no \
-                    node (mark final reads with the field `final?`)",
+            doubt: "the history has no final phase; mark the last reads with the field `final?`",
             finals: 0,
             phase: KeyPhase::of(group, begin),
         };

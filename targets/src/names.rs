@@ -36,7 +36,7 @@ impl UnknownName {
     /// third of its length.
     pub fn nearest(&self) -> Option<&str> {
         let typed = self.name.to_lowercase();
-        let distance = |known: &&String| strsim::damerau_levenshtein(&typed, known);
+        let distance = |known: &&String| strsim::damerau_levenshtein(&typed, &known.to_lowercase());
         let nearest = self.known.iter().min_by_key(distance)?;
         (distance(&nearest) <= nearest.chars().count().div_ceil(3)).then_some(nearest)
     }

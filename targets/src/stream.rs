@@ -226,6 +226,8 @@ pub struct Stream {
     consumers: BTreeMap<u64, Consumer>,
     /// The transactions that this node coordinates.
     coordinated: BTreeMap<Session, CoordinatedTxn>,
+    /// While they are being advanced: whether that has to be repeated.
+    advance_again: Option<bool>,
     /// Transaction markers that it has reported to the controller since the last beat.
     reported_markers: BTreeSet<(Session, u16)>,
     /// The number of beats since the start.
@@ -281,6 +283,7 @@ impl Node for Stream {
             rules,
             consumers: BTreeMap::new(),
             coordinated: BTreeMap::new(),
+            advance_again: None,
             reported_markers: BTreeSet::new(),
             beats: 0,
             last_heard: BTreeMap::new(),

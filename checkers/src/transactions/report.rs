@@ -157,13 +157,14 @@ impl Report<'_, '_> {
             self.lacks_real_time(self.options.forbidden()).then(|| why.to_owned())
         };
         let held = requested.iter().all(|model| holds.of(*model) == Valid::True);
-        let possible = self.not_ruled_out(&holds);
+        let (possible, early) = (self.not_ruled_out(&holds), self.early_read(&holds));
         let undecided = match how {
             Some(IfOrderUnknown::Leave) => None,
-            Some(IfOrderUnknown::Search) if held && possible.is_empty() => None,
+            Some(IfOrderUnknown::Search) if held && possible.is_empty() => early,
             _ => open
                 .or_else(timeless)
                 .or_else(|| self.unsettled(&requested, &holds))
+                .or(early)
                 .or_else(|| self.hidden_anomaly(possible)),
         };
         match how {
@@ -372,18 +373,23 @@ impl Report<'_, '_> {
     fn not_ruled_out(&self, holds: &ModelVerdicts) -> KindSet {
         let held = Family::Transactions.models().filter(|model| holds.of(*model) == Valid::True);
         let absent = held.map(Model::contradicted_by).fold(KindSet::EMPTY, KindSet::or);
-        let may_precede = holds.of(Model::StrongReadCommitted) != Valid::True;
-        let is_open = |kind: &AnomalyKind| {
-            !absent.contains(*kind) || may_precede && self.precedes_retry(*kind)
-        };
-        self.options.anomalies.iter().filter(is_open).collect()
+        self.options.anomalies.iter().filter(|kind| !absent.contains(*kind)).collect()
     }
 
-    /// Returns whether a read of an aborted attempt may be an anomaly of this kind, although a
-    /// model without real time can order the retry before it.
-    fn precedes_retry(&self, kind: AnomalyKind) -> bool {
-        AnomalyKind::DirtyUpdate.implies().with(AnomalyKind::G1b).contains(kind)
-            && self.table.has_read_before_retry()
+    /// Returns the reason why a requested anomaly is undecided if a transaction may have read an
+    /// aborted attempt, although a model without real time can order the retry before the read.
+    fn early_read(&self, holds: &ModelVerdicts) -> Option<String> {
+        let kinds = AnomalyKind::DirtyUpdate.implies().with(AnomalyKind::G1b);
+        let kind = self.options.anomalies.iter().find(|kind| kinds.contains(*kind))?;
+        let is_open = self.options.if_order_unknown == IfOrderUnknown::Search
+            && holds.of(Model::StrongReadCommitted) != Valid::True;
+        let (read, retry) = is_open.then(|| self.table.read_before_retry())??;
+        let (read, retry) = (self.table.name(read), self.table.name(retry));
+        Some(format!(
+            "Undecided whether the history has {kind}: {read} read the value of an aborted write, \
+             or that of its retry {retry}, which began later. To take real time into account, use \
+             --model strong-read-committed."
+        ))
     }
 
     /// Returns the reason why an anomaly of a `possible` kind may exist although none was found.
@@ -424,7 +430,6 @@ impl Report<'_, '_> {
         let lacks_steps = |id| self.table.ops(id).is_empty();
         match kind {
             _ if has(AnomalyKind::GarbageRead) && self.table.ids().any(lacks_steps) => true,
-            _ if self.precedes_retry(kind) => true,
             _ if may_hide_abort && self.table.without_reads_of_retries().is_some() => true,
             // Lost updates are found by their first read, and only if its version is certain.
             AnomalyKind::LostUpdate => {

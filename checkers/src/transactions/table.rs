@@ -404,11 +404,11 @@ impl Table {
         (!retried.is_empty()).then(|| self.without_reads(is_doubted))
     }
 
-    /// Returns whether a read ended before the retry began that wrote its value again.
-    pub(super) fn has_read_before_retry(&self) -> bool {
-        let (mut aborted, mut begins) = (BTreeSet::new(), BTreeMap::new());
-        let of = |id| self.ops(id).iter().map(move |op| (self.txn(id), op));
-        for (txn, op) in self.ids().flat_map(of) {
+    /// Returns a transaction that read the value of an aborted write, and the retry that wrote it
+    /// again, if the first ended before the second began.
+    pub(super) fn read_before_retry(&self) -> Option<(TxnId, TxnId)> {
+        let (mut aborted, mut retries) = (BTreeSet::new(), BTreeMap::new());
+        for (id, op) in self.ids().flat_map(|id| self.ops(id).iter().map(move |op| (id, op))) {
             let value = match op.action {
                 Action::Write(it) | Action::Append(it) | Action::Insert(it) | Action::Init(it) => {
                     it
@@ -416,23 +416,23 @@ impl Table {
                 Action::Delete => ValueId::NIL,
                 _ => continue,
             };
-            if txn.outcome == Outcome::Fail {
+            if self.txn(id).outcome == Outcome::Fail {
                 aborted.insert((op.key, value));
             } else {
-                begins.entry((op.key, value)).or_insert(txn.invoke);
+                retries.entry((op.key, value)).or_insert(id);
             }
         }
-        begins.retain(|write, _| aborted.contains(write));
-        let has_early_read = |id: TxnId| {
-            let end = self.txn(id).complete;
-            let is_early = |write| begins.get(&write).is_some_and(|it| end.is_some() && end < *it);
-            self.ops(id).iter().any(|op| match op.action {
-                Action::ReadWhere(rows) => self.rows(rows).iter().copied().any(is_early),
-                _ => self.values_read(&op.action).iter().any(|it| is_early((op.key, *it))),
-            })
-        };
-        let mut committed = self.ids().filter(|id| self.txn(*id).outcome == Outcome::Ok);
-        !begins.is_empty() && committed.any(has_early_read)
+        retries.retain(|write, _| aborted.contains(write));
+        retries.first_key_value()?;
+        self.ids().filter(|id| self.txn(*id).outcome == Outcome::Ok).find_map(|id| {
+            let end = Some(self.txn(id).complete?);
+            let later = |write| retries.get(&write).filter(|it| end < self.txn(**it).invoke);
+            let retry = self.ops(id).iter().find_map(|op| match op.action {
+                Action::ReadWhere(rows) => self.rows(rows).iter().copied().find_map(later),
+                _ => self.values_read(&op.action).iter().find_map(|it| later((op.key, *it))),
+            });
+            Some((id, *retry?))
+        })
     }
 
     /// Returns the values that a transaction wrote to registers or appended to lists, in order.

@@ -259,3 +259,20 @@ fn mistakes_are_named_without_passwords() {
     }
     assert!(!std::fs::read_to_string(bench.path().join("r.xml")).unwrap().contains("hunter"));
 }
+
+/// Each of these runs once failed, or overflowed the stack.
+#[test]
+fn correct_targets_recover_with_extreme_options() {
+    for line in [
+        "stream -n 1 -c 3000 -r 10000 -t 2s --nemesis kill --nemesis-interval 400ms --seed 1 \
+         --workload-opt txn=1",
+        "paxos-kv -n 3 -w append -t 60s -r 200 --nemesis partition,kill --nemesis-interval 12s \
+         --seed 4 --target-opt accept-quorum=3 --target-opt election-timeout-ms=5000 \
+         --target-opt heartbeat-ms=4000 --target-opt snapshot-every=100000",
+        "shards -n 15 -c 15 -r 50 -t 5s --nemesis power --nemesis-interval 200ms --seed 4 \
+         --target-opt commit=3pc --target-opt patience-ms=2000 --target-opt snapshot-every=4",
+    ] {
+        let args: Vec<&str> = line.split(' ').collect();
+        assert_eq!(crate::binary::simulated(args[0], &args[1..]).0, 0, "{line}");
+    }
+}

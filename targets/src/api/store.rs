@@ -16,7 +16,7 @@ pub struct Request {
     /// The operation.
     #[serde(flatten)]
     pub op: Op,
-    /// The client's session; without it, a retry may be applied twice.
+    /// The client's session; without it, or at another node, a retry may be applied twice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<Session>,
     /// The token of the client's latest response, or `""` initially. It ensures that reads are

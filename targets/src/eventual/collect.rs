@@ -97,8 +97,9 @@ impl Eventual {
             return;
         };
         check.agreed.insert(from);
+        // The first agreement may have come at the very end of its sweep.
         if check.agreed.len() == self.config.members.len()
-            && *check.waited.get_or_insert(Duration::ZERO) >= TRANSIT_MAX
+            && *check.waited.get_or_insert(Duration::ZERO) >= TRANSIT_MAX + self.options.sweep
         {
             let before = check.before;
             self.collecting.remove(key);

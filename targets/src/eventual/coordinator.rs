@@ -128,7 +128,7 @@ impl Eventual {
         let read_quorum = quorum("read-quorum", read_quorum, self.options.read_quorum)?;
         let write_quorum = quorum("write-quorum", write_quorum, self.options.write_quorum)?;
         let token = token.map(|text| Token::parse(&text)).transpose()?;
-        let plan = match update::plan(&op, self.options.resolve) {
+        let plan = match update::plan(&op, self.options.resolve, token.as_ref()) {
             Plan::Refuse(reason) => return Err(reason.to_owned()),
             // A retry repeats the update that was issued, whatever a new read would return.
             Plan::ReadThenUpdate if self.was_issued(&op, session) => Plan::Update,

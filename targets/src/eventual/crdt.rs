@@ -101,11 +101,12 @@ pub struct Counter {
 }
 
 impl Counter {
-    /// Adds a node's increment or decrement.
-    pub fn add(&mut self, node: NodeId, by: i64) {
+    /// Adds a node's increment or decrement, or returns `None` if their sum would overflow.
+    pub fn add(&mut self, node: NodeId, by: i64) -> Option<()> {
         let (up, down) = self.shards.entry(node).or_default();
         let sum = if by < 0 { down } else { up };
-        *sum = sum.saturating_add(by.unsigned_abs());
+        *sum = sum.checked_add(by.unsigned_abs())?;
+        Some(())
     }
 
     pub(super) fn merge(&mut self, other: &Counter) {

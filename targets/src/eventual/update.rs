@@ -44,7 +44,7 @@ pub(super) fn key_of(op: &Op) -> Key {
     Key { kind, name: name.clone() }
 }
 
-pub(super) fn plan(op: &Op, resolve: Resolve) -> Plan {
+pub(super) fn plan(op: &Op, resolve: Resolve, token: Option<&Token>) -> Plan {
     match op {
         op if op.is_read_only() => Plan::Read,
         Op::Cas { .. } => {
@@ -56,8 +56,10 @@ pub(super) fn plan(op: &Op, resolve: Resolve) -> Plan {
         Op::Remove { .. } if resolve == Resolve::VectorClock => Plan::Refuse(
             "with `resolve=vector-clock`, concurrent changes could bring a removed element back",
         ),
-        Op::Write { context, .. } | Op::Delete { context, .. }
-            if resolve == Resolve::VectorClock && context.is_none() =>
+        // A vector has no time, so only a read makes the write newer than the token's version.
+        Op::Write { key, context, .. } | Op::Delete { key, context }
+            if resolve == Resolve::VectorClock
+                && (context.is_none() || token.is_some_and(|it| it.get(key).is_some())) =>
         {
             Plan::ReadThenUpdate
         }
@@ -92,7 +94,9 @@ impl UpdateContext<'_> {
             Op::Delete { context, .. } => self.register(None, context.as_deref()),
             Op::Add { element, set, .. } => self.add(element, *set),
             Op::Remove { element, .. } => self.remove(element),
-            Op::Increment { by, .. } => Ok(self.increment(*by)),
+            Op::Increment { by, .. } => {
+                self.increment(*by).ok_or_else(|| "the counter would overflow".to_owned())
+            }
             Op::Read { .. } | Op::Cas { .. } | Op::Elements { .. } | Op::Count { .. } => {
                 Err("the operation is not an update".to_owned())
             }
@@ -166,17 +170,17 @@ impl UpdateContext<'_> {
         })
     }
 
-    fn increment(&self, by: i64) -> Cell {
+    fn increment(&self, by: i64) -> Option<Cell> {
         if self.resolve == Resolve::Lww {
-            let value = Some(Value::from(count(self.found).saturating_add(by)));
-            return Cell::Lww(Lww { stamp: self.stamp, value, deps: Token::default() });
+            let value = Some(Value::from(count(self.found).checked_add(by)?));
+            return Some(Cell::Lww(Lww { stamp: self.stamp, value, deps: Token::default() }));
         }
         let mut counter = match self.own {
             Some(Cell::Counter(own)) => own.clone(),
             _ => Counter::default(),
         };
-        counter.add(self.node, by);
-        Cell::Counter(counter)
+        counter.add(self.node, by)?;
+        Some(Cell::Counter(counter))
     }
 }
 

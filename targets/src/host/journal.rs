@@ -105,7 +105,11 @@ pub enum JournalError {
     #[error("a record cannot be serialized as JSON")]
     Encode(#[from] serde_json::Error),
     /// A record exceeds the maximum size.
-    #[error("a record of {0} bytes exceeds the maximum of {max} bytes", max = format::RECORD_BYTES_MAX)]
+    #[error(
+        "a record of {0} bytes exceeds the maximum of {max} bytes, so the node has more data \
+         than a bundled database can hold",
+        max = format::RECORD_BYTES_MAX
+    )]
     TooLarge(usize),
 }
 

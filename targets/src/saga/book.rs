@@ -105,6 +105,10 @@ impl StateMachine for OrderBook {
                 self.place(order, options.style, *at);
                 &order.id
             }
+            Command::Client(Request::Cancel { order }) if self.get(order).is_none() => {
+                // Another copy of the request may follow the order.
+                return Self::error(entry, false, "the order has not arrived yet");
+            }
             Command::Client(Request::Place(Order { id, .. }) | Request::Cancel { order: id })
             | Command::StepEnded(id, ..)
             | Command::Ended(id, _)

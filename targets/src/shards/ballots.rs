@@ -37,6 +37,8 @@ use std::time::Duration;
 const IDLE_SWEEPS: u32 = 2;
 /// In Paxos Commit, a shorter patience than this doubles with each ballot until it is this long.
 const PATIENCE_MAX: Duration = Duration::from_millis(200);
+/// The longest wait for other nodes' ballots. In a large cluster, locks would outlast a run.
+const SILENCE_MAX: Duration = Duration::from_secs(16);
 
 impl Shards {
     /// Begins ballot 0 at the coordinator. From now on, other nodes can end the transaction
@@ -219,7 +221,8 @@ impl Shards {
             consensus.silence += 1;
             // A ballot that is replaced before its answers arrive never ends.
             let backoff = 2_u32.pow(consensus.acceptor.promised().round.min(16) as u32);
-            if consensus.silence > (IDLE_SWEEPS + rank) * backoff.min(backoff_max) {
+            let patience = (IDLE_SWEEPS + rank) * backoff.min(backoff_max);
+            if consensus.silence > patience || self.sweep * consensus.silence > SILENCE_MAX {
                 consensus.silence = 0;
                 self.start_ballot(txn, cx);
             } else if consensus.silence > 1 {

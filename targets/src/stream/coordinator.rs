@@ -121,6 +121,17 @@ impl Stream {
 
     /// Advances each transaction until it has to wait.
     pub(super) fn advance_txns(&mut self, cx: &mut Context<'_, Stream>) {
+        // On a single node, each action ends at once and calls this again. Recursion would overflow
+        // the stack if many transactions wait.
+        if self.advance_again.replace(true).is_none() {
+            while self.advance_again.replace(false) == Some(true) {
+                self.take_next_actions(cx);
+            }
+            self.advance_again = None;
+        }
+    }
+
+    fn take_next_actions(&mut self, cx: &mut Context<'_, Stream>) {
         for name in self.coordinated.keys().copied().collect::<Vec<Session>>() {
             let next = self.coordinated.get(&name).and_then(|txn| self.next_action(name, txn));
             let (Some(next), Some(txn)) = (next, self.coordinated.get_mut(&name)) else {

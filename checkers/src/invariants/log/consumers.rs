@@ -148,15 +148,19 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                     client.assigned.filter(|_| client.lacks_logs && !client.subscribed)
                     && !steps.polled_by(txn).is_empty()
                 {
-                    findings.give_up(unclear_assign(&steps.history.op(at as usize)));
+                    let assign = steps.history.op(at as usize);
+                    findings.give_up(unclear_assign(
+                        &assign,
+                        "a list of logs, with the names that polls use",
+                    ));
                 }
                 consumers.polls(client, txn, &op, findings);
                 consumers.sends(client, txn, &op, findings);
                 txn += 1;
             }
             "assign" if op.outcome != EventType::Fail => {
-                if !has_its_starts(steps, &op) {
-                    findings.give_up(unclear_assign(&op));
+                if let Some(what) = lacks(steps, &op) {
+                    findings.give_up(unclear_assign(&op, what));
                 }
                 client.lacks_logs = names_no_log(steps, op.input(), &used);
                 consumers.assign(client, &op);
@@ -185,24 +189,22 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     consumers.readings
 }
 
-fn unclear_assign(op: &OpView<'_>) -> String {
-    format!(
-        "the assign at event {} needs a list of logs, or a map from logs to offsets, in its \
-         invocation, with the names that polls use",
-        op.invoke.index
-    )
+fn unclear_assign(op: &OpView<'_>, what: &str) -> String {
+    format!("the invocation of the assign at event {} needs {what}", op.invoke.index)
 }
 
-/// Checks whether an `assign` has a list or a map, and no later start only in its result.
-fn has_its_starts(steps: &Steps<'_>, op: &OpView<'_>) -> bool {
+/// Returns what an `assign` lacks: a list or a map, or a later start that only its result has.
+fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
     let (keys, result) = (op.input(), op.output().and_then(Value::as_map).unwrap_or_default());
     let asked = keys.as_map().unwrap_or_default();
     let is_asked = |log: &Value| asked.iter().any(|(key, from)| key == log && !from.is_null());
     let is_late = |(log, from): &(Value, Value)| {
         steps.known_key(log).is_some() && start(from) > Some(0) && !is_asked(log)
     };
-    (keys.is_null() || keys.as_items().is_some() || keys.as_map().is_some())
-        && !result.iter().any(is_late)
+    if !keys.is_null() && keys.as_items().is_none() && keys.as_map().is_none() {
+        return Some("a list of logs, or a map from logs to offsets");
+    }
+    result.iter().any(is_late).then_some("the offsets that its result has")
 }
 
 /// Checks whether the argument of an `assign` names none of the logs that are `used`, as with

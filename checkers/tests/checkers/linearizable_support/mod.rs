@@ -19,9 +19,11 @@ pub(crate) fn rng(seed: u64) -> ChaCha8Rng {
     ChaCha8Rng::seed_from_u64(seed)
 }
 
-/// Returns the number of histories that a differential test tries; more with `QUORATE_NIGHTLY=1`.
+/// Returns the number of histories that a differential test tries; more with `QUORATE_NIGHTLY=1`,
+/// or as many as `QUORATE_ROUNDS` says.
 pub(crate) fn rounds(normal: u64) -> u64 {
-    if std::env::var_os("QUORATE_NIGHTLY").is_some() { normal * 20 } else { normal }
+    let usual = if std::env::var_os("QUORATE_NIGHTLY").is_some() { normal * 20 } else { normal };
+    std::env::var("QUORATE_ROUNDS").map_or(usual, |rounds| rounds.parse().unwrap())
 }
 
 /// The minimum number of clients. Some may be idle for the whole run.

@@ -152,9 +152,17 @@ impl<V: Data> Group<V> {
 
     /// Handles the answer to phase 2 at the leader.
     pub(super) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, first: Slot, count: u64) {
-        if matches!(&self.role, Role::Leader(leader) if leader.ballot == ballot) {
-            self.record_votes(from, first..first.plus(count as usize));
+        let Role::Leader(leader) = &self.role else { return };
+        if leader.ballot != ballot {
+            return;
         }
+        // If commits wait for a follower that is catching up, it gets the next batch at once.
+        let (next, last) = (first.plus(count as usize), leader.last);
+        let lacks = |slot| leader.votes.get(&slot).is_some_and(|votes| !votes.contains(&from));
+        if count == RESENT_MAX as u64 && lacks(first) && lacks(next) {
+            self.resend(from, next, last);
+        }
+        self.record_votes(from, first..next);
     }
 
     /// Records that a follower has accepted the proposals for these slots.

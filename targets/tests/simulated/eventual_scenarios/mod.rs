@@ -33,6 +33,8 @@ scenarios! {
     siblings_remove,
     siblings_delete,
     hint_delays_purge,
+    token_with_context,
+    counter_overflow,
     late_hint,
     late_hint_ack,
     late_put_after_remove,
