@@ -81,7 +81,7 @@ pub fn check(history: &History) -> CheckerReport {
                     latencies.push(latency(since, &reads, agreed));
                 }
                 Ending::Undecided(why) => findings.undecided(|| why),
-                Ending::Diverged(..) if phase.is_left_out(reads.last().map(|it| it.op)) => {
+                Ending::Diverged(..) if phase.is_left_out(&group, reads.iter().map(|it| it.op)) => {
                     findings.undecided(|| undecided(group.key, final_phase::LEFT_OUT));
                 }
                 Ending::Diverged(one, other) => {

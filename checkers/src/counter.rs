@@ -73,7 +73,7 @@ pub fn check(history: &History) -> CheckerReport {
         let finals = reads.iter().map(|(op, _)| *op).enumerate();
         let finals = finals.filter(|(_, op)| Some(op.invoke.index) > phase.over);
         let last = final_phase::last_reads(finals, &group, phase);
-        let is_left_out = phase.is_left_out(reads.last().map(|(op, _)| *op));
+        let is_left_out = phase.is_left_out(&group, reads.iter().map(|(op, _)| *op));
         let fits = |read: usize| possible.sums.has(reads[read].1);
         let may_differ = last.values().all(|reads| reads.iter().copied().any(fits));
         for (node, read) in final_phase::final_reads(&last, |read| reads[read].1, fits) {

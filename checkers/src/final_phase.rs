@@ -132,11 +132,15 @@ impl KeyPhase {
         KeyPhase { over, from: first.map(|op| op.invoke.index), has_flags, mark }
     }
 
-    /// Returns whether the `last` answered read is final only because the field `final?` of another
-    /// key or of an earlier round began the final phase.
-    pub(crate) fn is_left_out(self, last: Option<OpView<'_>>) -> bool {
+    /// Returns whether the last of the answered `reads` that counts is final only because the field
+    /// `final?` of another key or of an earlier round began the final phase.
+    pub(crate) fn is_left_out<'a>(
+        self,
+        group: &KeyGroup<'_>,
+        mut reads: impl DoubleEndedIterator<Item = OpView<'a>>,
+    ) -> bool {
         let is_early = |read: OpView<'_>| self.from.is_none_or(|from| read.invoke.index < from);
-        self.has_flags && last.is_some_and(is_early)
+        self.has_flags && reads.rfind(self.is_due(group)).is_some_and(is_early)
     }
 
     /// Returns a test whether a read counts. One in the final phase does not if it precedes the

@@ -53,7 +53,7 @@ pub fn check(history: &History) -> CheckerReport {
     }
     let is_open = |it: &Request<'_>| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
     if unanswered.iter().any(is_open)
-        && unanswered.iter().all(|it| is_open(it) || it.sent <= 1)
+        && unanswered.iter().all(|it| is_open(it) || it.sent <= 1 || it.is_unclear)
         && nemesis_events(history, final_phase::RUN_ENDED).next().is_none()
     {
         return CheckerReport::unknown("the history ends before its final requests do".to_owned());

@@ -127,7 +127,7 @@ pub fn check(history: &History) -> CheckerReport {
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
         let mut set = Set::new(history, &group, begin, &mut findings);
-        if set.phase.is_left_out(set.reads.last().map(|read| read.op)) {
+        if set.phase.is_left_out(&group, set.reads.iter().map(|read| read.op)) {
             (set.finality, set.doubt) = (Finality::None, final_phase::LEFT_OUT);
         }
         if let Some(why) = &unfinished {

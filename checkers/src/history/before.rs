@@ -151,7 +151,7 @@ impl History {
         for (op, is_seen) in self.accessing_ops() {
             for (name, key, value) in steps(&op, is_seen)? {
                 match (name, value.as_items()) {
-                    ("append", _) => drop(appended.insert((key, value))),
+                    ("append", _) => drop(appended.insert((op.key(), key, value))),
                     ("r", Some(elements)) => reads.push((op.key(), key, elements)),
                     ("r", None) if value.is_null() => {}
                     _ => return None,
@@ -160,7 +160,8 @@ impl History {
         }
         let mut earlier: BTreeMap<Object<'_>, &[Value]> = BTreeMap::new();
         for (group, key, elements) in reads {
-            let count = elements.iter().take_while(|it| !appended.contains(&(key, *it))).count();
+            let count =
+                elements.iter().take_while(|it| !appended.contains(&(group, key, *it))).count();
             if count > earlier.get(&(group, Some(key))).map_or(0, |known| known.len()) {
                 earlier.insert((group, Some(key)), &elements[..count]);
             }

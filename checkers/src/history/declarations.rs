@@ -282,6 +282,11 @@ impl History {
         self.declared(INITIAL).unwrap_or(&Value::Null)
     }
 
+    /// Returns whether the initial value was declared, which states that no write is missing.
+    pub(crate) fn declares_initial(&self) -> bool {
+        self.declared(INITIAL).is_some()
+    }
+
     /// Declares the value that each object had at first, and that the history is complete.
     pub fn set_initial(&mut self, value: Value) {
         self.declare(INITIAL, Some(value));

@@ -132,9 +132,19 @@ impl History {
         Some((history, names))
     }
 
+    /// Returns a test for adds. The result of an `append` to a text is no status, because it may be
+    /// the whole text.
+    fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool + Copy + use<> {
+        let finds_list = |op: OpView<'_>| {
+            op.verb() == "read" && op.output().is_some_and(|it| it.as_list().is_some())
+        };
+        let has_lists = self.names().contains("append") && self.ops().any(finds_list);
+        move |op| ADDS.contains(&op.verb()) && (has_lists || op.verb() != "append")
+    }
+
     /// Returns the adds that were recorded as `ok`, with their results.
     fn adds(&self) -> impl Iterator<Item = (OpView<'_>, &Value)> {
-        self.ops().filter(is_add).filter_map(|op| Some((op, op.output()?)))
+        self.ops().filter(self.is_add()).filter_map(|op| Some((op, op.output()?)))
     }
 
     /// Returns the adds of a counter that return no sums, if their results are both 0 and 1.
@@ -152,10 +162,11 @@ impl History {
         adds
     }
 
-    /// Returns whether enqueues or pushes return several codes, such as 0 and 1 or 0 and -1,
-    /// instead of their items.
+    /// Returns whether enqueues, pushes or appends return several codes, such as 0 and 1 or 0 and
+    /// -1, instead of their items.
     fn enqueues_return_codes(&self) -> bool {
-        let all = || self.adds().filter(|(op, _)| matches!(op.verb(), "enqueue" | "push"));
+        let all =
+            || self.adds().filter(|(op, _)| matches!(op.verb(), "enqueue" | "push" | "append"));
         let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
         results.len() > 1
             && results.iter().all(|result| matches!(result, Some(..=1)))
@@ -166,7 +177,7 @@ impl History {
     /// an identifier, unless it repeats. A word means success if it is `ok`, or if an item was
     /// found whose only add had it.
     fn unclear_words(&self, is_counter: bool) -> Vec<(OpView<'_>, &Value)> {
-        let are_codes = self.enqueues_return_codes();
+        let (are_codes, is_add) = (self.enqueues_return_codes(), self.is_add());
         let texts = || {
             self.adds().filter(|(op, it)| are_codes || it.as_str().is_some() && *it != op.input())
         };
@@ -226,9 +237,4 @@ impl History {
 /// Returns the value that a `cas` expects.
 fn expected<'a>(op: &OpView<'a>) -> Option<&'a Value> {
     op.input().as_list()?.first()
-}
-
-/// The result of an `append` is no status, because it may be the whole text or list.
-fn is_add(op: &OpView<'_>) -> bool {
-    ADDS.contains(&op.verb()) && op.verb() != "append"
 }

@@ -110,7 +110,7 @@ impl<'a> Request<'a> {
         }
         let key = key_text(self.key);
         if begin.is_some_and(|begin| begin.index < read.invoke.index)
-            && !KeyPhase::after(last.end(), group, begin).is_left_out(Some(*read))
+            && !KeyPhase::after(last.end(), group, begin).is_left_out(group, [*read].into_iter())
         {
             findings.add("lost-effect", [*last, *read], || {
                 format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))

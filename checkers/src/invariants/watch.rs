@@ -25,7 +25,8 @@
 //! Changes are known from successful puts and from the messages of all watches. A change that no
 //! successful put explains needs a put of unknown outcome, which explains only one revision.
 //! Revisions before those of all successful puts may be older than the history, so their changes
-//! need no explanation, unless only failed puts wrote them. Cost: O(n log n) for n changes.
+//! need no explanation, unless only failed puts wrote them, or the history declares its initial
+//! value. Cost: O(n log n) for n changes.
 
 use super::Findings;
 use crate::history::{EventType, History, OpView, Process};
@@ -75,6 +76,8 @@ struct Store<'a> {
     rivals: BTreeMap<Change<'a>, (&'a Value, OpView<'a>)>,
     /// The put of each revision, if it is known.
     puts: BTreeMap<i64, OpView<'a>>,
+    /// Whether no put is missing from the history.
+    is_complete: bool,
     /// The first revision that two puts returned.
     repeated: Option<i64>,
     /// The puts that wrote each pair without returning a revision.
@@ -95,7 +98,7 @@ struct Attempts<'a> {
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("reliable-watch").only(history, &["put", "watch"]);
     findings.need_real_time(history);
-    let mut store = Store::default();
+    let mut store = Store { is_complete: history.declares_initial(), ..Store::default() };
     for op in history.ops().filter(|op| op.f().as_str() == "put") {
         if store.put(op).is_none() {
             malformed(&op, &mut findings);
@@ -237,7 +240,7 @@ impl<'a> Store<'a> {
         }
         let Attempts { crashed, used, failed } = self.attempts.entry((key, value)).or_default();
         let is_early = self.puts.first_key_value().is_none_or(|(first, _)| revision < *first);
-        if !is_early || failed.is_some() && crashed.is_empty() {
+        if !is_early || self.is_complete || failed.is_some() && crashed.is_empty() {
             let next = crashed.get(*used).copied();
             let Some(put) = next.filter(|put| !by.precedes(put)) else {
                 let explain = || format!("{}, but no put can have written it.", what());

@@ -96,6 +96,8 @@ pub(crate) struct SharedFacts {
     pub(crate) numeric: OnceLock<BTreeMap<String, [bool; 2]>>,
     /// Whether an operation of any lock returns the status 1.
     pub(crate) has_one: OnceLock<bool>,
+    /// Whether any lock has fencing tokens.
+    pub(crate) has_tokens: OnceLock<bool>,
     is_excerpt: OnceLock<bool>,
 }
 

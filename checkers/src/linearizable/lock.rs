@@ -120,11 +120,14 @@ fn overlapping_fall<'a>(
 fn unclear_release(context: &KeyContext<'_, '_>) -> Option<String> {
     let is_release = |op: &OpView<'_>| op.verb() == "release";
     let status = |op: OpView<'_>| op.output().filter(|result| *result != op.input())?.as_int();
+    // Among greater numbers, the 1 of an acquire is a fencing token.
+    let has_one = || {
+        let ops = context.history.ops();
+        ops.clone().filter_map(status).max() == Some(1)
+            || ops.filter(is_release).any(|op| status(op) == Some(1))
+    };
     let may_be_refused = context.group.ops().filter(is_release).any(|op| status(op) == Some(0))
-        && *context
-            .shared
-            .has_one
-            .get_or_init(|| context.history.ops().any(|op| status(op) == Some(1)));
+        && *context.shared.has_one.get_or_init(has_one);
     let why = "a release returned 0, which may mean that it was refused; record a status as true \
                or false";
     let zero = may_be_refused.then(|| why.to_owned());

@@ -166,6 +166,15 @@ pub(crate) fn unclear_tokens(
         ));
     }
     let numbers = || acquires().filter_map(|op| op.output()?.as_int());
+    let has_tokens = |group: KeyGroup<'_>| !tokens(&group).is_empty();
+    let may_fall = !is_violation && !numbers().is_sorted_by(|a, b| a < b);
+    if may_fall
+        && tokens(group).is_empty()
+        && *shared.has_tokens.get_or_init(|| group.history().by_key().groups().any(has_tokens))
+    {
+        let why = "other locks have fencing tokens, but these numbers may be a status or a client";
+        return Some(why.to_owned());
+    }
     let are_bits = numbers().all(|number| matches!(number, 0 | 1));
     let may_be_status = (are_bits || numbers().any(|number| number == -1) || has_codes(group))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
@@ -227,17 +236,34 @@ pub(super) fn unclear_results(
     let has_input = |op: &OpView<'_>| lock_input(op).ok().flatten() == Some(input);
     let done: Vec<(&Value, OpView<'_>)> =
         group.ops().filter(has_input).filter_map(|op| Some((op.output()?, op))).collect();
-    let [(first, one), .., last] = done.as_slice() else { return None };
+    let (first, one) = done.first()?;
     let results = || done.iter().map(|(result, _)| *result);
     let distinct = results().collect::<BTreeSet<&Value>>().len();
-    // After a timeout, all others may have been refused, if another key shows another answer.
+    // After a timeout, all others may have been refused, if another key shows another answer. So
+    // may all releases that return the same word, or nothing.
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
     let have_two_answers = || {
-        let mut all = group.history().ops().filter(has_input).filter_map(|op| op.output());
-        all.any(|result| result != *first)
+        let all = group.history().ops().filter(has_input).filter_map(|op| Some((op.output()?, op)));
+        all.clone().any(|(result, _)| result != *first) && !all.clone().all(|it| repeats(&it))
     };
-    let may_be_refused = group.ops().filter(has_input).any(holds)
-        && *shared.have_two_answers[input as usize].get_or_init(have_two_answers);
+    let have_two_answers =
+        || *shared.have_two_answers[input as usize].get_or_init(have_two_answers);
+    let is_word = first.is_null() || first.as_str().is_some() && *first != one.input();
+    if input == MutexInput::Release
+        && distinct == 1
+        && is_word
+        && success(one).is_none()
+        && have_two_answers()
+    {
+        return Some(format!(
+            "the {} at index {} returned {first}, but not all others did; record a status as true \
+             or false",
+            one.f(),
+            one.invoke.index
+        ));
+    }
+    let last = done[1..].last()?;
+    let may_be_refused = group.ops().filter(has_input).any(holds) && have_two_answers();
     // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
     let is_constant = distinct == 1
         && !may_be_refused

@@ -25,10 +25,9 @@ const GOODS: AccountKind =
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let mut found: Vec<Violation> = below_zero(facts).collect();
+    found.extend(facts.audits.values().flat_map(by_ledger));
     for kind in [MONEY, GOODS] {
-        let Some(audit) = facts.audits.get(kind.service) else { continue };
-        found.extend(by_ledger(audit));
-        if facts.book.is_some() {
+        if let Some(audit) = facts.audits.get(kind.service).filter(|_| facts.book.is_some()) {
             found.extend(by_book(facts, audit, &kind));
         }
     }

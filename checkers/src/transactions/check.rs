@@ -362,10 +362,13 @@ fn no_merge_explains(anomaly: &Anomaly, has_forks: bool) -> bool {
 
 /// Returns the position of each transaction in an order that the history records in `field`.
 fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Value>>, String> {
-    let of = |at: OpIndex| history.event(at).field(field).cloned().filter(Value::is_number);
+    let of = |at: OpIndex| history.event(at).field(field).cloned().filter(|it| !it.is_null());
     // A transaction that did not succeed has only a placeholder, such as 0.
     let ends = table.txns().iter().map(|txn| txn.complete.filter(|_| txn.outcome == Outcome::Ok));
     let ranks: Vec<_> = ends.map(|end| end.and_then(of)).collect();
+    if let Some(other) = ranks.iter().flatten().find(|rank| !rank.is_number()) {
+        return Err(format!("The field `{field}` must be a number to order by, not {other}."));
+    }
     ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
         format!(
             "No committed transaction has a number in an extra field `{field}` to order them by."

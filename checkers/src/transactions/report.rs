@@ -382,12 +382,13 @@ impl Report<'_, '_> {
         let kinds = AnomalyKind::DirtyUpdate.implies().with(AnomalyKind::G1b);
         let kind = self.options.anomalies.iter().find(|kind| kinds.contains(*kind))?;
         let is_open = self.options.if_order_unknown == IfOrderUnknown::Search
+            && self.options.real_time
             && holds.of(Model::StrongReadCommitted) != Valid::True;
         let (read, retry) = is_open.then(|| self.table.read_before_retry())??;
         let (read, retry) = (self.table.name(read), self.table.name(retry));
         Some(format!(
-            "Undecided whether the history has {kind}: {read} read the value of an aborted write, \
-             or that of its retry {retry}, which began later. To take real time into account, use \
+            "Undecided whether the history has {kind}: {read} may have read an aborted write, \
+             because its retry {retry} began later. To take real time into account, use \
              --model strong-read-committed."
         ))
     }

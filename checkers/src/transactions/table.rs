@@ -405,9 +405,9 @@ impl Table {
     }
 
     /// Returns a transaction that read the value of an aborted write, and the retry that wrote it
-    /// again, if the first ended before the second began.
+    /// again, if the first ended between the beginnings of both writes.
     pub(super) fn read_before_retry(&self) -> Option<(TxnId, TxnId)> {
-        let (mut aborted, mut retries) = (BTreeSet::new(), BTreeMap::new());
+        let (mut aborted, mut retries) = (BTreeMap::new(), BTreeMap::new());
         for (id, op) in self.ids().flat_map(|id| self.ops(id).iter().map(move |op| (id, op))) {
             let value = match op.action {
                 Action::Write(it) | Action::Append(it) | Action::Insert(it) | Action::Init(it) => {
@@ -417,16 +417,20 @@ impl Table {
                 _ => continue,
             };
             if self.txn(id).outcome == Outcome::Fail {
-                aborted.insert((op.key, value));
+                aborted.entry((op.key, value)).or_insert(self.txn(id).invoke);
             } else {
                 retries.entry((op.key, value)).or_insert(id);
             }
         }
-        retries.retain(|write, _| aborted.contains(write));
+        retries.retain(|write, _| aborted.contains_key(write));
         retries.first_key_value()?;
         self.ids().filter(|id| self.txn(*id).outcome == Outcome::Ok).find_map(|id| {
             let end = Some(self.txn(id).complete?);
-            let later = |write| retries.get(&write).filter(|it| end < self.txn(**it).invoke);
+            let later = |write| {
+                retries
+                    .get(&write)
+                    .filter(|it| aborted[&write] < end && end < self.txn(**it).invoke)
+            };
             let retry = self.ops(id).iter().find_map(|op| match op.action {
                 Action::ReadWhere(rows) => self.rows(rows).iter().copied().find_map(later),
                 _ => self.values_read(&op.action).iter().find_map(|it| later((op.key, *it))),

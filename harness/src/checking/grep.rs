@@ -17,12 +17,16 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     let lines = || text.lines().filter(|line| *line != SEPARATOR && !line.is_empty());
     // The dates in a log begin like the numbers of context lines, but some line must have matched.
     let marks = || lines().map(mark);
-    // Hours look like the numbers of matches, but they repeat.
-    let is_hour =
-        |it: &str| it.trim_end_matches(':').parse::<u8>().is_ok() && marks().nth(1) == Some(it);
+    // Times look like the numbers of matches, but they repeat, are too large, or are `hh:mm:ss`.
+    let is_time = |line: &str| {
+        let parts = line.split([' ', '.', ',']).next().unwrap_or_default().split(':');
+        let is_clock = parts.map(|it| it.len() == 2 && it.parse::<u8>().is_ok()).eq([true; 3]);
+        let number = mark(line).trim_end_matches(':').parse::<u64>();
+        is_clock || number.is_ok_and(|it| it >= 1_000_000_000 || marks().nth(1) == Some(mark(line)))
+    };
     let has_marks = marks().all(|it| !it.is_empty())
         && marks().any(|it| it.ends_with(':'))
-        && !marks().take(1).any(is_hour);
+        && !lines().take(1).any(is_time);
     let (mut rest, mut has_gaps, mut next) = (String::new(), false, ("", 1));
     for line in text.split_inclusive('\n') {
         if line.trim_end() == SEPARATOR {

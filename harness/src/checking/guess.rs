@@ -165,7 +165,7 @@ fn reads_whole_rows(history: &History) -> bool {
 pub(super) fn siblings(history: &History, request: &Request, verdict: &Verdict) -> Option<String> {
     let is_table = request.source.is_none() && request.claims.guarantees.contains(&&CAUSAL_REVERSE);
     // No register returns the value of a failed or a later write either.
-    // But a version beside a value may equal one.
+    // But a version beside a value may equal one, if several reads all return pairs.
     let rows =
         history.ops().filter(|op| op.verb() == "read").filter_map(|op| op.output()?.as_items());
     let is_certain = verdict.anomaly_types.iter().any(|kind| kind == "unexpected-row")

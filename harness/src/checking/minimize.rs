@@ -3,7 +3,7 @@
 use super::doubts::{Remaining, UNCAUSED, accesses, is_excerpt};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
-use quorate_checkers::checker::{BANK, Claims, ORDERS, TIMESTAMPS};
+use quorate_checkers::checker::{BANK, Claims, ORDERS, TIMESTAMPS, WATCH};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
@@ -53,7 +53,9 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
 /// be the first. With the initial value, it still proves what it proves in the whole history.
 fn declares_initial(verdict: &Verdict, initial: &[Identity]) -> bool {
     let is_uncaused = |it: &Anomaly| UNCAUSED.contains(&it.kind.as_str());
-    initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused)
+    // With it, the changes that a watch reports before the first put would need their puts.
+    !verdict.checkers.contains_key(WATCH.name)
+        && (initial.is_empty() || verdict.anomalies.first().is_some_and(is_uncaused))
 }
 
 /// Shrinks a history by checking its parts. The `initial` anomalies alone do not make a part fail.

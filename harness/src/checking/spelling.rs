@@ -24,9 +24,11 @@ pub fn as_recorded(given: &Value, typed: &str, history: &History) -> Value {
     // The arguments of a semaphore are no permits.
     for op in history.ops().filter(|op| !matches!(op.verb(), "acquire" | "release")) {
         let refusal = op.complete.and_then(EventView::error).filter(|_| op.verb() == "cas");
-        // The number that an add or a remove returns may be a status or a length.
-        let counts = op.short_result().is_some()
-            && !matches!(op.verb(), "dequeue" | "peek" | "poll" | "pop");
+        let refusal = refusal.and_then(|error| error.as_list()?.get(1));
+        // The number that a change returns may be a status or a length.
+        let counts = matches!(op.verb(), "write" | "delete")
+            || op.short_result().is_some()
+                && !matches!(op.verb(), "dequeue" | "peek" | "poll" | "pop");
         let result = op.output().filter(|it| !(counts && it.is_number()));
         for value in [Some(request(&op)), result, refusal].into_iter().flatten() {
             visit("", value, &mut |_, part| {

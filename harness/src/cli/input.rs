@@ -43,9 +43,13 @@ fn initial_value(text: &str) -> Result<Value> {
         None if text.parse::<f64>().is_ok() && text.contains(char::is_numeric) => {
             Err(usage_error(format!("--initial {text} is not a JSON number, or is too large")))
         }
-        None if text == "nil" || text.contains(['[', '{']) => Err(usage_error(format!(
-            "--initial {text} is not JSON; write it like null or '[\"a\",\"b\"]', with the quotes"
-        ))),
+        None if matches!(text, "nil" | "None" | "NULL" | "True" | "False")
+            || text.contains(['[', '{']) =>
+        {
+            Err(usage_error(format!(
+                "--initial {text} is not JSON; write it like null or '[\"a\",\"b\"]', with the quotes"
+            )))
+        }
         None => Ok(Value::str(text)),
     }
 }

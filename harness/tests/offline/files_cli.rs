@@ -37,6 +37,26 @@ fn complaint(output: &Output, code: i32) -> String {
     stderr
 }
 
+#[test]
+fn a_storm_may_read_old_data() {
+    let event = |ms: u64, process: &str, kind: &str, f: &str| {
+        let time = ms * 1_000_000;
+        format!(r#"{{"time":{time},"process":{process},"type":"{kind}","f":"{f}","value":7}}"#)
+            + "\n"
+    };
+    let mut text = String::new();
+    for ms in (0..22_000).step_by(20) {
+        if let Some((_, f)) = [(4000, "start"), (5000, "stop")].iter().find(|it| it.0 == ms) {
+            text += &event(ms, "\"nemesis\"", "info", f);
+        }
+        text += &event(ms, &ms.to_string(), "invoke", "read");
+        text += &event(ms, &ms.to_string(), if ms < 4000 { "ok" } else { "info" }, "read");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("storm.jsonl"), text).unwrap();
+    expect(&quorate(folder.path(), &["check", "storm.jsonl", "--workload", "storm"]), 1);
+}
+
 /// Creates a folder with `bad.jsonl`, an invalid history.
 fn bench() -> tempfile::TempDir {
     let bench = tempfile::tempdir().unwrap();

@@ -19,7 +19,7 @@ const HEADLINES: &[(&str, u64, &str)] = &[
         1,
         "Transaction T1 did not see T2's append of ..., although T2 ended before T1 began.",
     ),
-    ("no-idempotency", 5, "Order o... was reserved twice."),
+    ("no-idempotency", 9, "Order o... was reserved twice."),
     ("compensate-unknown", 3, "Order o... is refused, but it was charged and never refunded."),
     ("oversell", 3, "The stock of i... fell to -... when order o... was reserved."),
     ("stuck-saga", 3, "Order o... never completed: it has been shipping since ... s."),

@@ -77,12 +77,12 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         let is_ordered =
             has_rising_indices(drafts) && !drafts.is_sorted_by(|a, b| a.index < b.index);
         let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
-        let has_ties = !is_ordered && merge_by_time(drafts, notes);
+        let has_ties = !is_ordered && merge_by_time(drafts, false, notes);
         if is_ordered && !is_skewed {
             if drafts.iter().all(|draft| draft.time.is_some()) {
                 drafts.sort_by_key(|draft| draft.time);
             } else {
-                merge_by_time(drafts, notes);
+                merge_by_time(drafts, true, notes);
             }
         }
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
@@ -175,8 +175,9 @@ const UNTIMED: &str = "final-phase-without-time";
 /// Sorts events by time if only their times show which operations overlapped. Either each
 /// completion directly follows its invocation, or time goes back furthest where the events of other
 /// processes begin, as in concatenated files. The order of such a file would claim that its parts
-/// were sequential. Returns whether equal times left the order open.
-fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
+/// were sequential. Returns whether equal times left the order open. If the clients' events already
+/// `are_ordered`, they stay so.
+fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) -> bool {
     // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
     let (mut last, mut marks) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
     for (at, draft) in drafts.iter_mut().enumerate() {
@@ -233,7 +234,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, notes: &mut Notes) -> bool {
         drafts[at].f = UNTIMED.into();
     }
     let mut placed: Vec<_> = places.into_iter().zip(drafts.drain(..)).collect();
-    placed.sort_by_key(|(place, _)| *place);
+    placed.sort_by_key(|((time, rank), _)| (*time, if are_ordered { 0 } else { *rank }));
     drafts.extend(placed.into_iter().map(|(_, draft)| draft));
     notes.add("the order of the lines hides overlaps, so events were sorted by time");
     has_ties

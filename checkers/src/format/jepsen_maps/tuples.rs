@@ -47,6 +47,7 @@ fn detected(drafts: &[Draft]) -> bool {
         let invoked = open.remove(&draft.process);
         match (draft.kind, pair(&draft.value)) {
             _ if draft.key.is_some() => return false,
+            _ if &*draft.f == "init" && draft.value.is_null() => {}
             (EventType::Invoke, Some((key, value))) if &*draft.f != "cas" || is_pair(value) => {
                 open.insert(draft.process, key);
             }

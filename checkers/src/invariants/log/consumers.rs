@@ -149,10 +149,9 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                     && !steps.polled_by(txn).is_empty()
                 {
                     let assign = steps.history.op(at as usize);
-                    findings.give_up(unclear_assign(
-                        &assign,
-                        "a list of logs, with the names that polls use",
-                    ));
+                    let what = "a list of logs, or a map from logs to offsets, with the names that \
+                                polls use";
+                    findings.give_up(unclear_assign(&assign, what));
                 }
                 consumers.polls(client, txn, &op, findings);
                 consumers.sends(client, txn, &op, findings);
@@ -199,7 +198,8 @@ fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
     let asked = keys.as_map().unwrap_or_default();
     let is_asked = |log: &Value| asked.iter().any(|(key, from)| key == log && !from.is_null());
     let is_late = |(log, from): &(Value, Value)| {
-        steps.known_key(log).is_some() && start(from) > Some(0) && !is_asked(log)
+        let is_offset = from.is_number() || from.as_str() == Some("latest");
+        steps.known_key(log).is_some() && is_offset && start(from) > Some(0) && !is_asked(log)
     };
     if !keys.is_null() && keys.as_items().is_none() && keys.as_map().is_none() {
         return Some("a list of logs, or a map from logs to offsets");
@@ -207,16 +207,18 @@ fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
     result.iter().any(is_late).then_some("the offsets that its result has")
 }
 
-/// Checks whether the argument of an `assign` names none of the logs that are `used`, as with
-/// `{"topic":"a","offset":1}`. A number can only be the name of an empty log.
+/// Checks whether the argument of an `assign` is not a choice among the logs that are `used`, as
+/// with `{"topic":"a","offset":1}`. A number is the name of an empty log if others have numbers,
+/// and otherwise it may be a partition or an offset.
 fn names_no_log(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
     let mapped = keys.as_map().unwrap_or_default().iter().map(|(key, _)| key);
-    let mut names = keys.as_items().unwrap_or_default().iter().chain(mapped).peekable();
-    let is_log = |name: &Value| {
-        steps.known_key(name).is_some_and(|key| used.contains(&key))
-            || final_phase::key_text(name).parse::<i64>().is_ok()
-    };
-    names.peek().is_some() && !names.any(is_log)
+    let names = keys.as_items().unwrap_or_default().iter().chain(mapped);
+    let is_used = |name: &Value| steps.known_key(name).is_some_and(|key| used.contains(&key));
+    let is_number = |name: &Value| final_phase::key_text(name).parse::<i64>().is_ok();
+    if names.clone().any(is_number) {
+        return !used.is_empty() && !used.iter().any(|key| is_number(&steps.keys[*key as usize]));
+    }
+    names.clone().next().is_some() && !names.clone().any(is_used)
 }
 
 impl<'a> Consumers<'_, 'a> {

@@ -122,6 +122,7 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
 /// found.
 fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>, Unknown> {
     let Some(seen) = refusal(op) else { return Ok(None) };
+    no_other_value(op).map_err(Unknown::Input)?;
     let old = names.id(old_and_new(op)?.0);
     // What looks like a message is a value if an earlier operation had it.
     let error = op.complete.and_then(EventView::error).and_then(Value::as_list);
@@ -143,8 +144,8 @@ pub(crate) fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
     let reason = items.first().or(error).and_then(Value::as_str);
     // A text or a map is a message, unless the register holds such values.
     let arguments = op.input().as_list().unwrap_or_default();
-    let has_words = |value: &Value| value.as_str().is_some_and(|text| text.contains(' '));
-    let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && has_words(a) == has_words(b);
+    let words = |value: &Value| value.as_str().map(|text| text.split_whitespace().take(2).count());
+    let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && words(a) == words(b);
     let is_value = |seen: &Value| {
         let is_plain = seen.as_str().is_none() && seen.as_map().is_none();
         is_plain || arguments.iter().any(|argument| is_alike(argument, seen))
@@ -163,7 +164,9 @@ pub(crate) fn old_and_new<'a>(op: &OpView<'a>) -> Result<(&'a Value, &'a Value),
 /// Rejects a write that completed with another value than it was invoked with, because it is
 /// unclear which of the two was written.
 pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
-    match op.complete.filter(|end| end.kind() == EventType::Ok) {
+    // The completion of a timeout may have a status, which is no pair.
+    let is_pair = |it: &Value| op.verb() == "cas" && matches!(it.as_list(), Some([_, _]));
+    match op.complete.filter(|end| end.kind() == EventType::Ok || is_pair(end.value())) {
         Some(end) if !end.value().is_null() && end.value() != op.input() => Err(format!(
             "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
              unclear which of the two happened; record the argument or null as its result",
