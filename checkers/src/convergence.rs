@@ -56,6 +56,8 @@ pub fn check(history: &History) -> CheckerReport {
     let is_final = begin.is_some() && unfinished.is_none();
     let named: BTreeSet<&str> = history.ops().map(|op| final_phase::node(&op)).collect();
     let why = unfinished.as_deref().unwrap_or("the history has no final phase");
+    let is_healed = begin.is_some_and(|event| event.f().as_str() == final_phase::FINAL_PHASE);
+    let when = if is_healed { "After all faults had ended" } else { "At the end" };
     let (mut findings, mut latencies) = (Findings::new("convergence"), Vec::new());
     findings.need_real_time(history);
     let (mut keys, mut diverged, mut nodes) = (0, 0_u64, BTreeSet::new());
@@ -86,7 +88,9 @@ pub fn check(history: &History) -> CheckerReport {
                 }
                 Ending::Diverged(one, other) => {
                     diverged += 1;
-                    findings.add("diverged", [one.op, other.op], || explain(group.key, one, other));
+                    findings.add("diverged", [one.op, other.op], || {
+                        explain(group.key, when, one, other)
+                    });
                 }
             }
         } else if !history.is_run() {
@@ -133,7 +137,8 @@ fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>], phase: KeyPhase) 
     let chosen = final_phase::final_reads(&last, |read| &reads[read].value, |_| true);
     let crashed = group.ops().filter(|op| op.outcome == EventType::Info && op.verb() != "read");
     let crashed: Vec<OpView<'_>> = crashed.collect();
-    let of = |some: &[(&str, usize)]| compare(group, &crashed, reads, some);
+    let counts = phase.counts(group);
+    let of = |some: &[(&str, usize)]| compare(group, &crashed, &counts, reads, some);
     let result = of(&chosen);
     if matches!(result, Ending::Agreed(_)) {
         let written: BTreeSet<&Value> = group.ops().map(|op| op.written()).collect();
@@ -163,10 +168,12 @@ fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>], phase: KeyPhase) 
     }
 }
 
-/// Compares one last read of each node. `crashed` has the crashed changes of the key.
+/// Compares one last read of each node. `crashed` has the crashed changes of the key, and
+/// `counts` selects the final reads.
 fn compare<'a, 'b>(
     group: &KeyGroup<'_>,
     crashed: &[OpView<'_>],
+    counts: impl Fn(&OpView<'_>) -> bool,
     reads: &'a [Read<'b>],
     chosen: &[(&str, usize)],
 ) -> Ending<'a, 'b> {
@@ -181,15 +188,16 @@ fn compare<'a, 'b>(
     }
     let kept: BTreeSet<usize> = by_value.into_values().flatten().collect();
     let chosen: Vec<&'a Read<'b>> = kept.into_iter().map(|at| &reads[chosen[at].1]).collect();
+    let finals = || reads.iter().filter(|read| counts(&read.op));
     let may_alternate = |old: &Value, new: &Value| {
-        let both = reads.iter().filter(|read| read.value == *old || read.value == *new);
+        let both = finals().filter(|read| read.value == *old || read.value == *new);
         let states = both.map(|read| (read.op, read.value == *new));
         crashed_change(group, crashed, new, old).is_some()
             && final_phase::alternations(states) <= crashed.len()
     };
     let late = |old: &Read<'b>, new: &Read<'b>| {
         let change = crashed_change(group, crashed, &old.value, &new.value)?;
-        let was_shown = reads.iter().any(|at| at.value == new.value && at.op.precedes(&old.op));
+        let was_shown = finals().any(|at| at.value == new.value && at.op.precedes(&old.op));
         (!was_shown || may_alternate(&old.value, &new.value)).then_some(change)
     };
     let mut result = Ending::Agreed(&chosen.first().copied().unwrap_or(&reads[0]).value);
@@ -274,12 +282,12 @@ fn latency(healed: u64, reads: &[Read<'_>], agreed: &Value) -> u64 {
     times.max().map_or(0, |time| time.saturating_sub(healed))
 }
 
-fn explain(key: Option<&Value>, one: &Read<'_>, other: &Read<'_>) -> String {
+fn explain(key: Option<&Value>, when: &str, one: &Read<'_>, other: &Read<'_>) -> String {
     let what = key.map_or_else(|| "the object".to_owned(), key_text);
     let second = final_phase::at(other.node);
     let second = if second.is_empty() { " of another client" } else { second.as_str() };
     format!(
-        "After all faults had ended, the replicas of {what} still disagreed. The last read{} \
+        "{when}, the replicas of {what} still disagreed. The last read{} \
          returned {}, and the one{second} returned {}.{}",
         final_phase::at(one.node),
         shown(&one.value),

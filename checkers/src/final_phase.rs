@@ -145,7 +145,7 @@ impl KeyPhase {
 
     /// Returns a test whether a read counts. One in the final phase does not if it precedes the
     /// first read with the field `final?` of its node, or else of its process.
-    fn is_due<'a>(self, group: &KeyGroup<'a>) -> impl Fn(&OpView<'_>) -> bool + use<'a> {
+    pub(crate) fn is_due<'a>(self, group: &KeyGroup<'a>) -> impl Fn(&OpView<'_>) -> bool + use<'a> {
         let (mut of_node, mut of_process) = (BTreeMap::new(), BTreeMap::new());
         let later = group.ops().filter(|op| self.has_flags && Some(op.invoke.index) > self.over);
         for op in later.filter(is_final) {
@@ -159,15 +159,19 @@ impl KeyPhase {
         }
     }
 
+    /// Returns a test whether a read after the last change is a final one.
+    pub(crate) fn counts<'a>(self, group: &KeyGroup<'a>) -> impl Fn(&OpView<'_>) -> bool + use<'a> {
+        let is_due = self.is_due(group);
+        move |op| Some(op.invoke.index) >= self.from && is_due(op)
+    }
+
     /// Explains that a node answered none of its final reads. Without a final phase, one answer at
     /// any node is enough. A run records such silence itself, but other tools do not.
     pub(crate) fn unanswered(self, group: &KeyGroup<'_>, has_phase: bool) -> Option<String> {
         let is_late = |op: &OpView<'_>| Some(op.invoke.index) > self.over;
         let reads = || group.ops().filter(|op| op.verb() == "read" && is_late(op));
-        let is_due = self.is_due(group);
-        let counts = |op: &OpView<'_>| {
-            op.output().is_some() && Some(op.invoke.index) >= self.from && is_due(op)
-        };
+        let counts = self.counts(group);
+        let counts = |op: &OpView<'_>| op.output().is_some() && counts(op);
         let answered: BTreeSet<_> = reads().filter(counts).map(|op| node(&op)).collect();
         let lost = LazyCell::new(|| not_retried(group, reads(), reads().filter(counts)));
         let is_silent = |op: &OpView<'_>| match node(op) {

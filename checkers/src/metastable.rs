@@ -237,10 +237,14 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
     let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
     let restarts = has("kill") && !has("stop");
     let load = history.ops().next().map(|op| op.invoke.time());
-    let is_boot = |it: &EventView<'_>| it.f().as_str() == "start" && Some(it.time()) <= load;
+    // Before the load, scripts start their nodes, or clean up after an earlier test.
+    let is_setup = |it: &EventView<'_>| {
+        let f = it.f().as_str();
+        Some(it.time()) <= load && (restarts && f == "start" || f.starts_with("stop-"))
+    };
     let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
     let events = history.nemesis().filter(is_fault);
-    (events.skip_while(|it| restarts && is_boot(it)).collect(), restarts)
+    (events.skip_while(is_setup).collect(), restarts)
 }
 
 /// Returns the kind of fault that an action concerns, and whether it begins that fault. If the
@@ -383,7 +387,7 @@ pub fn check(history: &History) -> CheckerReport {
     } else if !periods.iter().all(is_low) {
         (Valid::Unknown, format!("goodput was {goodput}, but it did not stay below half"))
     } else if periods.iter().any(may_be_up) {
-        let cause = "but the failures may be answers, because their errors do not end in any of";
+        let cause = "but the failures may be answers, because no error's first item ends in one of";
         (Valid::Unknown, format!("goodput was {goodput}, {cause}: {}", OUTAGES.join(", ")))
     } else {
         let since = (after.time.end - healed) as f64 / 1e9;

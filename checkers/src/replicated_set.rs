@@ -103,6 +103,8 @@ enum Finality {
 struct Read<'a> {
     op: OpView<'a>,
     elements: &'a [Value],
+    /// Whether it is a final read, if it follows the last change.
+    counts: bool,
 }
 
 /// The numbers for all keys.
@@ -197,10 +199,12 @@ impl<'a> Set<'a> {
                 _ => {}
             }
         }
+        let counts = set.phase.counts(group);
         for op in group.ops().filter(|op| op.f().as_str() == "read") {
+            let counts = counts(&op);
             match op.output().map(|value| (value, value.as_items())) {
-                Some((_, Some(elements))) => set.read(Read { op, elements }),
-                Some((Value::Null, None)) => set.read(Read { op, elements: &[] }),
+                Some((_, Some(elements))) => set.read(Read { op, elements, counts }),
+                Some((Value::Null, None)) => set.read(Read { op, elements: &[], counts }),
                 Some((other, None)) => findings.give_up(format!(
                     "the read at event {} returned {other}, not a list",
                     op.invoke.index
@@ -338,17 +342,17 @@ impl<'a> Set<'a> {
             let reads = last.iter().filter(|(_, read)| element.is_in(*read) == there);
             reads.map(|(_, read)| self.reads[*read].op.invoke.index).max()
         };
+        let finals = || (self.finals..self.reads.len()).filter(|read| self.reads[*read].counts);
         let may_become = |there: bool| {
-            let (begin, finals) = (last_begin(!there), self.finals..self.reads.len());
-            let mut shown = finals.filter(|read| element.is_in(*read) == there);
+            let begin = last_begin(!there);
+            let mut shown = finals().filter(|read| element.is_in(*read) == there);
             shown.all(|read| self.reads[read].op.end() > begin)
         };
         let known = element.known.filter(|_| !element.is_initial).map(|event| event.index);
         let may_be_absent = element.may_go() || known > last_begin(false);
         let (adds, removes) = (&element.adds.crashed, &element.removes.crashed);
         let may_alternate = || {
-            let finals = self.reads.iter().enumerate().skip(self.finals);
-            let states = finals.map(|(number, read)| (read.op, element.is_in(number)));
+            let states = finals().map(|read| (self.reads[read].op, element.is_in(read)));
             !adds.is_empty() && final_phase::alternations(states) <= adds.len() + removes.len()
         };
         let add = adds.last().filter(|_| may_be_absent && may_become(true));

@@ -129,7 +129,10 @@ fn check_until(
 ) -> (Option<History>, Verdict) {
     let mut verdict = run_checkers(history, request, stop);
     simplest::sort_for_display(history, &mut verdict.anomalies);
-    if verdict.valid == Valid::False && !request.starts_empty {
+    // Goodput depends only on times and outcomes.
+    let is_certain = request.starts_empty
+        || is_storm(request) && !history.has_gaps() && doubts::reorder(history).is_none();
+    if verdict.valid == Valid::False && !is_certain {
         let recheck = |reading: &History| run_checkers(reading, request, stop);
         let siblings = guess::siblings(history, request, &verdict);
         let doubt = || doubts::doubt(history, &request.claims, &mut verdict, recheck);
@@ -250,10 +253,15 @@ fn run_checkers(history: &History, request: &Request, stop: &(dyn Fn() -> bool +
         let of_run = Claims { expected_events, min_success_share, ..Claims::default() };
         (run(&of_run), Some(NO_OPERATIONS))
     } else {
-        (run(&request.claims), missing_evidence(history))
+        let why = missing_evidence(history).filter(|why| *why != NO_RESULTS || !is_storm(request));
+        (run(&request.claims), why)
     };
     reports.extend(why.map(|why| (HISTORY.into(), CheckerReport::unknown(why.into()))));
     Verdict::merge(reports)
+}
+
+fn is_storm(request: &Request) -> bool {
+    request.claims.guarantees == [&checker::METASTABLE]
 }
 
 /// Checks whether the history has too few operations for a verdict.

@@ -282,9 +282,9 @@ impl History {
         self.declared(INITIAL).unwrap_or(&Value::Null)
     }
 
-    /// Returns whether the initial value was declared, which states that no write is missing.
-    pub(crate) fn declares_initial(&self) -> bool {
-        self.declared(INITIAL).is_some()
+    /// Returns whether `null` was declared as the initial value, so no write is missing.
+    pub(crate) fn is_declared_empty(&self) -> bool {
+        self.declared(INITIAL).is_some_and(Value::is_null)
     }
 
     /// Declares the value that each object had at first, and that the history is complete.

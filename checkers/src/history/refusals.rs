@@ -135,10 +135,9 @@ impl History {
     /// Returns a test for adds. The result of an `append` to a text is no status, because it may be
     /// the whole text.
     fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool + Copy + use<> {
-        let finds_list = |op: OpView<'_>| {
-            op.verb() == "read" && op.output().is_some_and(|it| it.as_list().is_some())
-        };
-        let has_lists = self.names().contains("append") && self.ops().any(finds_list);
+        let finds_text =
+            |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
+        let has_lists = self.names().contains("append") && !self.ops().any(finds_text);
         move |op| ADDS.contains(&op.verb()) && (has_lists || op.verb() != "append")
     }
 

@@ -75,7 +75,8 @@ pub fn check(history: &History) -> CheckerReport {
         let last = round(feed.appends.iter().filter_map(|it| it.op.end()).max());
         let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
         let before = count(&findings);
-        deliveries::check(&feed, rounds.into_iter().flatten(), &mut findings);
+        let is_due = KeyPhase::after(None, &group, begin).is_due(&group);
+        deliveries::check(&feed, rounds.into_iter().flatten(), is_due, &mut findings);
         deliveries::check_stalled(&feed, round(None), &mut findings);
         folds::check(&feed, final_phase, &mut findings);
         polls += feed.polls.len();

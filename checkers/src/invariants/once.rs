@@ -109,8 +109,10 @@ impl<'a> Request<'a> {
             return;
         }
         let key = key_text(self.key);
+        let phase = KeyPhase::after(last.end(), group, begin);
         if begin.is_some_and(|begin| begin.index < read.invoke.index)
-            && !KeyPhase::after(last.end(), group, begin).is_left_out(group, [*read].into_iter())
+            && phase.is_due(group)(read)
+            && !phase.is_left_out(group, [*read].into_iter())
         {
             findings.add("lost-effect", [*last, *read], || {
                 format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))

@@ -25,8 +25,8 @@
 //! Changes are known from successful puts and from the messages of all watches. A change that no
 //! successful put explains needs a put of unknown outcome, which explains only one revision.
 //! Revisions before those of all successful puts may be older than the history, so their changes
-//! need no explanation, unless only failed puts wrote them, or the history declares its initial
-//! value. Cost: O(n log n) for n changes.
+//! need no explanation, unless only failed puts wrote them, or the history declares that the
+//! store was empty. Cost: O(n log n) for n changes.
 
 use super::Findings;
 use crate::history::{EventType, History, OpView, Process};
@@ -98,7 +98,7 @@ struct Attempts<'a> {
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("reliable-watch").only(history, &["put", "watch"]);
     findings.need_real_time(history);
-    let mut store = Store { is_complete: history.declares_initial(), ..Store::default() };
+    let mut store = Store { is_complete: history.is_declared_empty(), ..Store::default() };
     for op in history.ops().filter(|op| op.f().as_str() == "put") {
         if store.put(op).is_none() {
             malformed(&op, &mut findings);

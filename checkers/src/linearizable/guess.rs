@@ -62,7 +62,9 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
 /// a set, so it does not show which one gets the numbers.
 fn counters_and_sets(history: &History) -> Vec<ModelKind> {
     let needs_counter = |op: OpView<'_>| match op.verb() {
-        "read" => op.output().and_then(Value::as_int).is_some(),
+        "read" => op.output().is_some_and(|it| {
+            it.is_number() || it.as_str().is_some_and(|it| it.parse::<i64>().is_ok())
+        }),
         _ => op.f().as_str() != "add",
     };
     let needs_set = |op: OpView<'_>| match op.verb() {

@@ -7,11 +7,11 @@
 //! have happened.
 
 use super::by_model::ModelCalls;
-use super::describe::{describe, on_key};
+use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport, decided, undecided};
 use super::objects::{
-    Fall, falling_tokens, holder_names, lock_client, lock_input, owned_lock, token, tokens,
-    unclear_results, unclear_tokens,
+    Fall, falling_tokens, have_two_answers, holder_names, lock_client, lock_input, owned_lock,
+    repeats, token, tokens, unclear_tokens,
 };
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
@@ -40,9 +40,19 @@ pub(crate) fn with_tokens(
         return undecided(report.algorithm, Unknown::Input(why));
     }
     let is_release = |at| context.history.op_at(at).is_some_and(|op| op.verb() == "release");
-    if report.anomaly.as_ref().is_some_and(|found| found.ops.iter().copied().all(is_release))
-        && let Some(why) = unclear_release(context)
-    {
+    // A refused release may also hide a second holder. But numbers and identifiers differ anyway.
+    let is_word = |it: &Value| {
+        let is_plain = |it: &str| !it.contains(char::is_numeric) && !it.eq_ignore_ascii_case("ok");
+        it.as_str().is_some_and(is_plain)
+    };
+    let why = match &report.anomaly {
+        Some(found) if found.ops.iter().copied().all(is_release) => {
+            unclear_release(context, |_| true)
+        }
+        None if fall.is_none() && kind != ModelKind::OwnedLock => unclear_release(context, is_word),
+        _ => None,
+    };
+    if let Some(why) = why {
         return undecided(report.algorithm, Unknown::Input(why));
     }
     let Some((ops, explanation)) = fall else { return report };
@@ -101,11 +111,14 @@ fn overlapping_fall<'a>(
         Outcome::Unknown(why) => return Err(why),
     };
     let next = last.map_or(0, |call| call.state.1).min(sorted.len() - 2);
-    let (ops, relation) = match (fall_from(next.saturating_sub(1)), unclear_release(context)) {
-        (Some(pair), _) => ([pair[0].1, pair[1].1], "ended after"),
-        (None, Some(why)) => return Err(Unknown::Input(why)),
-        (None, None) => ([sorted[next].1, sorted[next + 1].1], "would have to hold the lock after"),
-    };
+    let (ops, relation) =
+        match (fall_from(next.saturating_sub(1)), unclear_release(context, |_| true)) {
+            (Some(pair), _) => ([pair[0].1, pair[1].1], "ended after"),
+            (None, Some(why)) => return Err(Unknown::Input(why)),
+            (None, None) => {
+                ([sorted[next].1, sorted[next + 1].1], "would have to hold the lock after")
+            }
+        };
     let text = format!(
         "No order of the operations makes the fencing tokens rise: {} {relation} {}{}.",
         describe(&ops[1]),
@@ -115,23 +128,24 @@ fn overlapping_fall<'a>(
     Ok(Some((ops, text)))
 }
 
-/// Returns why an anomaly that blames a release is uncertain: some release may have reported that
-/// it did nothing. `RELEASE_LOCK` does so with 0, if other calls report success with 1.
-fn unclear_release(context: &KeyContext<'_, '_>) -> Option<String> {
-    let is_release = |op: &OpView<'_>| op.verb() == "release";
+/// Returns why some release may have reported that it did nothing: the results of releases differ,
+/// or it returned 0 and an acquire 1, as with `RELEASE_LOCK`. Only the results that `matter` count.
+fn unclear_release(context: &KeyContext<'_, '_>, matter: fn(&Value) -> bool) -> Option<String> {
     let status = |op: OpView<'_>| op.output().filter(|result| *result != op.input())?.as_int();
-    // Among greater numbers, the 1 of an acquire is a fencing token.
-    let has_one = || {
-        let ops = context.history.ops();
-        ops.clone().filter_map(status).max() == Some(1)
-            || ops.filter(is_release).any(|op| status(op) == Some(1))
-    };
-    let may_be_refused = context.group.ops().filter(is_release).any(|op| status(op) == Some(0))
-        && *context.shared.has_one.get_or_init(has_one);
-    let why = "a release returned 0, which may mean that it was refused; record a status as true \
-               or false";
-    let zero = may_be_refused.then(|| why.to_owned());
-    zero.or_else(|| unclear_results(&context.group, MutexInput::Release, context.shared))
+    // Among greater numbers, 1 is a fencing token.
+    let has_one = || context.history.ops().filter_map(status).max() == Some(1);
+    let releases = context.group.ops().filter(|op| op.verb() == "release" && success(op).is_none());
+    let mut results = releases.filter_map(|op| Some((op.output()?, op))).filter(|it| matter(it.0));
+    let (result, op) = results.find(|it| {
+        (it.0.is_null() || !repeats(it))
+            && have_two_answers(&context.group, MutexInput::Release, context.shared)
+            || status(it.1) == Some(0) && *context.shared.has_one.get_or_init(has_one)
+    })?;
+    Some(format!(
+        "the release at index {} returned {result}, which may mean that it was refused; record a \
+         status as true or false",
+        op.invoke.index
+    ))
 }
 
 /// Checks one lock.

@@ -147,7 +147,7 @@ pub(crate) fn unclear_tokens(
     fall: Option<&Fall<'_>>,
     shared: &SharedFacts,
 ) -> Option<String> {
-    if is_violation && let Some(why) = unclear_results(group, MutexInput::Acquire, shared) {
+    if is_violation && let Some(why) = unclear_acquires(group, shared) {
         return Some(why);
     }
     let acquires = || group.ops().filter(|op| op.verb() == "acquire");
@@ -225,45 +225,20 @@ fn has_codes(group: &KeyGroup<'_>) -> bool {
     granted == Some(0) || granted.is_some() && has_repeats && numbers.len() > 2
 }
 
-/// Returns why some of the acquires, or of the releases, of a lock may have been refused although
-/// they count as successful. Their results mean success only if all have the same known form:
-/// `true`, the argument, one constant, a fencing token, or an identifier.
-pub(super) fn unclear_results(
-    group: &KeyGroup<'_>,
-    input: MutexInput,
-    shared: &SharedFacts,
-) -> Option<String> {
-    let has_input = |op: &OpView<'_>| lock_input(op).ok().flatten() == Some(input);
+/// Returns why some of the acquires of a lock may have been refused although they count as
+/// successful. Their results mean success only if all have the same known form: `true`, the
+/// argument, one constant, a fencing token, or an identifier.
+pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Option<String> {
+    let has_input = |op: &OpView<'_>| lock_input(op).ok().flatten() == Some(MutexInput::Acquire);
     let done: Vec<(&Value, OpView<'_>)> =
         group.ops().filter(has_input).filter_map(|op| Some((op.output()?, op))).collect();
-    let (first, one) = done.first()?;
+    let [(first, one), .., last] = done.as_slice() else { return None };
     let results = || done.iter().map(|(result, _)| *result);
     let distinct = results().collect::<BTreeSet<&Value>>().len();
-    // After a timeout, all others may have been refused, if another key shows another answer. So
-    // may all releases that return the same word, or nothing.
+    // After a timeout, all others may have been refused, if another key shows another answer.
     let holds = |op: OpView<'_>| op.outcome == EventType::Info && !one.precedes(&op);
-    let have_two_answers = || {
-        let all = group.history().ops().filter(has_input).filter_map(|op| Some((op.output()?, op)));
-        all.clone().any(|(result, _)| result != *first) && !all.clone().all(|it| repeats(&it))
-    };
-    let have_two_answers =
-        || *shared.have_two_answers[input as usize].get_or_init(have_two_answers);
-    let is_word = first.is_null() || first.as_str().is_some() && *first != one.input();
-    if input == MutexInput::Release
-        && distinct == 1
-        && is_word
-        && success(one).is_none()
-        && have_two_answers()
-    {
-        return Some(format!(
-            "the {} at index {} returned {first}, but not all others did; record a status as true \
-             or false",
-            one.f(),
-            one.invoke.index
-        ));
-    }
-    let last = done[1..].last()?;
-    let may_be_refused = group.ops().filter(has_input).any(holds) && have_two_answers();
+    let may_be_refused = group.ops().filter(has_input).any(holds)
+        && have_two_answers(group, MutexInput::Acquire, shared);
     // If nobody releases the lock, every acquire may have timed out. A name may be the holder's.
     let is_constant = distinct == 1
         && !may_be_refused
@@ -295,8 +270,22 @@ pub(super) fn unclear_results(
     })
 }
 
+/// Returns whether the acquires of all locks, or their releases, have several results that do not
+/// only repeat their arguments.
+pub(super) fn have_two_answers(
+    group: &KeyGroup<'_>,
+    input: MutexInput,
+    shared: &SharedFacts,
+) -> bool {
+    *shared.have_two_answers[input as usize].get_or_init(|| {
+        let ops = group.history().ops().filter(|op| lock_input(op).ok().flatten() == Some(input));
+        let mut all = ops.filter_map(|op| Some((op.output()?, op)));
+        !all.clone().is_sorted_by(|a, b| a.0 == b.0) && !all.all(|it| repeats(&it))
+    })
+}
+
 /// Returns whether the result of an operation on a lock only repeats its argument or its client.
-fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
+pub(super) fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
     *result == op.input()
         || lock_client(op, &[]).ok().flatten().map(Value::from).as_ref() == Some(*result)
 }

@@ -12,16 +12,16 @@ use super::Outcome;
 use super::by_model::ModelCalls;
 use super::describe::{counted, describe};
 use super::key::{Algorithm, KeyContext, KeyReport, decided};
-use super::objects::{semaphore_calls, unclear_results};
+use super::objects::{semaphore_calls, unclear_acquires};
 use super::options::Unknown;
-use crate::model::{MutexInput, PermitInput, Semaphore};
+use crate::model::{PermitInput, Semaphore};
 use serde_json::json;
 
 /// Checks one semaphore.
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let report = decide(context)?;
     let unclear = (report.outcome == Outcome::Violation)
-        .then(|| unclear_results(&context.group, MutexInput::Acquire, context.shared));
+        .then(|| unclear_acquires(&context.group, context.shared));
     unclear.flatten().map_or(Ok(report), |why| Err(Unknown::Input(why)))
 }
 

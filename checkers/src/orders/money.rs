@@ -25,12 +25,19 @@ const GOODS: AccountKind =
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let mut found: Vec<Violation> = below_zero(facts).collect();
-    found.extend(facts.audits.values().flat_map(by_ledger));
     for kind in [MONEY, GOODS] {
-        if let Some(audit) = facts.audits.get(kind.service).filter(|_| facts.book.is_some()) {
+        let Some(audit) = facts.audits.get(kind.service) else { continue };
+        found.extend(by_ledger(audit));
+        if facts.book.is_some() {
             found.extend(by_book(facts, audit, &kind));
         }
     }
+    // The entries of shipping may name carriers instead of its accounts, or lack their amounts.
+    let is_ledger = |audit: &&Audit<'_>| {
+        let mut entries = audit.entries.values().flatten();
+        entries.all(|it| audit.accounts.contains_key(it.account) && it.change != 0 && it.after != 0)
+    };
+    found.extend(facts.audits.get("shipping").filter(is_ledger).into_iter().flat_map(by_ledger));
     found.extend(parcels(facts));
     found
 }

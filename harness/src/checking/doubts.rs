@@ -12,7 +12,7 @@ pub(super) use excerpts::{is_excerpt, of_excerpt};
 pub(super) use models::{doubt_other_models, violates};
 
 use crate::plan::command::quote;
-use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, METASTABLE, MONOTONIC};
+use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -244,8 +244,7 @@ pub(super) fn accesses<'a>(
 pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, String)> {
     let is_monotonic = claims.guarantees.contains(&&MONOTONIC);
     // These checkers allow any initial value anyway.
-    let needs_beginning =
-        ![&MONOTONIC, &BANK, &G2, &METASTABLE].iter().any(|it| claims.guarantees.contains(it));
+    let needs_beginning = ![&MONOTONIC, &BANK, &G2].iter().any(|it| claims.guarantees.contains(it));
     let earlier = |history: &History| needs_beginning.then(|| earlier_writes(history)).flatten();
     let (reordered, after_writes) = (reorder(history), earlier(history));
     let both = reordered.as_ref().and_then(|(reordered, of_order)| {

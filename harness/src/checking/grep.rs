@@ -35,9 +35,11 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
             continue;
         }
         let mark = if has_marks { mark(line) } else { "" };
-        if let Some(Ok(number)) = mark.rsplit([':', '-']).nth(1).map(str::parse::<u32>) {
+        // A number has the same separator on both sides, unlike that in the name `client-2:`.
+        let separator = if mark.ends_with(':') { ':' } else { '-' };
+        if let Some(Ok(number)) = mark.rsplit(separator).nth(1).map(str::parse::<u32>) {
             // Each file has its own numbers.
-            let file = mark.rsplitn(3, [':', '-']).nth(2).unwrap_or_default();
+            let file = mark.rsplitn(3, separator).nth(2).unwrap_or_default();
             has_gaps |= (file, u64::from(number)) != next && number != 1;
             next = (file, u64::from(number) + 1);
         }
@@ -56,7 +58,7 @@ fn mark(line: &str) -> &str {
         let digits = line[at..].find(|c: char| !c.is_ascii_digit()).filter(|digits| *digits > 0)?;
         line.get(..=at + digits)
     };
-    let ends = [".txt:", ".txt-", ".log:", ".log-"].into_iter();
+    let ends = [".txt:", ".txt-", ".log:", ".log-", ".edn:", ".edn-"].into_iter();
     let name = ends.filter_map(|end| Some(line.find(end)? + end.len())).min().map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
         numbered(at).filter(|it| it.ends_with(&line[at - 1..at])).unwrap_or(&line[..at])

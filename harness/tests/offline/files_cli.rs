@@ -38,15 +38,16 @@ fn complaint(output: &Output, code: i32) -> String {
 }
 
 #[test]
-fn a_storm_may_read_old_data() {
+fn a_storm_may_follow_a_cleanup_and_read_old_data() {
     let event = |ms: u64, process: &str, kind: &str, f: &str| {
         let time = ms * 1_000_000;
         format!(r#"{{"time":{time},"process":{process},"type":"{kind}","f":"{f}","value":7}}"#)
             + "\n"
     };
     let mut text = String::new();
+    let faults = [(0, "stop-x"), (4000, "start-x"), (5000, "stop-x")];
     for ms in (0..22_000).step_by(20) {
-        if let Some((_, f)) = [(4000, "start"), (5000, "stop")].iter().find(|it| it.0 == ms) {
+        if let Some((_, f)) = faults.iter().find(|it| it.0 == ms) {
             text += &event(ms, "\"nemesis\"", "info", f);
         }
         text += &event(ms, &ms.to_string(), "invoke", "read");

@@ -57,7 +57,7 @@ fn detected(drafts: &[Draft]) -> bool {
             _ => {}
         }
     }
-    drafts.iter().any(|draft| draft.kind == EventType::Invoke)
+    drafts.iter().any(|draft| draft.kind == EventType::Invoke && !draft.value.is_null())
 }
 
 /// Returns key and value if this can be a tuple.

@@ -16,13 +16,14 @@ use std::collections::BTreeSet;
 pub(super) fn check(
     feed: &Feed<'_>,
     rounds: impl Iterator<Item = (OpIndex, OpIndex)>,
+    is_final: impl Fn(&OpView<'_>) -> bool,
     findings: &mut Findings,
 ) {
     let missed = check_passed(feed, findings);
     check_origins(feed, findings);
     let ends = rounds.filter_map(|(begin, settled)| {
         let end = end_of_feed(feed, begin).filter(|poll| poll.op.invoke.index > settled)?;
-        Some((Some(begin), Some(settled), end))
+        is_final(&end.op).then_some((Some(begin), Some(settled), end))
     });
     let ends: Vec<_> = ends.collect();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);

@@ -198,8 +198,9 @@ fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
     let asked = keys.as_map().unwrap_or_default();
     let is_asked = |log: &Value| asked.iter().any(|(key, from)| key == log && !from.is_null());
     let is_late = |(log, from): &(Value, Value)| {
-        let is_offset = from.is_number() || from.as_str() == Some("latest");
-        steps.known_key(log).is_some() && is_offset && start(from) > Some(0) && !is_asked(log)
+        let is_word = |it: &str| it != "latest" && !it.contains(char::is_numeric);
+        let is_status = matches!(from, Value::Bool(_)) || from.as_str().is_some_and(is_word);
+        steps.known_key(log).is_some() && !is_status && start(from) > Some(0) && !is_asked(log)
     };
     if !keys.is_null() && keys.as_items().is_none() && keys.as_map().is_none() {
         return Some("a list of logs, or a map from logs to offsets");
@@ -215,10 +216,11 @@ fn names_no_log(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
     let names = keys.as_items().unwrap_or_default().iter().chain(mapped);
     let is_used = |name: &Value| steps.known_key(name).is_some_and(|key| used.contains(&key));
     let is_number = |name: &Value| final_phase::key_text(name).parse::<i64>().is_ok();
-    if names.clone().any(is_number) {
+    let has_log = names.clone().any(is_used);
+    if names.clone().any(is_number) && !(has_log && keys.as_map().is_some()) {
         return !used.is_empty() && !used.iter().any(|key| is_number(&steps.keys[*key as usize]));
     }
-    names.clone().next().is_some() && !names.clone().any(is_used)
+    names.clone().next().is_some() && !has_log
 }
 
 impl<'a> Consumers<'_, 'a> {
