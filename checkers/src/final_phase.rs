@@ -252,7 +252,7 @@ pub(crate) fn complete(history: &History) -> Option<EventView<'_>> {
 }
 
 /// Returns whether an operation has the field `final?`.
-fn is_final(op: &OpView<'_>) -> bool {
+pub(crate) fn is_final(op: &OpView<'_>) -> bool {
     op.invoke.has_flag("final?") || op.complete.is_some_and(|event| event.has_flag("final?"))
 }
 

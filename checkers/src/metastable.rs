@@ -240,7 +240,10 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
     // Before the load, scripts start their nodes, or clean up after an earlier test.
     let is_setup = |it: &EventView<'_>| {
         let f = it.f().as_str();
-        Some(it.time()) <= load && (restarts && f == "start" || f.starts_with("stop-"))
+        // With a node, `stop-node` may begin a fault.
+        let is_cleanup = f.starts_with("stop-") && it.value().is_null() && !f.ends_with("node");
+        Some(it.time()) <= load
+            && (restarts && f == "start" || matches!(f, "resume" | "power-on") || is_cleanup)
     };
     let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
     let events = history.nemesis().filter(is_fault);
@@ -384,6 +387,8 @@ pub fn check(history: &History) -> CheckerReport {
     } else if offered(&after, 115).is_gt() || periods.iter().any(|it| offered(it, 75).is_lt()) {
         let cause = "but the offered load did not stay the same";
         (Valid::Unknown, format!("goodput was {goodput}, {cause}: {load}"))
+    } else if history.has_gaps() {
+        (Valid::Unknown, format!("goodput was {goodput}, but gaps may hide faults or answers"))
     } else if !periods.iter().all(is_low) {
         (Valid::Unknown, format!("goodput was {goodput}, but it did not stay below half"))
     } else if periods.iter().any(may_be_up) {

@@ -130,8 +130,8 @@ fn check_until(
     let mut verdict = run_checkers(history, request, stop);
     simplest::sort_for_display(history, &mut verdict.anomalies);
     // Goodput depends only on times and outcomes.
-    let is_certain = request.starts_empty
-        || is_storm(request) && !history.has_gaps() && doubts::reorder(history).is_none();
+    let is_certain =
+        request.starts_empty || is_storm(request) && doubts::reorder(history).is_none();
     if verdict.valid == Valid::False && !is_certain {
         let recheck = |reading: &History| run_checkers(reading, request, stop);
         let siblings = guess::siblings(history, request, &verdict);

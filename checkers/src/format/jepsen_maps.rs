@@ -189,8 +189,10 @@ pub(super) fn assemble(
     let mut builder = Builder::default();
     let mut last = Nanos::default();
     // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
-    let has_items =
-        drafts.iter().any(|draft| matches!(micro_op_name(&draft.value), Some(Value::Keyword(_))));
+    let is_item = |it: &Draft| matches!(micro_op_name(&it.value), Some(Value::Keyword(_)));
+    let lists_txns =
+        |it: &Draft| it.value.as_items().and_then(|all| micro_ops(all.first()?)).is_some();
+    let has_items = drafts.iter().any(|it| is_item(it) || lists_txns(it));
     let may_need_sorting = order::may_need_sorting(&drafts);
     // Added invocations may give a late beginning its old index again.
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);

@@ -102,7 +102,10 @@ impl History {
         let first = self.ops().find(|op| !is_init(op)).filter(|op| op.position > 0);
         let Some(first) = first else { return };
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
-        let is_done = |op: OpView<'_>| op.outcome == EventType::Ok && op.precedes(&first);
+        let is_done = |op: OpView<'_>| {
+            (op.outcome == EventType::Ok || value.is_null())
+                && op.complete.is_some_and(|end| end.index < first.invoke.index)
+        };
         let (verbs, keys) = (self.verbs(), inits().map(|op| op.key()).collect::<BTreeSet<_>>());
         let is_initial = (value.as_items().is_some()
             || value.as_int().is_some() && (verbs.contains("add") || verbs.contains("acquire")))

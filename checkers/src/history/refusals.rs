@@ -209,11 +209,14 @@ impl History {
                 .and_modify(|it| *it = None)
                 .or_insert(op.output());
         }
-        // An initial item may be found although its add was refused.
+        // An initial or a written item may be found although its add was refused.
         let initial = self.initial();
         let lists = initial.as_map().into_iter().flatten().map(|it| &it.1).chain([initial]);
-        let old: BTreeSet<_> =
-            lists.flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it))).collect();
+        let written = self.ops().filter(|op| op.verb() == "write").map(|op| op.input());
+        let old: BTreeSet<_> = lists
+            .chain(written)
+            .flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it)))
+            .collect();
         by_item.retain(|(_, item), _| !old.contains(item));
         let found =
             || self.ops().filter(|op| !is_add(op)).filter_map(|op| Some((op, op.output()?)));

@@ -36,7 +36,7 @@ pub use observations::{Feed, Poll, Sighting, View};
 
 use crate::final_phase::{self, KeyPhase};
 use crate::findings::Findings;
-use crate::history::{History, OpIndex};
+use crate::history::{History, OpIndex, OpView};
 use crate::verdict::CheckerReport;
 
 /// Returns whether the history is one of feeds: whether it appends an `event`.
@@ -72,10 +72,12 @@ pub fn check(history: &History) -> CheckerReport {
             mark if mark.f().as_str() == final_phase::FINAL_PHASE => Some(mark.index),
             _ => Some(OpIndex(KeyPhase::after(over, &group, begin).from?.0.saturating_sub(1))),
         };
-        let last = round(feed.appends.iter().filter_map(|it| it.op.end()).max());
+        let over = feed.appends.iter().filter_map(|it| it.op.end()).max();
+        let last = round(over);
         let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
         let before = count(&findings);
-        let is_due = KeyPhase::after(None, &group, begin).is_due(&group);
+        let due = [None, over].map(|over| KeyPhase::after(over, &group, begin).is_due(&group));
+        let is_due = |op: &OpView<'_>| due.iter().all(|is_due| is_due(op));
         deliveries::check(&feed, rounds.into_iter().flatten(), is_due, &mut findings);
         deliveries::check_stalled(&feed, round(None), &mut findings);
         folds::check(&feed, final_phase, &mut findings);

@@ -16,11 +16,12 @@
 //! Effects may come late, so only the final phase of a run, which waits for them, shows a loss. See
 //! Helland, *Idempotence Is Not a Medical Condition*, 2012. The check takes linear time.
 
-use crate::final_phase::{self, KeyPhase, key_text};
+use crate::final_phase::{self, KeyPhase, is_final, key_text, node};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, EventView, History, KeyGroup, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
+use std::collections::BTreeMap;
 
 /// The maximum number of attempts that an anomaly shows.
 const SHOWN_MAX: usize = 4;
@@ -106,6 +107,11 @@ impl<'a> Request<'a> {
         };
         // Of reads that overlap, any may have been the last.
         if counts.iter().any(|(other, count)| *count > 0 && !other.precedes(read)) {
+            let finals = counts.iter().filter(|it| last.precedes(&it.0) && is_final(&it.0));
+            let by_node: BTreeMap<_, _> = finals.map(|(op, count)| (node(op), *count)).collect();
+            if let Some((node, _)) = by_node.iter().find(|it| !it.0.is_empty() && *it.1 == 0) {
+                findings.undecided(|| format!("{} has no effect at {node}", key_text(self.key)));
+            }
             return;
         }
         let key = key_text(self.key);

@@ -11,7 +11,7 @@ use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport, decided, undecided};
 use super::objects::{
     Fall, falling_tokens, have_two_answers, holder_names, lock_client, lock_input, owned_lock,
-    repeats, token, tokens, unclear_tokens,
+    token, tokens, unclear_tokens,
 };
 use super::options::Unknown;
 use super::register::{self, Action, OPEN, RegisterCall, RegisterCalls};
@@ -21,6 +21,8 @@ use crate::history::OpView;
 use crate::model::{Model, MutexInput, OwnedLock};
 use crate::value::Value;
 use crate::verdict::Anomaly;
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 /// Adds to the report on a lock whether its fencing tokens rise, if it returns any.
 pub(crate) fn with_tokens(
@@ -40,10 +42,9 @@ pub(crate) fn with_tokens(
         return undecided(report.algorithm, Unknown::Input(why));
     }
     let is_release = |at| context.history.op_at(at).is_some_and(|op| op.verb() == "release");
-    // A refused release may also hide a second holder. But numbers and identifiers differ anyway.
+    // A refused release may also hide a second holder. But revisions and identifiers differ anyway.
     let is_word = |it: &Value| {
-        let is_plain = |it: &str| !it.contains(char::is_numeric) && !it.eq_ignore_ascii_case("ok");
-        it.as_str().is_some_and(is_plain)
+        *it == Value::Int(0) || it.as_str().is_some_and(|it| !it.contains(char::is_numeric))
     };
     let why = match &report.anomaly {
         Some(found) if found.ops.iter().copied().all(is_release) => {
@@ -134,12 +135,20 @@ fn unclear_release(context: &KeyContext<'_, '_>, matter: fn(&Value) -> bool) -> 
     let status = |op: OpView<'_>| op.output().filter(|result| *result != op.input())?.as_int();
     // Among greater numbers, 1 is a fencing token.
     let has_one = || context.history.ops().filter_map(status).max() == Some(1);
-    let releases = context.group.ops().filter(|op| op.verb() == "release" && success(op).is_none());
+    let tokens =
+        LazyCell::new(|| BTreeSet::from_iter(tokens(&context.group).iter().map(|it| it.0)));
+    let is_success = |result: &Value, op: &OpView<'_>| {
+        success(op).is_some()
+            || !result.is_null() && (result == op.input() || op.key() == Some(result))
+            || result.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"))
+            || result.as_int() > Some(1) && tokens.contains(result)
+    };
+    let releases = context.group.ops().filter(|op| op.verb() == "release");
     let mut results = releases.filter_map(|op| Some((op.output()?, op))).filter(|it| matter(it.0));
-    let (result, op) = results.find(|it| {
-        (it.0.is_null() || !repeats(it))
-            && have_two_answers(&context.group, MutexInput::Release, context.shared)
-            || status(it.1) == Some(0) && *context.shared.has_one.get_or_init(has_one)
+    let (result, op) = results.find(|(result, op)| {
+        !is_success(result, op)
+            && (have_two_answers(&context.group, MutexInput::Release, context.shared)
+                || status(*op) == Some(0) && *context.shared.has_one.get_or_init(has_one))
     })?;
     Some(format!(
         "the release at index {} returned {result}, which may mean that it was refused; record a \

@@ -285,7 +285,7 @@ pub(super) fn have_two_answers(
 }
 
 /// Returns whether the result of an operation on a lock only repeats its argument or its client.
-pub(super) fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
+fn repeats((result, op): &(&Value, OpView<'_>)) -> bool {
     *result == op.input()
         || lock_client(op, &[]).ok().flatten().map(Value::from).as_ref() == Some(*result)
 }

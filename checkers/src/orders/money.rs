@@ -34,8 +34,9 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     }
     // The entries of shipping may name carriers instead of its accounts, or lack their amounts.
     let is_ledger = |audit: &&Audit<'_>| {
-        let mut entries = audit.entries.values().flatten();
-        entries.all(|it| audit.accounts.contains_key(it.account) && it.change != 0 && it.after != 0)
+        let entries = || audit.entries.values().flatten();
+        entries().all(|it| audit.accounts.contains_key(it.account))
+            && entries().any(|it| it.change != 0 && it.after != 0)
     };
     found.extend(facts.audits.get("shipping").filter(is_ledger).into_iter().flat_map(by_ledger));
     found.extend(parcels(facts));

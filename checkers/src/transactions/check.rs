@@ -366,13 +366,15 @@ fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Val
     // A transaction that did not succeed has only a placeholder, such as 0.
     let ends = table.txns().iter().map(|txn| txn.complete.filter(|_| txn.outcome == Outcome::Ok));
     let ranks: Vec<_> = ends.map(|end| end.and_then(of)).collect();
-    let of_writers = table.ids().zip(&ranks).filter(|(id, _)| table.writes(*id).next().is_some());
-    if let Some(other) = of_writers.filter_map(|it| it.1.as_ref()).find(|rank| !rank.is_number()) {
+    let writers = || table.ids().filter(|id| table.writes(*id).next().is_some());
+    let known = || writers().filter_map(|id| ranks[id.0 as usize].as_ref());
+    if let Some(other) = known().find(|rank| !rank.is_number()) {
         return Err(format!("The field `{field}` must be a number to order by, not {other}."));
     }
-    ranks.iter().any(Option::is_some).then_some(ranks).ok_or_else(|| {
+    let has_order = known().next().is_some() || writers().next().is_none();
+    has_order.then_some(ranks).ok_or_else(|| {
         format!(
-            "No committed transaction has a number in an extra field `{field}` to order them by."
+            "No committed transaction has a number in an extra field `{field}` to order its writes."
         )
     })
 }

@@ -162,6 +162,7 @@ impl Report<'_, '_> {
             Some(IfOrderUnknown::Leave) => None,
             Some(IfOrderUnknown::Search) if held && possible.is_empty() => early,
             _ => open
+                .map(|why| if self.stop.has_stopped() { LATE.to_owned() } else { why })
                 .or_else(timeless)
                 .or_else(|| self.unsettled(&requested, &holds))
                 .or(early)
@@ -359,7 +360,7 @@ impl Report<'_, '_> {
         let open = |model: &&Model| matters(model) && holds.of(**model) == Valid::Unknown;
         let model = requested.iter().find(open)?;
         if self.stop.has_stopped() {
-            return self.undecided();
+            return Some(LATE.to_owned());
         }
         Some(holds.open.get(model).cloned().unwrap_or_else(|| {
             format!(

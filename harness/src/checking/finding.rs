@@ -15,7 +15,7 @@ const LENGTH_MAX: usize = 240;
 /// Sentences for anomalies of transactions that are no cycles.
 const TRANSACTIONS: &[(&str, &str)] = &[
     ("G1a", "a transaction read {value} from {key}, but the transaction that wrote it had aborted"),
-    ("G1b", "a transaction read {value} from {key}, which its writer replaced before it committed"),
+    ("G1b", "a transaction read {value} from {key}, which was not its writer's last write"),
     ("cyclic-versions", "no order of the versions of {key} explains what transactions read"),
     ("dirty-update", "a transaction updated {key} after {value}, whose transaction had aborted"),
     ("future-read", "a transaction read {value} from {key} before it wrote this value"),
@@ -81,6 +81,10 @@ fn with_noun(text: String) -> String {
 fn of_transaction(anomaly: &Anomaly) -> Option<String> {
     let (_, phrase) = TRANSACTIONS.iter().find(|(kind, _)| *kind == anomaly.kind)?;
     let (key, value) = anomaly.evidence.subject.as_ref()?;
+    // A single read may contradict the order in which one transaction appended two elements.
+    if anomaly.kind == "incompatible-order" && anomaly.evidence.more.contains_key("value'") {
+        return Some("a read lacks or reorders the appends of one transaction".to_owned());
+    }
     // Some wrong reads are about no single value, such as those that miss a row.
     if value.is_null() && phrase.contains("{value}") {
         return None;

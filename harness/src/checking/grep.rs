@@ -19,10 +19,9 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     let marks = || lines().map(mark);
     // Times look like the numbers of matches, but they repeat, are too large, or are `hh:mm:ss`.
     let is_time = |line: &str| {
-        let parts = line.split([' ', '.', ',']).next().unwrap_or_default().split(':');
-        let is_clock = parts.map(|it| it.len() == 2 && it.parse::<u8>().is_ok()).eq([true; 3]);
         let number = mark(line).trim_end_matches(':').parse::<u64>();
-        is_clock || number.is_ok_and(|it| it >= 1_000_000_000 || marks().nth(1) == Some(mark(line)))
+        is_clock(line)
+            || number.is_ok_and(|it| it >= 1_000_000_000 || marks().nth(1) == Some(mark(line)))
     };
     let has_marks = marks().all(|it| !it.is_empty())
         && marks().any(|it| it.ends_with(':'))
@@ -48,6 +47,12 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     (has_marks || has_gaps).then_some(Selection { text: rest, has_gaps })
 }
 
+/// Checks whether a text begins with a time of day, `hh:mm:ss`.
+fn is_clock(text: &str) -> bool {
+    let parts = text.split([' ', '.', ',']).next().unwrap_or_default().split(':');
+    parts.map(|it| it.len() == 2 && it.parse::<u8>().is_ok()).eq([true; 3])
+}
+
 /// Returns the beginning of a line that `grep` may have added. It ends with `:` if the line
 /// matched, and with `-` if it is context. The name of a file is recognized before a map, or by the
 /// extension of a log.
@@ -59,9 +64,16 @@ fn mark(line: &str) -> &str {
         line.get(..=at + digits)
     };
     let ends = [".txt:", ".txt-", ".log:", ".log-", ".edn:", ".edn-"].into_iter();
-    let name = ends.filter_map(|end| Some(line.find(end)? + end.len())).min().map(|at| {
+    // Other names, such as `jepsen.log.gz`, are recognized before a number.
+    let is_name =
+        |it: &&str| it.contains('.') && it.starts_with(char::is_alphabetic) && !it.contains(' ');
+    let other = line.split(':').next().filter(is_name).map(|it| it.len() + 1);
+    let other = other.filter(|at| *at < line.len() && numbered(*at).is_some());
+    let name = ends.filter_map(|end| Some(line.find(end)? + end.len())).min().or(other).map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
-        numbered(at).filter(|it| it.ends_with(&line[at - 1..at])).unwrap_or(&line[..at])
+        numbered(at)
+            .filter(|it| it.ends_with(&line[at - 1..at]) && !is_clock(&line[at..]))
+            .unwrap_or(&line[..at])
     });
     let marks = [before_map, name, numbered(0)].into_iter().flatten();
     let mut marks = marks.filter(|mark| mark.ends_with([':', '-']));

@@ -22,8 +22,9 @@ pub(super) fn check(
     let missed = check_passed(feed, findings);
     check_origins(feed, findings);
     let ends = rounds.filter_map(|(begin, settled)| {
-        let end = end_of_feed(feed, begin).filter(|poll| poll.op.invoke.index > settled)?;
-        is_final(&end.op).then_some((Some(begin), Some(settled), end))
+        let end =
+            end_of_feed(feed, begin, &is_final).filter(|poll| poll.op.invoke.index > settled)?;
+        Some((Some(begin), Some(settled), end))
     });
     let ends: Vec<_> = ends.collect();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
@@ -169,12 +170,16 @@ fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
 
 /// Returns the last poll that found nothing new, after the polls since `begin` had read the feed
 /// from its beginning.
-fn end_of_feed<'a>(feed: &Feed<'a>, begin: OpIndex) -> Option<Poll<'a>> {
+fn end_of_feed<'a>(
+    feed: &Feed<'a>,
+    begin: OpIndex,
+    is_final: impl Fn(&OpView<'_>) -> bool,
+) -> Option<Poll<'a>> {
     let (mut reached, mut end) = (0, None);
     for poll in feed.polls.iter().filter(|poll| poll.op.invoke.index > begin) {
         if poll.after <= reached && reached < poll.last {
             (reached, end) = (poll.last, None);
-        } else if poll.after == reached {
+        } else if poll.after == reached && is_final(&poll.op) {
             end = Some(*poll);
         }
     }

@@ -165,6 +165,12 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                 consumers.assign(client, &op);
             }
             "subscribe" if op.outcome != EventType::Fail => {
+                let mut starts = op.input().as_map().unwrap_or_default().iter();
+                if starts.any(|(log, at)| steps.known_key(log).is_some() && start(at) > Some(0)) {
+                    let at = op.invoke.index;
+                    findings
+                        .give_up(format!("the subscribe at event {at} has a start; use assign"));
+                }
                 consumers.end_readings(client);
                 client.positions.clear();
                 client.subscribed = true;
@@ -198,7 +204,7 @@ fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
     let asked = keys.as_map().unwrap_or_default();
     let is_asked = |log: &Value| asked.iter().any(|(key, from)| key == log && !from.is_null());
     let is_late = |(log, from): &(Value, Value)| {
-        let is_word = |it: &str| it != "latest" && !it.contains(char::is_numeric);
+        let is_word = |it: &str| matches!(&*it.to_lowercase(), "ok" | "success" | "assigned");
         let is_status = matches!(from, Value::Bool(_)) || from.as_str().is_some_and(is_word);
         steps.known_key(log).is_some() && !is_status && start(from) > Some(0) && !is_asked(log)
     };
@@ -217,7 +223,8 @@ fn names_no_log(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
     let is_used = |name: &Value| steps.known_key(name).is_some_and(|key| used.contains(&key));
     let is_number = |name: &Value| final_phase::key_text(name).parse::<i64>().is_ok();
     let has_log = names.clone().any(is_used);
-    if names.clone().any(is_number) && !(has_log && keys.as_map().is_some()) {
+    let may_be_offset = keys.as_items().unwrap_or_default().iter().any(Value::is_number);
+    if may_be_offset || !has_log && names.clone().any(is_number) {
         return !used.is_empty() && !used.iter().any(|key| is_number(&steps.keys[*key as usize]));
     }
     names.clone().next().is_some() && !has_log

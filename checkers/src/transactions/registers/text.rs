@@ -223,9 +223,7 @@ impl ReadsFrom<'_> {
             None => ("garbage-read", "that was never written".to_owned()),
             Some((row, _)) if row == id => ("future-read", "that it writes only later".to_owned()),
             Some((row, name)) if failed(row) => ("G1a", format!("written by {name}, which failed")),
-            Some((_, name)) => {
-                ("G1b", format!("that {name} wrote and overwrote before it committed"))
-            }
+            Some((_, name)) => ("G1b", format!("that {name} wrote and then overwrote")),
         };
         let (name, saw) = (self.name(node), self.op_text(self.table.all_ops()[op]));
         let rows: Vec<TxnId> = writer.filter(|row| *row != id).into_iter().chain([id]).collect();
