@@ -174,7 +174,7 @@ fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, Stri
         let (kind, begins) = kind_of(f, restarts)?;
         // In `stop-node`, `start-node`, it is `stop` that begins the fault.
         let begins_first = *first_events.entry(kind).or_insert(begins || outcome.is_some());
-        if begins && !begins_first {
+        if (begins || kind == "node") && !begins_first {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
         check_fields(*event)?;
@@ -241,7 +241,8 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
     let is_setup = |it: &EventView<'_>| {
         let f = it.f().as_str();
         // With a node, `stop-node` may begin a fault.
-        let is_cleanup = f.starts_with("stop-") && it.value().is_null() && !f.ends_with("node");
+        let is_cleanup = f == "stop-partition"
+            || f.starts_with("stop-") && it.value().is_null() && f != "stop-node";
         Some(it.time()) <= load
             && (restarts && f == "start" || matches!(f, "resume" | "power-on") || is_cleanup)
     };

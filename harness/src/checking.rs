@@ -130,8 +130,8 @@ fn check_until(
     let mut verdict = run_checkers(history, request, stop);
     simplest::sort_for_display(history, &mut verdict.anomalies);
     // Goodput depends only on times and outcomes.
-    let is_certain =
-        request.starts_empty || is_storm(request) && doubts::reorder(history).is_none();
+    let is_certain = request.starts_empty
+        || is_storm(request) && !history.has_gaps() && doubts::reorder(history).is_none();
     if verdict.valid == Valid::False && !is_certain {
         let recheck = |reading: &History| run_checkers(reading, request, stop);
         let siblings = guess::siblings(history, request, &verdict);
@@ -226,7 +226,8 @@ fn likely_beginnings(
     let mut likely = Vec::new();
     // An unexpected item would otherwise be reported as an initial one that was lost.
     // The count or text of one key would be missed in every read of the others.
-    let accumulates = |op: OpView<'_>| op.key().is_some() && matches!(op.verb(), "add" | "append");
+    let accumulates =
+        |op: OpView<'_>| op.verb() == "append" || op.key().is_some() && op.verb() == "add";
     let rest = history.without_first_reads();
     let is_shared = rest.is_none() || history.has_one_earlier_value();
     // Staleness would count a read of `null` as wrong for another reason.

@@ -189,10 +189,10 @@ pub(super) fn assemble(
     let mut builder = Builder::default();
     let mut last = Nanos::default();
     // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
-    let is_item = |it: &Draft| matches!(micro_op_name(&it.value), Some(Value::Keyword(_)));
-    let lists_txns =
-        |it: &Draft| it.value.as_items().and_then(|all| micro_ops(all.first()?)).is_some();
-    let has_items = drafts.iter().any(|it| is_item(it) || lists_txns(it));
+    let is_step = |it: &Value| matches!(micro_op_name(it), Some(Value::Keyword(_)));
+    let lists_steps = |it: &Value| Some(is_step(it.as_items()?.first()?.as_list()?.first()?));
+    let has_items =
+        drafts.iter().any(|it| is_step(&it.value) || lists_steps(&it.value) == Some(true));
     let may_need_sorting = order::may_need_sorting(&drafts);
     // Added invocations may give a late beginning its old index again.
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);

@@ -95,18 +95,17 @@ impl History {
     }
 
     /// Turns Jepsen's `init` operations into events of the nemesis, if all have the same value and
-    /// succeeded before the others began. A list, a count or a number of permits is the initial
+    /// ended before the others began. A list, a count or a number of permits is the initial
     /// value. All events keep their indices. Transactions and writes of registers stay as they are.
     pub fn apply_setup(&mut self) {
         let is_init = |op: &OpView<'_>| op.f().as_str() == "init";
         let first = self.ops().find(|op| !is_init(op)).filter(|op| op.position > 0);
         let Some(first) = first else { return };
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
-        let is_done = |op: OpView<'_>| {
-            (op.outcome == EventType::Ok || value.is_null())
-                && op.complete.is_some_and(|end| end.index < first.invoke.index)
-        };
-        let (verbs, keys) = (self.verbs(), inits().map(|op| op.key()).collect::<BTreeSet<_>>());
+        let is_done =
+            |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
+        let keys = inits().filter(|op| op.outcome == EventType::Ok).map(|op| op.key());
+        let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
         let is_initial = (value.as_items().is_some()
             || value.as_int().is_some() && (verbs.contains("add") || verbs.contains("acquire")))
             && self.ops().all(|op| keys.contains(&op.key()))

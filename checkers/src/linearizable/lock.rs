@@ -44,7 +44,8 @@ pub(crate) fn with_tokens(
     let is_release = |at| context.history.op_at(at).is_some_and(|op| op.verb() == "release");
     // A refused release may also hide a second holder. But revisions and identifiers differ anyway.
     let is_word = |it: &Value| {
-        *it == Value::Int(0) || it.as_str().is_some_and(|it| !it.contains(char::is_numeric))
+        matches!(it, Value::Int(..=0))
+            || it.as_str().is_some_and(|it| !it.contains(char::is_numeric))
     };
     let why = match &report.anomaly {
         Some(found) if found.ops.iter().copied().all(is_release) => {
@@ -135,13 +136,15 @@ fn unclear_release(context: &KeyContext<'_, '_>, matter: fn(&Value) -> bool) -> 
     let status = |op: OpView<'_>| op.output().filter(|result| *result != op.input())?.as_int();
     // Among greater numbers, 1 is a fencing token.
     let has_one = || context.history.ops().filter_map(status).max() == Some(1);
+    let own = |(token, op): (_, OpView<'_>)| (token, op.process());
     let tokens =
-        LazyCell::new(|| BTreeSet::from_iter(tokens(&context.group).iter().map(|it| it.0)));
+        LazyCell::new(|| tokens(&context.group).into_iter().map(own).collect::<BTreeSet<_>>());
     let is_success = |result: &Value, op: &OpView<'_>| {
         success(op).is_some()
-            || !result.is_null() && (result == op.input() || op.key() == Some(result))
+            || !result.is_null() && result == op.input()
+            || op.key() == Some(result) && !matches!(result, Value::Int(..=1))
             || result.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"))
-            || result.as_int() > Some(1) && tokens.contains(result)
+            || result.as_int() > Some(1) && tokens.contains(&(result, op.process()))
     };
     let releases = context.group.ops().filter(|op| op.verb() == "release");
     let mut results = releases.filter_map(|op| Some((op.output()?, op))).filter(|it| matter(it.0));

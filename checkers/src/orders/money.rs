@@ -35,7 +35,8 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     // The entries of shipping may name carriers instead of its accounts, or lack their amounts.
     let is_ledger = |audit: &&Audit<'_>| {
         let entries = || audit.entries.values().flatten();
-        entries().all(|it| audit.accounts.contains_key(it.account))
+        entries()
+            .all(|it| audit.accounts.contains_key(it.account) && (it.change, it.after) != (0, 0))
             && entries().any(|it| it.change != 0 && it.after != 0)
     };
     found.extend(facts.audits.get("shipping").filter(is_ledger).into_iter().flat_map(by_ledger));

@@ -366,7 +366,11 @@ fn ranks(history: &History, table: &Table, field: &str) -> Result<Vec<Option<Val
     // A transaction that did not succeed has only a placeholder, such as 0.
     let ends = table.txns().iter().map(|txn| txn.complete.filter(|_| txn.outcome == Outcome::Ok));
     let ranks: Vec<_> = ends.map(|end| end.and_then(of)).collect();
-    let writers = || table.ids().filter(|id| table.writes(*id).next().is_some());
+    let writers = || {
+        table.ids().filter(|id| {
+            table.txn(*id).outcome == Outcome::Ok && table.writes(*id).next().is_some()
+        })
+    };
     let known = || writers().filter_map(|id| ranks[id.0 as usize].as_ref());
     if let Some(other) = known().find(|rank| !rank.is_number()) {
         return Err(format!("The field `{field}` must be a number to order by, not {other}."));

@@ -65,10 +65,11 @@ fn mark(line: &str) -> &str {
     };
     let ends = [".txt:", ".txt-", ".log:", ".log-", ".edn:", ".edn-"].into_iter();
     // Other names, such as `jepsen.log.gz`, are recognized before a number.
-    let is_name =
-        |it: &&str| it.contains('.') && it.starts_with(char::is_alphabetic) && !it.contains(' ');
-    let other = line.split(':').next().filter(is_name).map(|it| it.len() + 1);
-    let other = other.filter(|at| *at < line.len() && numbered(*at).is_some());
+    let is_name = |it: &&str| {
+        *it == "(standard input)" || !it.starts_with(char::is_numeric) && !it.contains([' ', '{'])
+    };
+    let other = line.split_once(':').map(|it| it.0).filter(is_name).map(|it| it.len() + 1);
+    let other = other.filter(|at| numbered(*at).is_some_and(|it| it.ends_with(':')));
     let name = ends.filter_map(|end| Some(line.find(end)? + end.len())).min().or(other).map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
         numbered(at)
@@ -80,7 +81,7 @@ fn mark(line: &str) -> &str {
     let is_word = |text: &&str| !text.contains(char::is_whitespace);
     // A path may have blanks before its extension.
     let is_path = |mark: &&str| {
-        let extensions = [".edn", ".json", ".log", ".txt"].into_iter();
+        let extensions = [".edn", ".json", ".log", ".txt", "input)"].into_iter();
         extensions.filter_map(|it| mark.find(it)).min().is_some_and(|at| is_word(&&mark[at..]))
     };
     marks.clone().find(is_word).or_else(|| marks.find(is_path)).unwrap_or_default()

@@ -4,7 +4,7 @@ use crate::checking::as_recorded;
 use crate::usage::usage_error;
 use anyhow::Result;
 use quorate_checkers::format::Format;
-use quorate_checkers::history::History;
+use quorate_checkers::history::{EventView, History};
 use quorate_checkers::value::Value;
 use quorate_targets::names::UnknownName;
 
@@ -24,6 +24,13 @@ impl Input {
     pub(super) fn apply(&self, history: &mut History) -> Result<()> {
         let Some(text) = self.initial.as_deref() else { return Ok(()) };
         let value = initial_value(text)?;
+        // An `init` has replaced whatever the object held before.
+        let is_setup =
+            |it: EventView<'_>| it.f().as_str() == "init" && it.value() == history.initial();
+        if !history.initial().is_null() && history.nemesis().any(is_setup) {
+            history.set_from_start();
+            return Ok(());
+        }
         let is_null = history.zero_is_null && value == Value::Int(0);
         history.set_initial(if is_null { Value::Null } else { as_recorded(&value, text, history) });
         Ok(())

@@ -45,7 +45,7 @@ fn a_storm_may_follow_a_cleanup_and_read_old_data() {
             + "\n"
     };
     let mut text = String::new();
-    let faults = [(0, "stop-x"), (4000, "start-x"), (5000, "stop-x")];
+    let faults = [(0, "stop-partition"), (4000, "start-partition"), (5000, "stop-partition")];
     for ms in (0..22_000).step_by(20) {
         if let Some((_, f)) = faults.iter().find(|it| it.0 == ms) {
             text += &event(ms, "\"nemesis\"", "info", f);

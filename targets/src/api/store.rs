@@ -62,7 +62,8 @@ pub enum Op {
         /// The new value.
         value: Value,
         /// The context of the read whose siblings this write replaces. If it is absent and
-        /// siblings are enabled, the node reads first and replaces the values that it finds.
+        /// siblings are enabled, the node reads first and replaces the values that it finds. It
+        /// also reads first if the token names the key, but then replaces only the context's.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         context: Option<String>,
     },

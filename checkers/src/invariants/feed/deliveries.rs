@@ -6,10 +6,11 @@
 
 use super::observations::{Append, Feed, Poll, Sighting};
 use crate::FxMap;
+use crate::final_phase::{is_final, node};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, OpIndex, OpView};
 use crate::value::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks a feed. Each of the `rounds` of a complete final phase has the event after which polls
 /// count as reading the feed, and the one after which the feed no longer lags.
@@ -50,14 +51,17 @@ pub(super) fn check(
 
 /// Notes a poll after `begin` that found nothing before the newest event that was acknowledged and
 /// polled, unless a later poll passed that event. Its reader may lag, or may never get the event.
-pub(super) fn check_stalled(feed: &Feed<'_>, begin: Option<OpIndex>, findings: &mut Findings) {
+pub(super) fn check_stalled<'a>(feed: &Feed<'a>, begin: Option<OpIndex>, findings: &mut Findings) {
     let is_acknowledged = |event| feed.append(event).is_some_and(|it| it.op.output().is_some());
     let newest = feed.sightings.iter().rfind(|seen| seen.is_polled && is_acknowledged(seen.event));
     let (Some(begin), Some(newest)) = (begin, newest.map(|seen| seen.position)) else { return };
-    let mut behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
-    if let Some(poll) = behind.rfind(|poll| poll.last == poll.after || poll.last >= newest)
-        && poll.last < newest
-    {
+    let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
+    let ends = behind.filter(|poll| poll.last == poll.after || poll.last >= newest);
+    // With the field `final?`, each node must have caught up.
+    let place = |op: &OpView<'a>| if is_final(op) { node(op) } else { "" };
+    let last: BTreeMap<_, _> = ends.clone().map(|poll| (place(&poll.op), poll)).collect();
+    let of_nodes = last.into_iter().filter(|(node, _)| !node.is_empty()).map(|(_, poll)| poll);
+    if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
         let (reader, last) = (poll.op.process(), poll.last);
         findings.undecided(|| format!("client {reader} stayed at position {last} of {newest}"));
     }

@@ -223,7 +223,11 @@ fn names_no_log(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
     let is_used = |name: &Value| steps.known_key(name).is_some_and(|key| used.contains(&key));
     let is_number = |name: &Value| final_phase::key_text(name).parse::<i64>().is_ok();
     let has_log = names.clone().any(is_used);
-    let may_be_offset = keys.as_items().unwrap_or_default().iter().any(Value::is_number);
+    let may_be_offset = keys
+        .as_items()
+        .unwrap_or_default()
+        .iter()
+        .any(|it| !is_used(it) && (is_number(it) || it.as_str() == Some("latest")));
     if may_be_offset || !has_log && names.clone().any(is_number) {
         return !used.is_empty() && !used.iter().any(|key| is_number(&steps.keys[*key as usize]));
     }
@@ -273,7 +277,7 @@ impl<'a> Consumers<'_, 'a> {
             keep(key, to_beginning.then_some(i64::MIN));
         }
         for (key, from) in keys.as_map().unwrap_or_default() {
-            keep(key, start(from));
+            keep(key, start(from).or(to_beginning.then_some(i64::MIN)));
         }
     }
 

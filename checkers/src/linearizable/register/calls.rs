@@ -148,12 +148,12 @@ pub(crate) fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
     let is_alike = |a: &Value, b: &Value| a.kind() == b.kind() && words(a) == words(b);
     let is_value = |seen: &Value| {
         let is_plain = seen.as_str().is_none() && seen.as_map().is_none();
-        // An empty text may stand for the missing key that was expected.
-        let is_default = words(seen) == Some(0)
-            && matches!(arguments, [Value::Null, new] if words(new).is_some());
-        is_plain || is_default || arguments.iter().any(|argument| is_alike(argument, seen))
+        is_plain || arguments.iter().any(|argument| is_alike(argument, seen))
     };
-    (reason == Some(REASON)).then(|| items.get(1).filter(|seen| is_value(seen)))
+    // An empty text may be a message, or the missing key that was expected.
+    let is_unclear = items.get(1).and_then(Value::as_str) == Some("")
+        && matches!(arguments, [Value::Null, new] if new.as_str().is_some());
+    (reason == Some(REASON) && !is_unclear).then(|| items.get(1).filter(|seen| is_value(seen)))
 }
 
 /// Returns the arguments of a compare-and-set.
@@ -168,14 +168,12 @@ pub(crate) fn old_and_new<'a>(op: &OpView<'a>) -> Result<(&'a Value, &'a Value),
 /// unclear which of the two was written.
 pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
     // The completion of a timeout or a refusal may have a status instead of two values.
-    let fits = |it: &Value| {
-        op.input().as_list().is_some_and(|all| {
-            all.iter().any(|argument| argument.is_null() || argument.kind() == it.kind())
-        })
-    };
-    let is_pair = |it: &Value| {
-        op.verb() == "cas"
-            && matches!(it.as_list(), Some([old, new]) if (old.is_null() || fits(old)) && !new.is_null() && fits(new))
+    let arguments = || op.input().as_list().into_iter().flatten().filter(|it| !it.is_null());
+    let fits =
+        |value: &Value| arguments().count() == 0 || arguments().any(|it| it.kind() == value.kind());
+    let is_pair = |it: &Value| match it.as_list().filter(|_| op.verb() == "cas") {
+        Some([old, new]) => (old.is_null() || fits(old)) && !new.is_null() && fits(new),
+        _ => false,
     };
     match op.complete.filter(|end| end.kind() == EventType::Ok || is_pair(end.value())) {
         Some(end) if !end.value().is_null() && end.value() != op.input() => Err(format!(

@@ -18,7 +18,7 @@ use super::segments::{Segment, cut};
 use super::versions::{Versions, installs, observes, rename};
 use super::zones::{Clusters, Conflict, NONE};
 use super::{by_zones, refused};
-use crate::history::EventView;
+use crate::history::{EventType, EventView};
 use crate::linearizable::Outcome;
 use crate::linearizable::describe::describe;
 use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided, worst};
@@ -271,7 +271,8 @@ fn mark(
     let pivot = segment.pivot.map(|index| register.calls[index as usize].op as usize);
     let pivot = pivot.map(|op| context.op(op));
     if let Some(pivot) = &pivot {
-        let words = describe(pivot);
+        let failed = if pivot.outcome == EventType::Fail { "the failure of " } else { "" };
+        let words = format!("{failed}{}", describe(pivot));
         let text = format!(
             " This counts only the operations since the value was {value}, as {words} shows: all \
              earlier writes with a known outcome had ended before it began."

@@ -23,7 +23,7 @@ pub(crate) fn rng(seed: u64) -> ChaCha8Rng {
 /// or as many as `QUORATE_ROUNDS` says.
 pub(crate) fn rounds(normal: u64) -> u64 {
     let usual = if std::env::var_os("QUORATE_NIGHTLY").is_some() { normal * 20 } else { normal };
-    std::env::var("QUORATE_ROUNDS").map_or(usual, |rounds| rounds.parse().unwrap())
+    std::env::var("QUORATE_ROUNDS").map_or(usual, |rounds| rounds.parse().expect("a number"))
 }
 
 /// The minimum number of clients. Some may be idle for the whole run.
