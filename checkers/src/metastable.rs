@@ -174,7 +174,8 @@ fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, Stri
         let (kind, begins) = kind_of(f, restarts)?;
         // In `stop-node`, `start-node`, it is `stop` that begins the fault.
         let begins_first = *first_events.entry(kind).or_insert(begins || outcome.is_some());
-        if (begins || kind == "node") && !begins_first {
+        let has_node = event.value().as_str().is_some_and(|it| it.contains(char::is_numeric));
+        if (begins || kind == "node" || f.starts_with("stop") && has_node) && !begins_first {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
         check_fields(*event)?;
@@ -248,7 +249,12 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
     };
     let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
     let events = history.nemesis().filter(is_fault);
-    (events.skip_while(is_setup).collect(), restarts)
+    // After the load, they shut their nodes down.
+    let end = history.ops().map(|op| op.complete.unwrap_or(op.invoke).time()).max();
+    let is_teardown = |it: &EventView<'_>| {
+        Some(it.time()) > end && matches!(it.f().as_str(), "kill" | "stop-node")
+    };
+    (events.skip_while(is_setup).take_while(|it| !is_teardown(it)).collect(), restarts)
 }
 
 /// Returns the kind of fault that an action concerns, and whether it begins that fault. If the

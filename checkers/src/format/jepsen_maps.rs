@@ -190,9 +190,10 @@ pub(super) fn assemble(
     let mut last = Nanos::default();
     // An item such as `[:insert 1]` must remain equal to its copy in a list of items.
     let is_step = |it: &Value| matches!(micro_op_name(it), Some(Value::Keyword(_)));
-    let lists_steps = |it: &Value| Some(is_step(it.as_items()?.first()?.as_list()?.first()?));
-    let has_items =
-        drafts.iter().any(|it| is_step(&it.value) || lists_steps(&it.value) == Some(true));
+    let has_steps = |it: &Value| it.as_list().and_then(<[_]>::first).is_some_and(is_step);
+    let has_item =
+        |it: &Value| is_step(it) || it.as_items().unwrap_or_default().iter().any(has_steps);
+    let has_items = drafts.iter().any(|it| has_item(&it.value));
     let may_need_sorting = order::may_need_sorting(&drafts);
     // Added invocations may give a late beginning its old index again.
     let late = drafts.iter().find_map(|draft| draft.index).filter(|index| *index > 1);

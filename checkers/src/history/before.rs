@@ -106,8 +106,13 @@ impl History {
             |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
         let keys = inits().filter(|op| op.outcome == EventType::Ok).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
+        let finds_items = |op: OpView<'_>| {
+            op.verb() == "read" && op.output().is_some_and(|it| it.as_items().is_some())
+        };
         let is_initial = (value.as_items().is_some()
-            || value.as_int().is_some() && (verbs.contains("add") || verbs.contains("acquire")))
+            || value.as_int().is_some()
+                && (verbs.contains("add") || verbs.contains("acquire"))
+                && !self.ops().any(finds_items))
             && self.ops().all(|op| keys.contains(&op.key()))
             && !verbs.contains("transfer");
         if !(is_initial || value.is_null() || verbs.contains("transfer"))

@@ -208,7 +208,8 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| success(&op).is_some());
     let may_be_lock = may_name_holders || may_be_held && !counts;
-    let is_lock = may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
+    let is_lock =
+        (may_be_lock || !counts) && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
     // A lock can be free already, but only a semaphore is filled before its first acquire.
     let is_first = |release: OpView<'_>| first("acquire").all(|op| release.precedes(&op));

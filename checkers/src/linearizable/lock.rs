@@ -115,8 +115,8 @@ fn overlapping_fall<'a>(
     let next = last.map_or(0, |call| call.state.1).min(sorted.len() - 2);
     let (ops, relation) =
         match (fall_from(next.saturating_sub(1)), unclear_release(context, |_| true)) {
+            (_, Some(why)) => return Err(Unknown::Input(why)),
             (Some(pair), _) => ([pair[0].1, pair[1].1], "ended after"),
-            (None, Some(why)) => return Err(Unknown::Input(why)),
             (None, None) => {
                 ([sorted[next].1, sorted[next + 1].1], "would have to hold the lock after")
             }

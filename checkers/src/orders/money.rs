@@ -35,9 +35,10 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     // The entries of shipping may name carriers instead of its accounts, or lack their amounts.
     let is_ledger = |audit: &&Audit<'_>| {
         let entries = || audit.entries.values().flatten();
-        entries()
-            .all(|it| audit.accounts.contains_key(it.account) && (it.change, it.after) != (0, 0))
-            && entries().any(|it| it.change != 0 && it.after != 0)
+        entries().all(|it| {
+            audit.accounts.contains_key(it.account)
+                && (it.refused.is_some() || (it.change, it.after) != (0, 0))
+        }) && entries().any(|it| it.change != 0 && it.after != 0)
     };
     found.extend(facts.audits.get("shipping").filter(is_ledger).into_iter().flat_map(by_ledger));
     found.extend(parcels(facts));
@@ -70,7 +71,10 @@ fn by_ledger<'a>(audit: &'a Audit<'_>) -> impl Iterator<Item = Violation> + 'a {
     audit.accounts.iter().filter_map(|(account, left)| {
         let mut sum = i128::from(audit.initial);
         let entries = audit.entries.get(account).map(Vec::as_slice).unwrap_or_default();
-        for Effect { step, order, change, after, .. } in entries {
+        // A refusal may lack its amounts.
+        let has_amounts =
+            |it: &&Effect<'_>| it.refused.is_none() || (it.change, it.after) != (0, 0);
+        for Effect { step, order, change, after, .. } in entries.iter().filter(has_amounts) {
             let before = sum;
             sum += i128::from(*change);
             if sum != i128::from(*after) {

@@ -66,7 +66,10 @@ fn mark(line: &str) -> &str {
     let ends = [".txt:", ".txt-", ".log:", ".log-", ".edn:", ".edn-"].into_iter();
     // Other names, such as `jepsen.log.gz`, are recognized before a number.
     let is_name = |it: &&str| {
-        *it == "(standard input)" || !it.starts_with(char::is_numeric) && !it.contains([' ', '{'])
+        let is_word = !it.contains(' ')
+            && (!it.starts_with(char::is_numeric) || it.ends_with(char::is_alphabetic));
+        !it.contains(['{', '[', '<'])
+            && (is_word || it.contains(".log.") || *it == "(standard input)")
     };
     let other = line.split_once(':').map(|it| it.0).filter(is_name).map(|it| it.len() + 1);
     let other = other.filter(|at| numbered(*at).is_some_and(|it| it.ends_with(':')));

@@ -57,10 +57,10 @@ pub(super) fn check_stalled<'a>(feed: &Feed<'a>, begin: Option<OpIndex>, finding
     let (Some(begin), Some(newest)) = (begin, newest.map(|seen| seen.position)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.filter(|poll| poll.last == poll.after || poll.last >= newest);
-    // With the field `final?`, each node must have caught up.
-    let place = |op: &OpView<'a>| if is_final(op) { node(op) } else { "" };
+    // Each node with a `final?` poll must have caught up. Without a node, a process counts as one.
+    let place = |op: &OpView<'a>| (node(op), node(op).is_empty().then(|| op.process()));
     let last: BTreeMap<_, _> = ends.clone().map(|poll| (place(&poll.op), poll)).collect();
-    let of_nodes = last.into_iter().filter(|(node, _)| !node.is_empty()).map(|(_, poll)| poll);
+    let of_nodes = ends.clone().filter(|it| is_final(&it.op)).map(|it| last[&place(&it.op)]);
     if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
         let (reader, last) = (poll.op.process(), poll.last);
         findings.undecided(|| format!("client {reader} stayed at position {last} of {newest}"));

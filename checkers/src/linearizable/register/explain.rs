@@ -63,15 +63,16 @@ impl<'a> Explainer<'a, '_, '_> {
         self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
     }
 
-    /// Returns a call that ended, and found a value which only this crashed one writes.
+    /// Returns a call that ended, and found a value which only this crashed one can have written.
     fn witness(&self, crashed: u32) -> Option<u32> {
         let end = |call: &u32| self.register.calls[*call as usize].complete;
         let value = installs(self.action(crashed)).filter(|_| end(&crashed) == OPEN)?;
         let others = || (0..self.register.calls.len() as u32).filter(|call| *call != crashed);
-        let is_only =
-            value != INITIAL && others().all(|it| installs(self.action(it)) != Some(value));
         let finds = |call: &u32| end(call) != OPEN && observes(self.action(*call)) == Some(value);
-        others().filter(finds).min_by_key(end).filter(|_| is_only)
+        let witness = others().filter(finds).min_by_key(end).filter(|_| value != INITIAL)?;
+        let mut earlier =
+            others().filter(|it| self.register.calls[*it as usize].invoke < end(&witness));
+        earlier.all(|it| installs(self.action(it)) != Some(value)).then_some(witness)
     }
 
     /// Explains why those of these calls that crashed count as ended.

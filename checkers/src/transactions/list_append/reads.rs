@@ -154,11 +154,7 @@ impl Key<'_> {
         }
         let Some(last) = elements.last() else { return };
         let write = scratch.entry(*last).writer;
-        // If the writer's last append comes earlier in the list, only their order is wrong.
-        let mut writes = elements.iter().map(|element| scratch.entry(*element).writer);
-        if let Some(writer) = other(write).filter(|_| self.intermediate[write as usize])
-            && !writes.any(|it| other(it) == Some(writer) && !self.intermediate[it as usize])
-        {
+        if let Some(writer) = other(write).filter(|_| self.intermediate[write as usize]) {
             self.report_read(AnomalyKind::G1b, self.shown(access.txn, *last), writer, lists);
         }
     }

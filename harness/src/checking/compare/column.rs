@@ -77,6 +77,10 @@ impl Column {
         let check = |history: &History| match family {
             _ if history.operations().is_empty() => undecided(family, checking::NO_OPERATIONS),
             None if is_trivial || objects.is_empty() => Results::default(),
+            // Without changes, lists may be the values of registers, or lists with earlier items.
+            Some(Family::Registers) if objects.len() > 1 && only("read") => {
+                object(history, &objects, &options)
+            }
             Some(Family::Registers) => registers(history, &options),
             Some(_) => transactions::check(history, &stop),
             None => object(history, &objects, &options),
