@@ -174,8 +174,7 @@ fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, Stri
         let (kind, begins) = kind_of(f, restarts)?;
         // In `stop-node`, `start-node`, it is `stop` that begins the fault.
         let begins_first = *first_events.entry(kind).or_insert(begins || outcome.is_some());
-        let has_node = event.value().as_str().is_some_and(|it| it.contains(char::is_numeric));
-        if (begins || kind == "node" || f.starts_with("stop") && has_node) && !begins_first {
+        if (begins || may_stop_node(*event)) && !begins_first {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
         check_fields(*event)?;
@@ -255,6 +254,12 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
         Some(it.time()) > end && matches!(it.f().as_str(), "kill" | "stop-node")
     };
     (events.skip_while(is_setup).take_while(|it| !is_teardown(it)).collect(), restarts)
+}
+
+/// Checks whether a `stop` may begin the outage of a node, instead of ending a fault.
+fn may_stop_node(event: EventView<'_>) -> bool {
+    let has_node = event.value().as_str().is_some_and(|it| it.contains(char::is_numeric));
+    event.f().as_str() == "stop-node" || event.f().as_str().starts_with("stop") && has_node
 }
 
 /// Returns the kind of fault that an action concerns, and whether it begins that fault. If the
