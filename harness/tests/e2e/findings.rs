@@ -10,10 +10,17 @@ use std::os::unix::fs::PermissionsExt;
 /// ends the series), and that a run with `cure` instead is valid.
 fn shows(bench: &Bench, run: &[&str], broken: &[&str], anomaly: &str, cure: &[&str]) {
     let run = [&["run"], run, &["--format", "json"]].concat();
-    let verdict =
-        bench.quorate(&[&run[..], &["--repeat", "5"], broken].concat()).expect(1).verdict();
-    // A real database may show other anomalies too, and the types are sorted by name.
-    assert!(verdict["anomaly_types"].as_array().unwrap().contains(&anomaly.into()), "{verdict}");
+    let mut left = 5;
+    loop {
+        let repeat = ["--repeat", &left.to_string()];
+        let verdict = bench.quorate(&[&run[..], &repeat, broken].concat()).expect(1).verdict();
+        if verdict["anomaly_types"].as_array().unwrap().contains(&anomaly.into()) {
+            break;
+        }
+        // Another anomaly also ends the series: Galera sometimes loses a write.
+        left -= verdict["runs"].as_array().map_or(1, Vec::len);
+        assert!(left > 0, "{verdict}");
+    }
     bench.quorate(&[&run[..], cure].concat()).expect(0);
 }
 
