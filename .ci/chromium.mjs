@@ -32,6 +32,8 @@ export class Browser {
       '--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage', '--no-first-run', '--disable-quic',
       '--disable-background-networking', '--disable-component-update', '--disable-sync', '--hide-scrollbars',
       '--window-size=1280,900', '--disable-renderer-backgrounding', '--disable-backgrounding-occluded-windows', `--user-data-dir=${browser.profile}`,
+      // Otherwise a page may still be scrolling between the measurement of a position and a click on it.
+      '--force-prefers-reduced-motion',
     ];
     const capabilities = {
       alwaysMatch: {
