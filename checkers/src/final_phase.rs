@@ -404,6 +404,11 @@ pub(crate) fn node<'a>(op: &OpView<'a>) -> &'a str {
     op.invoke.node().or_else(|| op.complete?.node()).unwrap_or("")
 }
 
+/// Returns the replica that an operation went to: its node, or else its process.
+pub(crate) fn replica<'a>(op: &OpView<'a>) -> (&'a str, Option<Process>) {
+    (node(op), node(op).is_empty().then(|| op.process()))
+}
+
 /// Returns ` at n3`, or nothing if the node is unknown.
 pub(crate) fn at(node: &str) -> String {
     if node.is_empty() { String::new() } else { format!(" at {node}") }

@@ -404,7 +404,8 @@ pub fn check(history: &History) -> CheckerReport {
     } else if !periods.iter().all(is_low) {
         (Valid::Unknown, format!("goodput was {goodput}, but it did not stay below half"))
     } else if periods.iter().any(may_be_up) {
-        let cause = "but the failures may be answers, because no error's first item ends in one of";
+        let cause =
+            "but the failures may be answers, because their errors end in none of these words";
         (Valid::Unknown, format!("goodput was {goodput}, {cause}: {}", OUTAGES.join(", ")))
     } else {
         let since = (after.time.end - healed) as f64 / 1e9;

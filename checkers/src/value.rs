@@ -143,6 +143,11 @@ impl Value {
         }
     }
 
+    /// Returns whether the value is the word `ok`, in any case.
+    pub(crate) fn is_ok(&self) -> bool {
+        self.as_str().is_some_and(|word| word.eq_ignore_ascii_case("ok"))
+    }
+
     /// Returns the items, if the value is a list.
     #[inline]
     pub fn as_list(&self) -> Option<&[Value]> {

@@ -191,17 +191,16 @@ impl History {
             (*word, *count) = (word.filter(|word| *word == result), *count + 1);
         }
         let is_alone = by_name.len() == 1;
-        let is_ok = |word: &Value| word.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"));
         let has_ok = !counts.is_empty()
             && self.adds().any(|(op, it)| {
-                is_ok(it) || success(&op) == Some(true) || op.verb() == "add" && it.is_number()
+                it.is_ok() || success(&op) == Some(true) || op.verb() == "add" && it.is_number()
             });
         let usual = by_name.values().filter(|it| !has_ok && (is_alone || it.1 > 2));
         let usual: Vec<_> = usual.map(|it| it.0).collect();
         counts.retain(|word, count| {
             let text = word.as_str().unwrap_or_default();
             let is_word = *count > 1 || !text.contains(char::is_numeric);
-            is_word && !usual.contains(&Some(word)) && !is_ok(word)
+            is_word && !usual.contains(&Some(word)) && !word.is_ok()
         });
         for op in self.ops().filter(is_add).filter(|_| !counts.is_empty()) {
             by_item

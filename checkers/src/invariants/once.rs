@@ -16,7 +16,7 @@
 //! Effects may come late, so only the final phase of a run, which waits for them, shows a loss. See
 //! Helland, *Idempotence Is Not a Medical Condition*, 2012. The check takes linear time.
 
-use crate::final_phase::{self, KeyPhase, is_final, key_text, node};
+use crate::final_phase::{self, KeyPhase, is_final, key_text, replica};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, EventView, History, KeyGroup, OpView};
 use crate::value::Value;
@@ -107,14 +107,15 @@ impl<'a> Request<'a> {
         };
         // Of reads that overlap, any may have been the last.
         if counts.iter().any(|(other, count)| *count > 0 && !other.precedes(read)) {
-            // Without a node, each process counts as one.
-            let place = |op: &OpView<'a>| (node(op), node(op).is_empty().then(|| op.process()));
             let finals = counts.iter().filter(|it| last.precedes(&it.0) && is_final(&it.0));
-            let by_place: BTreeMap<_, _> = finals.map(|it| (place(&it.0), it)).collect();
+            let by_replica: BTreeMap<_, _> = finals.map(|it| (replica(&it.0), it)).collect();
             let is_corrected = |op: &OpView<'a>| {
-                counts.iter().any(|it| it.1 > 0 && place(&it.0) == place(op) && !it.0.precedes(op))
+                counts
+                    .iter()
+                    .any(|it| it.1 > 0 && replica(&it.0) == replica(op) && !it.0.precedes(op))
             };
-            if let Some((op, _)) = by_place.values().find(|it| it.1 == 0 && !is_corrected(&it.0)) {
+            if let Some((op, _)) = by_replica.values().find(|it| it.1 == 0 && !is_corrected(&it.0))
+            {
                 let (key, at) = (key_text(self.key), op.invoke.index);
                 findings
                     .undecided(|| format!("the final read at event {at} finds no effect of {key}"));

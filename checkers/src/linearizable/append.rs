@@ -46,7 +46,7 @@ pub(super) fn with_results(
     let last = added.map(|added| added.as_list().and_then(<[Value]>::last).unwrap_or(added));
     let pieces: BTreeSet<&str> = last.filter_map(Value::as_str).collect();
     let is_contents = |result: &Value| match result.as_str() {
-        Some(text) if text.eq_ignore_ascii_case("ok") => false,
+        _ if result.is_ok() => false,
         Some(text) => text.char_indices().rev().any(|(at, _)| pieces.contains(&text[at..])),
         None => matches!(result.as_list(), Some([_, ..])),
     };

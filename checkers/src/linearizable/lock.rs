@@ -42,16 +42,12 @@ pub(crate) fn with_tokens(
         return undecided(report.algorithm, Unknown::Input(why));
     }
     let is_release = |at| context.history.op_at(at).is_some_and(|op| op.verb() == "release");
-    // A refused release may also hide a second holder. But revisions and identifiers differ anyway.
-    let is_word = |it: &Value| {
-        matches!(it, Value::Int(..=0))
-            || it.as_str().is_some_and(|it| !it.contains(char::is_numeric))
-    };
     let why = match &report.anomaly {
         Some(found) if found.ops.iter().copied().all(is_release) => {
             unclear_release(context, |_| true)
         }
-        None if fall.is_none() && kind != ModelKind::OwnedLock => unclear_release(context, is_word),
+        // A refused release may also hide a second holder.
+        None if fall.is_none() && kind != ModelKind::OwnedLock => unclear_release(context, is_code),
         _ => None,
     };
     if let Some(why) = why {
@@ -113,14 +109,18 @@ fn overlapping_fall<'a>(
         Outcome::Unknown(why) => return Err(why),
     };
     let next = last.map_or(0, |call| call.state.1).min(sorted.len() - 2);
-    let (ops, relation) =
-        match (fall_from(next.saturating_sub(1)), unclear_release(context, |_| true)) {
-            (_, Some(why)) => return Err(Unknown::Input(why)),
-            (Some(pair), _) => ([pair[0].1, pair[1].1], "ended after"),
-            (None, None) => {
-                ([sorted[next].1, sorted[next + 1].1], "would have to hold the lock after")
+    let (ops, relation, matter): (_, _, fn(&Value) -> bool) =
+        match fall_from(next.saturating_sub(1)) {
+            Some(pair) => ([pair[0].1, pair[1].1], "ended after", is_code),
+            None => {
+                ([sorted[next].1, sorted[next + 1].1], "would have to hold the lock after", |_| {
+                    true
+                })
             }
         };
+    if let Some(why) = unclear_release(context, matter) {
+        return Err(Unknown::Input(why));
+    }
     let text = format!(
         "No order of the operations makes the fencing tokens rise: {} {relation} {}{}.",
         describe(&ops[1]),
@@ -128,6 +128,13 @@ fn overlapping_fall<'a>(
         on_key(context.group.key)
     );
     Ok(Some((ops, text)))
+}
+
+/// Checks whether a result is a word or a number up to 0. Revisions and identifiers differ from
+/// each other without being refusals.
+fn is_code(result: &Value) -> bool {
+    matches!(result, Value::Int(..=0))
+        || result.as_str().is_some_and(|it| !it.contains(char::is_numeric))
 }
 
 /// Returns why some release may have reported that it did nothing: the results of releases differ,
@@ -143,7 +150,7 @@ fn unclear_release(context: &KeyContext<'_, '_>, matter: fn(&Value) -> bool) -> 
         success(op).is_some()
             || !result.is_null() && result == op.input()
             || op.key() == Some(result) && !matches!(result, Value::Int(..=1))
-            || result.as_str().is_some_and(|it| it.eq_ignore_ascii_case("ok"))
+            || result.is_ok()
             || result.as_int() > Some(1) && tokens.contains(&(result, op.process()))
     };
     let releases = context.group.ops().filter(|op| op.verb() == "release");

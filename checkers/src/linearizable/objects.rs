@@ -172,8 +172,11 @@ pub(crate) fn unclear_tokens(
         && tokens(group).is_empty()
         && *shared.has_tokens.get_or_init(|| group.history().by_key().groups().any(has_tokens))
     {
-        let why = "other locks have fencing tokens, but these numbers may be a status or a client";
-        return Some(why.to_owned());
+        return Some(format!(
+            "other locks have fencing tokens, but results such as {} may be a status or a client; \
+             record a status as true or false",
+            numbers().next()?
+        ));
     }
     let are_bits = numbers().all(|number| matches!(number, 0 | 1));
     let may_be_status = (are_bits || numbers().any(|number| number == -1) || has_codes(group))

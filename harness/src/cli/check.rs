@@ -135,7 +135,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         }
         return Ok(exit_code(verdict.valid));
     };
-    args.input.apply(&mut loaded.history)?;
+    args.input.apply(&mut loaded)?;
     let loaded = leak(loaded);
     let mut request = request(args, loaded)?;
     if !args.quiet {

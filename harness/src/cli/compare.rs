@@ -110,7 +110,7 @@ fn recorded(args: &Args, path: &Path) -> Result<Column> {
     let late = || usage_error(format!("{} was not read in time; raise --timeout", path.display()));
     let read = load::to_check(&args.options.output.results, path, args.input.from, args.timeout)?;
     let (mut loaded, deadline) = read.ok_or_else(late)?;
-    args.input.apply(&mut loaded.history)?;
+    args.input.apply(&mut loaded)?;
     if let Some(why) = loaded.unclear() {
         return Err(usage_error(format!("{}: {why}", path.display())));
     }

@@ -1,10 +1,11 @@
 //! The options that say what a history file leaves unsaid.
 
 use crate::checking::as_recorded;
+use crate::checking::load::LoadedHistory;
 use crate::usage::usage_error;
 use anyhow::Result;
 use quorate_checkers::format::Format;
-use quorate_checkers::history::{EventView, History};
+use quorate_checkers::history::EventView;
 use quorate_checkers::value::Value;
 use quorate_targets::names::UnknownName;
 
@@ -21,13 +22,18 @@ pub(super) struct Input {
 
 impl Input {
     /// Declares the initial value of a history, if the user has named one.
-    pub(super) fn apply(&self, history: &mut History) -> Result<()> {
+    pub(super) fn apply(&self, loaded: &mut LoadedHistory) -> Result<()> {
         let Some(text) = self.initial.as_deref() else { return Ok(()) };
-        let value = initial_value(text)?;
+        let (value, history) = (initial_value(text)?, &mut loaded.history);
         // An `init` has replaced whatever the object held before.
         let is_setup =
             |it: EventView<'_>| it.f().as_str() == "init" && it.value() == history.initial();
         if !history.initial().is_null() && history.nemesis().any(is_setup) {
+            if value != *history.initial() {
+                loaded
+                    .notes
+                    .push("`init` sets the initial value, and replaces --initial".to_owned());
+            }
             history.set_from_start();
             return Ok(());
         }
@@ -56,7 +62,8 @@ fn initial_value(text: &str) -> Result<Value> {
             || Value::from_json(&format!("[{text}]")).is_some() && text.contains(',') =>
         {
             Err(usage_error(format!(
-                "--initial {text} is not JSON; write it like null or '[\"a\",\"b\"]', with the quotes"
+                "--initial {text} is not JSON; write it like null, false or '[\"a\",\"b\"]', with \
+                 the quotes"
             )))
         }
         None => Ok(Value::str(text)),

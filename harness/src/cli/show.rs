@@ -59,7 +59,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         ensure!(process.parse::<u64>().is_ok(), usage_error(why));
     }
     let mut loaded = load::load(&args.results, args.run.as_deref(), args.input.from)?;
-    args.input.apply(&mut loaded.history)?;
+    args.input.apply(&mut loaded)?;
     loaded.print_notes();
     let filters = [&args.key, &args.process, &args.f, &args.kind];
     if args.around.is_some() || filters.into_iter().any(Option::is_some) {

@@ -6,7 +6,7 @@
 
 use super::observations::{Append, Feed, Poll, Sighting};
 use crate::FxMap;
-use crate::final_phase::{is_final, node};
+use crate::final_phase::{is_final, replica};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, OpIndex, OpView};
 use crate::value::Value;
@@ -17,14 +17,14 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn check(
     feed: &Feed<'_>,
     rounds: impl Iterator<Item = (OpIndex, OpIndex)>,
-    is_final: impl Fn(&OpView<'_>) -> bool,
+    counts: impl Fn(&OpView<'_>) -> bool,
     findings: &mut Findings,
 ) {
     let missed = check_passed(feed, findings);
     check_origins(feed, findings);
     let ends = rounds.filter_map(|(begin, settled)| {
         let end =
-            end_of_feed(feed, begin, &is_final).filter(|poll| poll.op.invoke.index > settled)?;
+            end_of_feed(feed, begin, &counts).filter(|poll| poll.op.invoke.index > settled)?;
         Some((Some(begin), Some(settled), end))
     });
     let ends: Vec<_> = ends.collect();
@@ -51,16 +51,15 @@ pub(super) fn check(
 
 /// Notes a poll after `begin` that found nothing before the newest event that was acknowledged and
 /// polled, unless a later poll passed that event. Its reader may lag, or may never get the event.
-pub(super) fn check_stalled<'a>(feed: &Feed<'a>, begin: Option<OpIndex>, findings: &mut Findings) {
+pub(super) fn check_stalled(feed: &Feed<'_>, begin: Option<OpIndex>, findings: &mut Findings) {
     let is_acknowledged = |event| feed.append(event).is_some_and(|it| it.op.output().is_some());
     let newest = feed.sightings.iter().rfind(|seen| seen.is_polled && is_acknowledged(seen.event));
     let (Some(begin), Some(newest)) = (begin, newest.map(|seen| seen.position)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.filter(|poll| poll.last == poll.after || poll.last >= newest);
-    // Each node with a `final?` poll must have caught up. Without a node, a process counts as one.
-    let place = |op: &OpView<'a>| (node(op), node(op).is_empty().then(|| op.process()));
-    let last: BTreeMap<_, _> = ends.clone().map(|poll| (place(&poll.op), poll)).collect();
-    let of_nodes = ends.clone().filter(|it| is_final(&it.op)).map(|it| last[&place(&it.op)]);
+    // Each replica with a `final?` poll must have caught up.
+    let last: BTreeMap<_, _> = ends.clone().map(|poll| (replica(&poll.op), poll)).collect();
+    let of_nodes = ends.clone().filter(|it| is_final(&it.op)).map(|it| last[&replica(&it.op)]);
     if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
         let (reader, last) = (poll.op.process(), poll.last);
         findings.undecided(|| format!("client {reader} stayed at position {last} of {newest}"));
@@ -177,13 +176,13 @@ fn check_origins(feed: &Feed<'_>, findings: &mut Findings) {
 fn end_of_feed<'a>(
     feed: &Feed<'a>,
     begin: OpIndex,
-    is_final: impl Fn(&OpView<'_>) -> bool,
+    counts: impl Fn(&OpView<'_>) -> bool,
 ) -> Option<Poll<'a>> {
     let (mut reached, mut end) = (0, None);
     for poll in feed.polls.iter().filter(|poll| poll.op.invoke.index > begin) {
         if poll.after <= reached && reached < poll.last {
             (reached, end) = (poll.last, None);
-        } else if poll.after == reached && is_final(&poll.op) {
+        } else if poll.after == reached && counts(&poll.op) {
             end = Some(*poll);
         }
     }

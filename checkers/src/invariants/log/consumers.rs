@@ -103,8 +103,8 @@ struct Client {
     subscribed: bool,
     /// The position in the history of its last `assign`.
     assigned: Option<u32>,
-    /// Whether that [`names_no_log`].
-    lacks_logs: bool,
+    /// Whether that [`has_unclear_names`].
+    has_unclear_names: bool,
     positions: ByKey<Position>,
     /// For each log, the last operation that polled a repeated value without saying which copy.
     unplaced: ByKey<u32>,
@@ -145,13 +145,16 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
         match op.f().as_str() {
             f if TRANSACTIONS.contains(&f) => {
                 if let Some(at) =
-                    client.assigned.filter(|_| client.lacks_logs && !client.subscribed)
+                    client.assigned.filter(|_| client.has_unclear_names && !client.subscribed)
                     && !steps.polled_by(txn).is_empty()
                 {
                     let assign = steps.history.op(at as usize);
-                    let what = "a list of logs, or a map from logs to offsets, with the names that \
-                                polls use";
-                    findings.give_up(unclear_assign(&assign, what));
+                    let what = format!(
+                        "a list of logs, or a map from logs to offsets, with the names that polls \
+                         use; it has {}",
+                        assign.input()
+                    );
+                    findings.give_up(unclear_assign(&assign, &what));
                 }
                 consumers.polls(client, txn, &op, findings);
                 consumers.sends(client, txn, &op, findings);
@@ -161,7 +164,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                 if let Some(what) = lacks(steps, &op) {
                     findings.give_up(unclear_assign(&op, what));
                 }
-                client.lacks_logs = names_no_log(steps, op.input(), &used);
+                client.has_unclear_names = has_unclear_names(steps, op.input(), &used);
                 consumers.assign(client, &op);
             }
             "subscribe" if op.outcome != EventType::Fail => {
@@ -217,7 +220,7 @@ fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
 /// Checks whether the argument of an `assign` is not a choice among the logs that are `used`, as
 /// with `{"topic":"a","offset":1}`. A number is the name of an empty log if others have numbers,
 /// and otherwise it may be a partition or an offset.
-fn names_no_log(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
+fn has_unclear_names(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
     let mapped = keys.as_map().unwrap_or_default().iter().map(|(key, _)| key);
     let names = keys.as_items().unwrap_or_default().iter().chain(mapped);
     let is_used = |name: &Value| steps.known_key(name).is_some_and(|key| used.contains(&key));
