@@ -404,9 +404,26 @@ pub(crate) fn node<'a>(op: &OpView<'a>) -> &'a str {
     op.invoke.node().or_else(|| op.complete?.node()).unwrap_or("")
 }
 
-/// Returns the replica that an operation went to: its node, or else its process.
-pub(crate) fn replica<'a>(op: &OpView<'a>) -> (&'a str, Option<Process>) {
+/// The node that an operation went to, or else its process.
+pub(crate) type Replica<'a> = (&'a str, Option<Process>);
+
+pub(crate) fn replica<'a>(op: &OpView<'a>) -> Replica<'a> {
     (node(op), node(op).is_empty().then(|| op.process()))
+}
+
+/// Returns the replicas that must have caught up: those of the operations `f` that began `after` an
+/// event, from the first with the field `final?` on. Each has the invocation of its last one.
+pub(crate) fn final_replicas<'a>(
+    group: &KeyGroup<'a>,
+    f: &str,
+    after: Option<OpIndex>,
+) -> BTreeMap<Replica<'a>, OpIndex> {
+    let reads = || group.ops().filter(|op| op.f().as_str() == f && Some(op.invoke.index) > after);
+    let gone = LazyCell::new(|| replaced(group, reads().filter(|op| op.output().is_some())));
+    let finals = reads().skip_while(|op| !is_final(op));
+    let finals =
+        finals.filter(|op| !node(op).is_empty() || is_final(op) && !gone.contains(&op.process()));
+    finals.map(|op| (replica(&op), op.invoke.index)).collect()
 }
 
 /// Returns ` at n3`, or nothing if the node is unknown.

@@ -234,8 +234,12 @@ fn check_fields(event: EventView<'_>) -> Result<(), String> {
 /// Returns the events that begin or end faults, and whether `start` restarts nodes after a `kill`.
 /// In Jepsen's simple nemeses, it begins a fault that `stop` ends.
 fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
-    let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
-    let restarts = has("kill") && !has("stop");
+    let restarts = |events: &[EventView<'_>]| {
+        let has = |f: &str| events.iter().any(|event| event.f().as_str() == f);
+        has("kill") && !has("stop")
+    };
+    let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
+    let all: Vec<_> = history.nemesis().filter(is_fault).collect();
     let load = history.ops().next().map(|op| op.invoke.time());
     // Before the load, scripts start their nodes, or clean up after an earlier test.
     let is_setup = |it: &EventView<'_>| {
@@ -244,21 +248,23 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
         let is_cleanup = f == "stop-partition"
             || f.starts_with("stop-") && it.value().is_null() && f != "stop-node";
         Some(it.time()) <= load
-            && (restarts && f == "start" || matches!(f, "resume" | "power-on") || is_cleanup)
+            && (f == "start" && restarts(&all) || matches!(f, "resume" | "power-on") || is_cleanup)
     };
-    let is_fault = |it: &EventView<'_>| !final_phase::is_phase(*it) && it.f().as_str() != WORK;
-    let events = history.nemesis().filter(is_fault);
-    // After the load, they shut their nodes down.
-    let end = history.ops().map(|op| op.complete.unwrap_or(op.invoke).time()).max();
+    // After the load, they shut their nodes down, perhaps before all requests have ended.
+    let end = history.ops().map(|op| op.invoke.time()).max();
     let is_teardown = |it: &EventView<'_>| {
         Some(it.time()) > end && matches!(it.f().as_str(), "kill" | "stop-node")
     };
-    (events.skip_while(is_setup).take_while(|it| !is_teardown(it)).collect(), restarts)
+    let events = all.iter().copied().skip_while(is_setup);
+    let events: Vec<_> = events.take_while(|it| !is_teardown(it)).collect();
+    let restarts = restarts(&events);
+    (events, restarts)
 }
 
 /// Checks whether a `stop` may begin the outage of a node, instead of ending a fault.
 fn may_stop_node(event: EventView<'_>) -> bool {
-    let has_node = event.value().as_str().is_some_and(|it| it.contains(char::is_numeric));
+    let has_node =
+        nodes(event, &BTreeSet::new()).iter().flatten().any(|it| it.contains(char::is_numeric));
     event.f().as_str() == "stop-node" || event.f().as_str().starts_with("stop") && has_node
 }
 
@@ -404,8 +410,7 @@ pub fn check(history: &History) -> CheckerReport {
     } else if !periods.iter().all(is_low) {
         (Valid::Unknown, format!("goodput was {goodput}, but it did not stay below half"))
     } else if periods.iter().any(may_be_up) {
-        let cause =
-            "but the failures may be answers, because their errors end in none of these words";
+        let cause = "but the failures may be answers, because the name of no error ends in one of";
         (Valid::Unknown, format!("goodput was {goodput}, {cause}: {}", OUTAGES.join(", ")))
     } else {
         let since = (after.time.end - healed) as f64 / 1e9;

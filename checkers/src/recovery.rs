@@ -136,7 +136,9 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
     let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
     let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     let is_run = history.is_run();
-    for op in history.ops().filter(|op| op.invoke.index > begun.index) {
+    // The operation `crash` ends a client and sends no request.
+    for op in history.ops().filter(|op| op.invoke.index > begun.index && op.f().as_str() != "crash")
+    {
         let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.
         let key = op.invoke.key().unwrap_or(op.input()).to_string();

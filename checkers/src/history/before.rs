@@ -112,6 +112,7 @@ impl History {
         let is_initial = (value.as_items().is_some()
             || value.as_int().is_some()
                 && (verbs.contains("add") || verbs.contains("acquire"))
+                && !(verbs.contains("contains") || verbs.contains("remove"))
                 && !self.ops().any(finds_items))
             && self.ops().all(|op| keys.contains(&op.key()))
             && !verbs.contains("transfer");

@@ -132,13 +132,16 @@ impl History {
         Some((history, names))
     }
 
-    /// Returns a test for adds. The result of an `append` to a text is no status, because it may be
-    /// the whole text.
+    /// Returns a test for adds. A word that an `append` to a text returns is no status, because it
+    /// may be the whole text.
     fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool + Copy + use<> {
         let finds_text =
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
         let has_lists = self.names().contains("append") && !self.ops().any(finds_text);
-        move |op| ADDS.contains(&op.verb()) && (has_lists || op.verb() != "append")
+        move |op| match op.verb() {
+            "append" => has_lists || op.output().is_some_and(Value::is_number),
+            verb => ADDS.contains(&verb),
+        }
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.

@@ -16,12 +16,11 @@
 //! Effects may come late, so only the final phase of a run, which waits for them, shows a loss. See
 //! Helland, *Idempotence Is Not a Medical Condition*, 2012. The check takes linear time.
 
-use crate::final_phase::{self, KeyPhase, is_final, key_text, replica};
+use crate::final_phase::{self, KeyPhase, final_replicas, key_text, node, replica};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, EventView, History, KeyGroup, OpView};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
-use std::collections::BTreeMap;
 
 /// The maximum number of attempts that an anomaly shows.
 const SHOWN_MAX: usize = 4;
@@ -107,18 +106,15 @@ impl<'a> Request<'a> {
         };
         // Of reads that overlap, any may have been the last.
         if counts.iter().any(|(other, count)| *count > 0 && !other.precedes(read)) {
-            let finals = counts.iter().filter(|it| last.precedes(&it.0) && is_final(&it.0));
-            let by_replica: BTreeMap<_, _> = finals.map(|it| (replica(&it.0), it)).collect();
-            let is_corrected = |op: &OpView<'a>| {
-                counts
-                    .iter()
-                    .any(|it| it.1 > 0 && replica(&it.0) == replica(op) && !it.0.precedes(op))
-            };
-            if let Some((op, _)) = by_replica.values().find(|it| it.1 == 0 && !is_corrected(&it.0))
-            {
-                let (key, at) = (key_text(self.key), op.invoke.index);
-                findings
-                    .undecided(|| format!("the final read at event {at} finds no effect of {key}"));
+            for (place, at) in final_replicas(group, "effects", last.end()) {
+                let mut own = counts.iter().filter(|it| replica(&it.0) == place);
+                let latest = own.clone().next_back().filter(|it| last.precedes(&it.0));
+                if !latest.is_some_and(|(op, _)| own.any(|it| it.1 > 0 && !it.0.precedes(op))) {
+                    let key = key_text(self.key);
+                    findings.undecided(|| {
+                        format!("the final read at event {at} finds no effect of {key}")
+                    });
+                }
             }
             return;
         }
@@ -129,7 +125,10 @@ impl<'a> Request<'a> {
             && !phase.is_left_out(group, [*read].into_iter())
         {
             findings.add("lost-effect", [*last, *read], || {
-                format!("Request {key} succeeded, but has no effect.{}", describe_attempt(last))
+                let had_effect = counts.iter().any(|(_, count)| *count > 0);
+                let place = final_phase::at(if had_effect { node(read) } else { "" });
+                let attempt = describe_attempt(last);
+                format!("Request {key} succeeded, but has no effect{place}.{attempt}")
             });
         } else {
             findings.undecided(|| format!("{key} has no effect, but no final phase waited for it"));

@@ -130,10 +130,11 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     }
     let why = format!(
         "The operations fit both {} and {}, but the results fit only one of them. Choose \
-         --model {} or --model {}",
+         --model {}{} or --model {}",
         first.with_article(),
         other.with_article(),
         first.name(),
+        if *first == ModelKind::Register { " (with --initial)" } else { "" },
         other.name()
     );
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
@@ -153,10 +154,10 @@ fn registers(history: &History) -> Vec<ModelKind> {
     ];
     let fits = |(kind, initial): &(ModelKind, Value)| {
         let alike = |op: OpView<'_>| {
-            // A delete writes null, which also empties a text or a list.
-            let written = Some(op.input()).filter(|value| !value.is_null());
-            let value = if reads(&op) { op.output() } else { written };
-            value.is_none_or(|value| value.kind() == initial.kind())
+            // A delete writes null, which also empties a text. An empty list may be read as null.
+            let may_be_null = !reads(&op) || *kind == ModelKind::AppendList;
+            let value = if reads(&op) { op.output() } else { Some(op.input()) };
+            value.is_none_or(|it| it.kind() == initial.kind() || it.is_null() && may_be_null)
         };
         history.ops().all(alike)
             && (*kind != ModelKind::Counter || history.ops().all(|op| reads(&op)))
@@ -208,8 +209,12 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| success(&op).is_some());
     let may_be_lock = may_name_holders || may_be_held && !counts;
+    // After a release that may not have happened, a semaphore has no such number to return.
+    let has_token = !counts
+        && release.is_some_and(|op| op.outcome != EventType::Ok)
+        && first("acquire").any(|op| op.output().and_then(Value::as_int) > Some(1));
     let is_lock =
-        (may_be_lock || !counts) && first("acquire").any(|op| permits_were_available(&op).is_err());
+        has_token || may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());
     let semaphore = !is_lock && history.ops().all(fits_semaphore) && (counts || empty || tries);
     // A lock can be free already, but only a semaphore is filled before its first acquire.
     let is_first = |release: OpView<'_>| first("acquire").all(|op| release.precedes(&op));

@@ -79,6 +79,13 @@ pub(super) struct Effect<'h> {
     pub(super) refused: Option<&'h str>,
 }
 
+impl Effect<'_> {
+    /// Checks whether `change` and `after` count. A refusal may lack them.
+    pub(super) fn has_amounts(&self) -> bool {
+        self.refused.is_none() || (self.change, self.after) != (0, 0)
+    }
+}
+
 /// A change of an order's stage, as recorded by the orders service.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StageChange<'h> {

@@ -64,7 +64,8 @@ fn trace<'h>(
     let mut trace = vec![None];
     let mut before = audit.initial;
     for entry in entries {
-        if i128::from(entry.after) != i128::from(before) + i128::from(entry.change) {
+        let after = if entry.has_amounts() { entry.after } else { before };
+        if i128::from(after) != i128::from(before) + i128::from(entry.change) {
             let words = format!(
                 "{} of {} changed {} by {} to {}, but the amount before it was {before}",
                 entry.step, entry.order, entry.account, entry.change, entry.after
@@ -72,7 +73,7 @@ fn trace<'h>(
             let ops = vec![audit.op.invoke.index];
             found.lost_updates.push(Violation::of("lost-update", entry.order, words, ops));
         }
-        before = entry.after;
+        before = after;
         let needed = facts.orders.get(entry.order).and_then(|order| {
             let name = if entry.step == "charge" { "amount" } else { "quantity" };
             order.details?.get(name)?.as_int()
@@ -80,7 +81,7 @@ fn trace<'h>(
         if entry.refused.is_some()
             && ["charge", "reserve"].contains(&entry.step)
             && needed.is_some_and(|needed| {
-                entry.after < needed && i128::from(needed) <= i128::from(entry.after) + dirty_amount
+                after < needed && i128::from(needed) <= i128::from(after) + dirty_amount
             })
         {
             let words = format!("{} of {} on {}", entry.step, entry.order, entry.account);

@@ -71,10 +71,9 @@ fn by_ledger<'a>(audit: &'a Audit<'_>) -> impl Iterator<Item = Violation> + 'a {
     audit.accounts.iter().filter_map(|(account, left)| {
         let mut sum = i128::from(audit.initial);
         let entries = audit.entries.get(account).map(Vec::as_slice).unwrap_or_default();
-        // A refusal may lack its amounts.
-        let has_amounts =
-            |it: &&Effect<'_>| it.refused.is_none() || (it.change, it.after) != (0, 0);
-        for Effect { step, order, change, after, .. } in entries.iter().filter(has_amounts) {
+        for Effect { step, order, change, after, .. } in
+            entries.iter().filter(|it| it.has_amounts())
+        {
             let before = sum;
             sum += i128::from(*change);
             if sum != i128::from(*after) {

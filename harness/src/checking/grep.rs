@@ -72,8 +72,13 @@ fn mark(line: &str) -> &str {
             && (is_word || it.contains(".log.") || *it == "(standard input)")
     };
     let other = line.split_once(':').map(|it| it.0).filter(is_name).map(|it| it.len() + 1);
-    let other = other.filter(|at| numbered(*at).is_some_and(|it| it.ends_with(':')));
-    let name = ends.filter_map(|end| Some(line.find(end)? + end.len())).min().or(other).map(|at| {
+    let is_match = |at: &usize| numbered(*at).is_some_and(|it| it.ends_with(':'));
+    // A rotated log has a date or a number after its extension.
+    let rotated = line.find(".log").and_then(|at| Some(at + line[at..].find([':', ' '])? + 1));
+    let rotated = rotated.filter(|at| line[..*at].ends_with(':') && is_match(at));
+    let rotated = rotated.filter(|at| !line.get(at - 3..).is_some_and(is_clock));
+    let first = ends.filter_map(|end| Some(line.find(end)? + end.len())).min();
+    let name = rotated.or(first).or(other.filter(is_match)).map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
         numbered(at)
             .filter(|it| it.ends_with(&line[at - 1..at]) && !is_clock(&line[at..]))

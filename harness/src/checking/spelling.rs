@@ -68,6 +68,9 @@ fn text(value: &Value) -> String {
         let pairs: BTreeMap<_, _> = pairs.iter().map(|(key, it)| (text(key), text(it))).collect();
         return format!("{pairs:?}");
     }
+    if let Some(items) = value.as_items().filter(|it| it.iter().any(|it| it.as_map().is_some())) {
+        return format!("{:?}", items.iter().map(text).collect::<Vec<_>>());
+    }
     let printed = value.to_string();
     let bare = printed.trim_matches('"');
     bare.strip_prefix(':').unwrap_or(bare).to_owned()

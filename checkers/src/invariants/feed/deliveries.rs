@@ -6,9 +6,9 @@
 
 use super::observations::{Append, Feed, Poll, Sighting};
 use crate::FxMap;
-use crate::final_phase::{is_final, replica};
+use crate::final_phase::{final_replicas, replica};
 use crate::findings::{Findings, when};
-use crate::history::{EventType, OpIndex, OpView};
+use crate::history::{EventType, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,18 +51,28 @@ pub(super) fn check(
 
 /// Notes a poll after `begin` that found nothing before the newest event that was acknowledged and
 /// polled, unless a later poll passed that event. Its reader may lag, or may never get the event.
-pub(super) fn check_stalled(feed: &Feed<'_>, begin: Option<OpIndex>, findings: &mut Findings) {
+pub(super) fn check_stalled(
+    feed: &Feed<'_>,
+    group: &KeyGroup<'_>,
+    begin: Option<OpIndex>,
+    findings: &mut Findings,
+) {
     let is_acknowledged = |event| feed.append(event).is_some_and(|it| it.op.output().is_some());
     let newest = feed.sightings.iter().rfind(|seen| seen.is_polled && is_acknowledged(seen.event));
     let (Some(begin), Some(newest)) = (begin, newest.map(|seen| seen.position)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.filter(|poll| poll.last == poll.after || poll.last >= newest);
-    // Each replica with a `final?` poll must have caught up.
+    let due = final_replicas(group, "poll", Some(begin));
     let last: BTreeMap<_, _> = ends.clone().map(|poll| (replica(&poll.op), poll)).collect();
-    let of_nodes = ends.clone().filter(|it| is_final(&it.op)).map(|it| last[&replica(&it.op)]);
+    let of_nodes = due.keys().filter_map(|it| last.get(it).copied());
     if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
         let (reader, last) = (poll.op.process(), poll.last);
         findings.undecided(|| format!("client {reader} stayed at position {last} of {newest}"));
+    }
+    let late = feed.polls.iter().filter(|poll| poll.op.invoke.index > begin);
+    let answered: BTreeSet<_> = late.map(|poll| replica(&poll.op)).collect();
+    if let Some((_, at)) = due.iter().find(|(replica, _)| !answered.contains(replica)) {
+        findings.undecided(|| format!("the final poll at event {at} got no answer"));
     }
 }
 

@@ -5,13 +5,18 @@
 
 use super::observations::{Append, Feed, Sighting, View};
 use crate::FxMap;
-use crate::final_phase::key_text;
+use crate::final_phase::{Replica, final_replicas, key_text, replica};
 use crate::findings::Findings;
-use crate::history::{OpIndex, OpView};
+use crate::history::{KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 
 /// Checks the versions and views of a feed, whose complete final phase begins at `final_phase`.
-pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mut Findings) {
+pub(super) fn check(
+    feed: &Feed<'_>,
+    group: &KeyGroup<'_>,
+    final_phase: Option<OpIndex>,
+    findings: &mut Findings,
+) {
     let known = known_up_to(feed);
     let next = |it: &Append<'_>| it.expected.map(|version| version.saturating_add(1));
     let appended = feed.appends.iter().flat_map(|it| [(it.version, it.op), (next(it), it.op)]);
@@ -30,9 +35,13 @@ pub(super) fn check(feed: &Feed<'_>, final_phase: Option<OpIndex>, findings: &mu
     let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);
     let newest =
         feed.sightings.iter().rfind(|seen| !seen.is_polled).map_or(0, |seen| seen.position);
-    if let Some(reached) = feed.views.iter().filter(is_final).map(|view| view.position).max()
-        && reached < newest
-    {
+    let views = || feed.views.iter().filter(is_final);
+    let furthest = |of: Option<Replica<'_>>| {
+        let own = views().filter(|view| of.is_none_or(|it| it == replica(&view.op)));
+        own.map(|view| view.position).max()
+    };
+    let due = final_replicas(group, "view", final_phase).into_keys().map(Some);
+    if let Some(reached) = due.chain([None]).filter_map(furthest).find(|it| *it < newest) {
         findings.undecided(|| format!("the view stayed at position {reached} of {newest}"));
     }
 }

@@ -197,6 +197,13 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     consumers.readings
 }
 
+/// Checks whether an operation is a `poll`, or a transaction that returns nothing but polls.
+fn only_polls(op: &OpView<'_>) -> bool {
+    let is_poll = |step: &Value| step.as_list().and_then(|it| it.first()?.as_str()) == Some("poll");
+    let steps = op.output().and_then(Value::as_list).unwrap_or_default();
+    op.f().as_str() == "poll" || !steps.is_empty() && steps.iter().all(is_poll)
+}
+
 fn unclear_assign(op: &OpView<'_>, what: &str) -> String {
     format!("the invocation of the assign at event {} needs {what}", op.invoke.index)
 }
@@ -336,7 +343,7 @@ impl<'a> Consumers<'_, 'a> {
                 client.positions.extend(within);
             }
             match polled {
-                [] if op.f().as_str() == "poll" => {
+                [] if only_polls(op) => {
                     client.empty += 1;
                     client.last_empty = op.invoke.index.0;
                 }

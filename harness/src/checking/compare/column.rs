@@ -78,7 +78,7 @@ impl Column {
             _ if history.operations().is_empty() => undecided(family, checking::NO_OPERATIONS),
             None if is_trivial || objects.is_empty() => Results::default(),
             // Without changes, lists may be the values of registers, or lists with earlier items.
-            Some(Family::Registers) if objects.len() > 1 && only("read") => {
+            Some(Family::Registers) if objects.contains(&ModelKind::AppendList) && only("read") => {
                 object(history, &objects, &options)
             }
             Some(Family::Registers) => registers(history, &options),
