@@ -8,9 +8,11 @@ use nix::unistd::Pid;
 use quorate::plan::known;
 use quorate::world::external::file::TargetFile;
 use serde_json::Value;
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 
 /// A client that gives the same response to every operation, without a database.
 const PARROT: &str = r#"while read -r line; do echo '{"type":"ok","value":null}'; done"#;
@@ -139,6 +141,27 @@ fn a_target_file_can_start_bundled_nodes() {
     let bug = ["-t", "2", "--nemesis", "none", "--target-opt", "bug=--bug follower-read"];
     let verdict = run(&bench, "raft.toml", &bug).expect(1).verdict();
     assert_eq!(verdict["anomaly_types"][0], "stale-read");
+}
+
+/// Neither the transactions nor the messages of earlier runs may confuse a later one.
+#[test]
+fn runs_at_one_server_do_not_disturb_each_other() {
+    let bench = Bench::new();
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let node = ["node", "stream", "--id", "n1", "--data", "data", "--listen", &address];
+    let mut server =
+        bench.command(&node).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    wait_for("the server", || TcpStream::connect(&address).is_ok());
+    let file = format!("client = 'http://{address}'\npromises = {{ log = 'log' }}");
+    std::fs::write(bench.folder.path().join("log.toml"), file).unwrap();
+    let args = ["-w", "log", "-t", "1", "-r", "400", "-c", "40", "--seed", "1", "--workload-opt"];
+    let runs = ["txn=1", "txn=1", "subscribe=1"]
+        .map(|option| run(&bench, "log.toml", &[&args[..], &[option]].concat()));
+    server.kill().unwrap();
+    server.wait().unwrap();
+    for ran in runs {
+        ran.expect(0);
+    }
 }
 
 /// Processes that left the group and the session of their node or client are killed too. None

@@ -24,7 +24,7 @@ pub struct Request {
     #[serde(flatten)]
     pub op: Op,
     /// The client's session. Without it, a retry or a message duplicated by the network may be
-    /// applied twice.
+    /// applied twice, and the answer may be that of the second copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<Session>,
 }

@@ -1,10 +1,11 @@
 //! Coordinates client operations: quorums, stand-ins and read repair.
 //!
 //! (`DeCandia` et al. 2007, sections 4.5, 4.6 and 5.) A read asks all homes and answers when R
-//! have replied. When the others have replied too, outdated homes are sent the missing data (read
-//! repair). A write goes to all homes and is acknowledged when W have it on disk. If a home is
-//! suspected of having failed or does not answer in time, the next node of the ring replaces it
-//! and stores the data as a hint (sloppy quorum). A home and its stand-in count as one.
+//! have replied. When the others have replied too, or their time is up, outdated homes are sent the
+//! missing data (read repair). A write goes to all homes and is acknowledged when W have it on
+//! disk. If a home is suspected of having failed or does not answer in time, the next node of the
+//! ring replaces it and stores the data as a hint (sloppy quorum). A home and its stand-in count as
+//! one.
 
 use super::cell::Cell;
 use super::clock::Stamp;

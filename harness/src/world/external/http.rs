@@ -1,7 +1,7 @@
 //! The built-in client for servers that speak the protocol of `quorate node` (`http://`).
 //!
-//! A server need not recognize two requests as the same operation, so requests contain no session,
-//! and none is repeated.
+//! A server need not recognize two requests as the same operation, so requests contain no session
+//! unless the protocol requires one, and none is repeated.
 
 use super::common::{CallError, Connection, Pending};
 use super::run_keys::RunKeys;

@@ -22,6 +22,8 @@ pub struct RunKeys {
     prefix: String,
     /// Is added to keys that are numbers.
     base: i64,
+    /// Is added to the clients of sessions, which must increase from run to run.
+    clients: u64,
     /// The names of all keys that requests used.
     used: Arc<Mutex<BTreeSet<String>>>,
 }
@@ -32,7 +34,8 @@ impl RunKeys {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         // Random, because runs may begin together. Below 2^53, so exact in every JSON parser.
         let base = (1 + i64::from(rand::random::<u32>())) * KEYS_PER_RUN;
-        RunKeys { prefix: format!("quorate-{:x}-", since.as_micros()), base, ..RunKeys::default() }
+        let clients = since.as_micros() as u64;
+        RunKeys { prefix: format!("quorate-{clients:x}-"), base, clients, ..RunKeys::default() }
     }
 
     /// Returns the prefix of all key names.
@@ -120,7 +123,8 @@ impl RunKeys {
                 | queue::Request::Dequeue { queue }
                 | queue::Request::Redrive { queue },
             ) => rename(queue),
-            Request::Log(log::Request::Transact { steps, .. }) => {
+            Request::Log(log::Request::Transact { steps, session }) => {
+                session.client += self.clients;
                 for step in steps {
                     if let log::Request::Send { key, .. } | log::Request::Poll { key, .. } = step {
                         rename(key);
@@ -158,6 +162,8 @@ impl RunKeys {
                 self.restore_key(key);
             }
             log::Response::Consumed { messages, .. } => {
+                // A subscriber also gets the logs of others.
+                messages.retain(|(key, ..)| key.starts_with(&self.prefix));
                 for (key, _, _) in messages {
                     self.restore_key(key);
                 }
