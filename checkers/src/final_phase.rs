@@ -405,7 +405,7 @@ pub(crate) fn node<'a>(op: &OpView<'a>) -> &'a str {
 }
 
 /// The node that an operation went to, or else its process.
-pub(crate) type Replica<'a> = (&'a str, Option<Process>);
+type Replica<'a> = (&'a str, Option<Process>);
 
 pub(crate) fn replica<'a>(op: &OpView<'a>) -> Replica<'a> {
     (node(op), node(op).is_empty().then(|| op.process()))

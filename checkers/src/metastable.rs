@@ -159,7 +159,7 @@ fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, Stri
     let first_pair = events.windows(2).position(|pair| pair[0].f() == pair[1].f());
     let hosts: BTreeSet<_> = events.iter().flat_map(|event| hosts_of(*event)).map(Some).collect();
     let known = events.iter().copied().filter(has_nodes_as_keys).flat_map(keys).collect();
-    let statuses = statuses(&events, &known, has_words);
+    let (statuses, load) = (statuses(&events, &known, has_words), time_under_load(history));
     let is_vague = |at: usize| {
         events.get(at + 1).is_some_and(|next| is_more_exact(*next, events[at], &known))
             && !statuses.contains(&at)
@@ -174,7 +174,7 @@ fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, Stri
         let (kind, begins) = kind_of(f, restarts)?;
         // In `stop-node`, `start-node`, it is `stop` that begins the fault.
         let begins_first = *first_events.entry(kind).or_insert(begins || outcome.is_some());
-        if (begins || may_stop_node(*event)) && !begins_first {
+        if (begins || may_stop_node(*event, &known) && event.time().0 < load.end) && !begins_first {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
         check_fields(*event)?;
@@ -262,9 +262,8 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
 }
 
 /// Checks whether a `stop` may begin the outage of a node, instead of ending a fault.
-fn may_stop_node(event: EventView<'_>) -> bool {
-    let has_node =
-        nodes(event, &BTreeSet::new()).iter().flatten().any(|it| it.contains(char::is_numeric));
+fn may_stop_node(event: EventView<'_>, known: &BTreeSet<String>) -> bool {
+    let has_node = nodes(event, known).iter().flatten().any(|it| it.contains(char::is_numeric));
     event.f().as_str() == "stop-node" || event.f().as_str().starts_with("stop") && has_node
 }
 

@@ -7,11 +7,11 @@
 mod attempts;
 mod contents;
 
-use super::{Event, EventType, History, OpIndex, OpView, Process};
+use super::{Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::FxSet;
 use crate::final_phase::MAIN_PHASE;
 use crate::invariants::feed::is_feed;
-use crate::linearizable::refusal;
+use crate::linearizable::{refusal, success};
 use crate::transactions::{
     self, Predicate, best_event, committed_invocations, is_transaction, is_transactional, row_key,
     row_keys,
@@ -109,10 +109,12 @@ impl History {
         let finds_items = |op: OpView<'_>| {
             op.verb() == "read" && op.output().is_some_and(|it| it.as_items().is_some())
         };
+        let is_set_add = |op: OpView<'_>| op.verb() == "add" && success(&op).is_some();
         let is_initial = (value.as_items().is_some()
             || value.as_int().is_some()
                 && (verbs.contains("add") || verbs.contains("acquire"))
-                && !(verbs.contains("contains") || verbs.contains("remove"))
+                && !TAKES.iter().chain(&["contains"]).any(|verb| verbs.contains(verb))
+                && (verbs.contains("read") || !self.ops().any(is_set_add))
                 && !self.ops().any(finds_items))
             && self.ops().all(|op| keys.contains(&op.key()))
             && !verbs.contains("transfer");

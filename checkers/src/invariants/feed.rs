@@ -79,7 +79,7 @@ pub fn check(history: &History) -> CheckerReport {
         let due = [None, over].map(|over| KeyPhase::after(over, &group, begin).is_due(&group));
         let is_due = |op: &OpView<'_>| due.iter().all(|is_due| is_due(op));
         deliveries::check(&feed, rounds.into_iter().flatten(), is_due, &mut findings);
-        deliveries::check_stalled(&feed, &group, round(None), &mut findings);
+        deliveries::check_stalled(&feed, &group, last.or(round(None)), &mut findings);
         folds::check(&feed, &group, final_phase, &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {

@@ -120,6 +120,10 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
             "no type of object supports all of these operations".to_owned(),
         );
     };
+    // A list that is only written accepts all that a register does, but its search is slow.
+    if kinds == [ModelKind::Register, ModelKind::AppendList] && report.valid == Valid::True {
+        return report;
+    }
     let Some((other, second)) = reports.find(|(_, other)| other.valid != report.valid) else {
         return report;
     };
@@ -134,7 +138,7 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
         first.with_article(),
         other.with_article(),
         first.name(),
-        if *first == ModelKind::Register { " (with --initial)" } else { "" },
+        if *first == ModelKind::Register { " (perhaps with --initial)" } else { "" },
         other.name()
     );
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
@@ -209,9 +213,9 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| success(&op).is_some());
     let may_be_lock = may_name_holders || may_be_held && !counts;
-    // After a release that may not have happened, a semaphore has no such number to return.
+    // Unless a release has filled it, a semaphore has no such number to return.
     let has_token = !counts
-        && release.is_some_and(|op| op.outcome != EventType::Ok)
+        && first("release").all(|op| op.output().is_none() || Some(op.invoke.index) > acquired)
         && first("acquire").any(|op| op.output().and_then(Value::as_int) > Some(1));
     let is_lock =
         has_token || may_be_lock && first("acquire").any(|op| permits_were_available(&op).is_err());

@@ -261,7 +261,8 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
         || results().enumerate().all(is_token)
         || done.iter().all(|(_, op)| success(op) == Some(true))
         || done.iter().all(repeats) && !(first.is_null() && may_be_refused);
-    let (second, other) = done.iter().find(|(result, _)| result != first).unwrap_or(last);
+    let unlike = done.iter().find(|(result, _)| result.kind() != first.kind());
+    let (second, other) = unlike.or(done.iter().find(|(it, _)| it != first)).unwrap_or(last);
     (!is_clear).then(|| {
         format!(
             "the {} at index {} returned {first} and the one at index {} returned {second}, and \

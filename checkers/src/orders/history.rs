@@ -307,7 +307,7 @@ impl<'h> OrderHistory<'h> {
                 account,
                 change: int(op, item, "change")?,
                 after: int(op, item, "after")?,
-                refused: text(item, "refused"),
+                refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);

@@ -139,6 +139,8 @@ fn only_faults_that_have_ended_count() {
         ("4:pause 5:resume 5:start", "\"start\" never ended"),
         ("3:stop-node 4:start-node 5:stop-node", "begins or ends"),
         ("4:pause 5:resume 5:stop=@n1", "begins or ends"),
+        ("4:pause 5:resume 5:stop-db==n1", "begins or ends"),
+        ("4:pause 5:resume 30:stop-netem=n1", "fell"),
         ("4:pause 5:resume 5:stop-db=n1", "begins or ends"),
         ("4:start 4:pause 5:resume 30:kill", "\"start\" never ended"),
         ("4:pause 5:resume 5:node-died", "when the fault \"node-died\" ended"),

@@ -1,6 +1,9 @@
 //! Removes what `grep` adds to the lines of a history: line numbers (`-n`), the names of files
 //! (`-H`), and the separators between groups of lines (`-A`, `-B`, `-C`).
 
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
 /// The line between two groups.
 const SEPARATOR: &str = "--";
 
@@ -15,10 +18,17 @@ pub(super) struct Selection {
 /// Returns the lines of the history in the output of `grep`, or `None` if a text has no marks.
 pub(super) fn selection(text: &str) -> Option<Selection> {
     let lines = || text.lines().filter(|line| *line != SEPARATOR && !line.is_empty());
+    // Lines that matched show where the name of a file ends, even if it has digits and dashes.
+    let name = |line| Some(mark(line).strip_suffix(':')?.rsplit_once(':')?.0);
+    let names = LazyCell::new(|| lines().filter_map(name).collect::<BTreeSet<_>>());
+    let mark = |line| match mark(line) {
+        own if own.ends_with(':') || !line.contains(".log") => own,
+        own => names.iter().rev().find_map(|name| context_mark(line, name)).unwrap_or(own),
+    };
     // The dates in a log begin like the numbers of context lines, but some line must have matched.
     let marks = || lines().map(mark);
     // Times look like the numbers of matches, but they repeat, are too large, or are `hh:mm:ss`.
-    let is_time = |line: &str| {
+    let is_time = |line| {
         let number = mark(line).trim_end_matches(':').parse::<u64>();
         is_clock(line)
             || number.is_ok_and(|it| it >= 1_000_000_000 || marks().nth(1) == Some(mark(line)))
@@ -47,6 +57,12 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     (has_marks || has_gaps).then_some(Selection { text: rest, has_gaps })
 }
 
+/// Returns the beginning `NAME-NUMBER-` of a line of context.
+fn context_mark<'a>(line: &'a str, name: &str) -> Option<&'a str> {
+    let (number, _) = line.strip_prefix(name)?.strip_prefix('-')?.split_once('-')?;
+    number.parse::<u32>().is_ok().then(|| &line[..name.len() + number.len() + 2])
+}
+
 /// Checks whether a text begins with a time of day, `hh:mm:ss`.
 fn is_clock(text: &str) -> bool {
     let parts = text.split([' ', '.', ',']).next().unwrap_or_default().split(':');
@@ -73,11 +89,12 @@ fn mark(line: &str) -> &str {
     };
     let other = line.split_once(':').map(|it| it.0).filter(is_name).map(|it| it.len() + 1);
     let is_match = |at: &usize| numbered(*at).is_some_and(|it| it.ends_with(':'));
-    // A rotated log has a date or a number after its extension.
-    let rotated = line.find(".log").and_then(|at| Some(at + line[at..].find([':', ' '])? + 1));
-    let rotated = rotated.filter(|at| line[..*at].ends_with(':') && is_match(at));
-    let rotated = rotated.filter(|at| !line.get(at - 3..).is_some_and(is_clock));
     let first = ends.filter_map(|end| Some(line.find(end)? + end.len())).min();
+    // A rotated log has a date or a number after its extension.
+    let log = line.find(".log").filter(|at| first.is_none_or(|end| *at < end));
+    let rotated = log.and_then(|at| Some(at + line[at..].find([':', ' '])? + 1)).filter(|at| {
+        line[..*at].ends_with(':') && is_match(at) && !line.get(at - 3..).is_some_and(is_clock)
+    });
     let name = rotated.or(first).or(other.filter(is_match)).map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
         numbered(at)

@@ -29,11 +29,13 @@ pub(super) fn check(
     });
     let ends: Vec<_> = ends.collect();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
-    for Append { op, event, last_poll, .. } in feed.appends.iter().filter(is_due) {
+    for Append { op, event, last_poll, last_return, .. } in feed.appends.iter().filter(is_due) {
         let acknowledged = op.end();
         match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
         {
             None if last_poll.is_some() => {}
+            // A long poll has returned it since.
+            Some((.., poll)) if *last_return > Some(poll.op.invoke.index) => {}
             Some((.., poll)) => findings.add("lost", [*op, poll.op], || {
                 format!(
                     "Event {event} was acknowledged, but the feed ends without it.{} In the final \
@@ -57,9 +59,7 @@ pub(super) fn check_stalled(
     begin: Option<OpIndex>,
     findings: &mut Findings,
 ) {
-    let is_acknowledged = |event| feed.append(event).is_some_and(|it| it.op.output().is_some());
-    let newest = feed.sightings.iter().rfind(|seen| seen.is_polled && is_acknowledged(seen.event));
-    let (Some(begin), Some(newest)) = (begin, newest.map(|seen| seen.position)) else { return };
+    let (Some(begin), Some(newest)) = (begin, feed.newest(|it| it.is_polled)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.filter(|poll| poll.last == poll.after || poll.last >= newest);
     let due = final_replicas(group, "poll", Some(begin));

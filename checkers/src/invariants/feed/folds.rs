@@ -5,7 +5,7 @@
 
 use super::observations::{Append, Feed, Sighting, View};
 use crate::FxMap;
-use crate::final_phase::{Replica, final_replicas, key_text, replica};
+use crate::final_phase::{final_replicas, key_text, replica};
 use crate::findings::Findings;
 use crate::history::{KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -33,16 +33,19 @@ pub(super) fn check(
     check_views(feed, known, findings);
     // A view that never moves is the sum of its events too, but has hardly been tested.
     let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);
-    let newest =
-        feed.sightings.iter().rfind(|seen| !seen.is_polled).map_or(0, |seen| seen.position);
     let views = || feed.views.iter().filter(is_final);
-    let furthest = |of: Option<Replica<'_>>| {
-        let own = views().filter(|view| of.is_none_or(|it| it == replica(&view.op)));
-        own.map(|view| view.position).max()
-    };
+    // Each replica with a `final?` view must have all events; else one, those with known positions.
     let due = final_replicas(group, "view", final_phase).into_keys().map(Some);
-    if let Some(reached) = due.chain([None]).filter_map(furthest).find(|it| *it < newest) {
-        findings.undecided(|| format!("the view stayed at position {reached} of {newest}"));
+    for place in due.chain(views().next().map(|_| None)) {
+        let own = views().filter(|view| place.is_none_or(|it| it == replica(&view.op)));
+        let newest = feed.newest(|seen| place.is_some() || !seen.is_polled).unwrap_or(0);
+        match own.map(|view| view.position).max() {
+            None => findings.undecided(|| "a final read of the view got no answer".to_owned()),
+            Some(reached) if reached < newest => {
+                findings.undecided(|| format!("the view stayed at position {reached} of {newest}"));
+            }
+            Some(_) => {}
+        }
     }
 }
 

@@ -73,6 +73,8 @@ pub(super) struct Append<'a> {
     pub(super) is_placed: bool,
     /// The beginning of the last poll that returned the event.
     pub(super) last_poll: Option<OpIndex>,
+    /// The latest end of such a poll.
+    pub(super) last_return: Option<OpIndex>,
 }
 
 /// A value that does not have the expected form.
@@ -117,9 +119,17 @@ impl<'a> Feed<'a> {
                 append.is_placed = true;
                 append.last_poll =
                     append.last_poll.max(seen.is_polled.then_some(seen.op.invoke.index));
+                append.last_return =
+                    append.last_return.max(seen.op.end().filter(|_| seen.is_polled));
             }
         }
         Ok(feed)
+    }
+
+    /// Returns the last position at which an acknowledged event was seen in a way that `counts`.
+    pub(super) fn newest(&self, counts: impl Fn(&Sighting<'_>) -> bool) -> Option<i64> {
+        let is_acknowledged = |event| self.append(event).is_some_and(|it| it.op.output().is_some());
+        Some(self.sightings.iter().rfind(|it| counts(it) && is_acknowledged(it.event))?.position)
     }
 
     fn add_append(&mut self, op: OpView<'a>) -> Result<(), Malformed> {
@@ -133,8 +143,17 @@ impl<'a> Feed<'a> {
         }
         let implied = op.output().and(expected).map(|expected| expected.saturating_add(1));
         let version = optional(result.get("version"))?.or(implied);
-        let (is_placed, last_poll) = (false, None);
-        self.appends.push(Append { op, event, stream, expected, version, is_placed, last_poll });
+        let (is_placed, last_poll, last_return) = (false, None, None);
+        self.appends.push(Append {
+            op,
+            event,
+            stream,
+            expected,
+            version,
+            is_placed,
+            last_poll,
+            last_return,
+        });
         let Some(position) = optional(result.get("position"))? else { return Ok(()) };
         self.add_sighting(Sighting { op, is_polled: false, position, event, version })
     }

@@ -338,18 +338,13 @@ impl<'a> Consumers<'_, 'a> {
                 self.compare_position(client, last, (step.message, offset), op, kinds, findings);
             }
         }
-        if op.outcome == EventType::Ok {
-            if !client.subscribed {
-                client.positions.extend(within);
-            }
-            match polled {
-                [] if only_polls(op) => {
-                    client.empty += 1;
-                    client.last_empty = op.invoke.index.0;
-                }
-                [] => {}
-                _ => client.empty = 0,
-            }
+        if op.outcome == EventType::Ok && !client.subscribed {
+            client.positions.extend(within);
+        }
+        if !polled.is_empty() {
+            client.empty = 0;
+        } else if op.outcome == EventType::Ok && only_polls(op) {
+            (client.empty, client.last_empty) = (client.empty + 1, op.invoke.index.0);
         }
     }
 

@@ -18,10 +18,18 @@ pub(super) struct Explainer<'a, 'b, 'c> {
     pub(super) register: &'c RegisterCalls<'a>,
 }
 
+/// Returns a function of a position: the greatest second item of the pairs whose first precedes it.
+fn latest_before(pairs: impl Iterator<Item = (u32, u32)>) -> impl Fn(u32) -> Option<u32> {
+    let mut pairs: Vec<_> = pairs.collect();
+    pairs.sort_unstable();
+    (1..pairs.len()).for_each(|at| pairs[at].1 = pairs[at].1.max(pairs[at - 1].1));
+    move |position| Some(pairs[..pairs.partition_point(|it| it.0 < position)].last()?.1)
+}
+
 impl<'a> Explainer<'a, '_, '_> {
     /// Turns a conflict into an anomaly.
     pub(super) fn explain(&self, conflict: &Conflict) -> Anomaly {
-        let (kind, mut calls, mut explanation) = match *conflict {
+        let (mut kind, mut calls, mut explanation) = match *conflict {
             Conflict::ThinAir(call) => self.thin_air(call),
             Conflict::Contradiction(call) => {
                 let text = " failed, although it reports that it found the expected value.";
@@ -53,26 +61,49 @@ impl<'a> Explainer<'a, '_, '_> {
         };
         calls.retain(|call| *call != NONE);
         let swaps = calls.iter().filter(|call| matches!(self.action(**call), Action::Cas(..)));
-        let seen = swaps.filter_map(|call| self.witness(*call)).filter(|it| !calls.contains(it));
-        for call in seen.collect::<BTreeSet<_>>() {
-            let proof = "shows that a cas of unknown outcome took effect";
+        let seen = swaps.filter_map(|call| self.witness(*call)).filter(|it| !calls.contains(&it.0));
+        for (call, has_others) in seen.collect::<BTreeSet<_>>() {
             let words = self.words(call);
-            let _ = write!(explanation, " The {} {proof}.", words.trim_start_matches("the "));
+            if has_others {
+                let value = self.observed(call);
+                explanation = format!(
+                    "{words} began after {value} had been replaced, unless a cas of unknown \
+                     outcome restored it; but then {explanation}"
+                );
+                kind = if kind == "thin-air-read" { "stale-read" } else { kind };
+            } else {
+                let proof = "shows that a cas of unknown outcome took effect";
+                let _ = write!(explanation, " The {} {proof}.", words.trim_start_matches("the "));
+            }
             calls.push(call);
         }
         self.anomaly(kind, &calls, &(explanation + &self.deadlines(&calls)))
     }
 
-    /// Returns a call that ended, and found a value which only this crashed one can have written.
-    fn witness(&self, crashed: u32) -> Option<u32> {
-        let end = |call: &u32| self.register.calls[*call as usize].complete;
-        let value = installs(self.action(crashed)).filter(|_| end(&crashed) == OPEN)?;
-        let others = || (0..self.register.calls.len() as u32).filter(|call| *call != crashed);
-        let finds = |call: &u32| end(call) != OPEN && observes(self.action(*call)) == Some(value);
-        let witness = others().filter(finds).min_by_key(end).filter(|_| value != INITIAL)?;
-        let mut earlier =
-            others().filter(|it| self.register.calls[*it as usize].invoke < end(&witness));
-        earlier.all(|it| installs(self.action(it)) != Some(value)).then_some(witness)
+    /// Returns a call that ended, and found a value which only this crashed one can have written,
+    /// and whether the register had that value before.
+    fn witness(&self, crashed: u32) -> Option<(u32, bool)> {
+        let value = installs(self.action(crashed))?;
+        let calls = &self.register.calls;
+        let others = || (0..).zip(calls).filter(|(at, _)| *at != crashed);
+        let writes = others().filter(|(_, call)| installs(call.action) == Some(value));
+        let written = latest_before(writes.map(|(_, call)| (call.invoke, call.complete)));
+        let changes = others().filter(|(at, call)| {
+            let left = installs(call.action).or(observes(call.action));
+            self.op(*at).outcome == EventType::Ok && left.is_some_and(|left| left != value)
+        });
+        let replaced = latest_before(changes.map(|(_, call)| (call.complete, call.invoke)));
+        let finders = others().filter(|(_, call)| {
+            calls[crashed as usize].complete == OPEN
+                && call.complete != OPEN
+                && observes(call.action) == Some(value)
+        });
+        let proofs = finders.filter_map(|(at, call)| {
+            let has_others = value == INITIAL || written(call.complete).is_some();
+            let is_proof = !has_others || replaced(call.invoke) > written(call.complete);
+            is_proof.then_some((call.complete, (at, has_others)))
+        });
+        proofs.min().map(|(_, witness)| witness)
     }
 
     /// Explains why those of these calls that crashed count as ended.
