@@ -29,6 +29,9 @@ pub const NODE_DIED: &str = "node-died";
 /// could not find out, or is `null`.
 pub const RUN_ENDED: &str = "run-ended";
 
+/// Events of the nemesis that certainly begin a fault.
+const FAULTS: [&str; 4] = ["kill", "pause", "power-off", "start-partition"];
+
 /// Returns whether an event of the nemesis marks a phase of the run.
 pub(crate) fn is_phase(event: EventView<'_>) -> bool {
     [MAIN_PHASE, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())
@@ -59,8 +62,8 @@ pub(crate) fn was_killed(event: EventView<'_>) -> bool {
     is_signal && event.f().as_str() == NODE_DIED
 }
 
-/// Returns why the run is no fair test of the database: it was cut short, or somebody else killed a
-/// node.
+/// Returns why the run is no fair test of the database: it was cut short, somebody else killed a
+/// node, or its faults went on in the final phase.
 pub(crate) fn disturbance(history: &History) -> Option<String> {
     let find = |f: &str| history.nemesis().find(|event| event.f().as_str() == f);
     if let Some(event) = find(INTERRUPTED) {
@@ -72,7 +75,13 @@ pub(crate) fn disturbance(history: &History) -> Option<String> {
             "{node} was killed, but not by Quorate; perhaps the system was out of memory"
         ));
     }
-    find(MAIN_PHASE)?;
+    if find(MAIN_PHASE).is_none() {
+        let mut later = history.nemesis().skip_while(|event| event.f().as_str() != FINAL_PHASE);
+        let fault = later.find(|event| FAULTS.contains(&event.f().as_str()))?;
+        let is_hit = history.ops().any(|op| op.invoke.index > fault.index);
+        return is_hit
+            .then(|| format!("the fault {:?} follows the final phase", fault.f().as_str()));
+    }
     match (find(RUN_ENDED), find(FINAL_PHASE)) {
         (Some(_), Some(_)) => None,
         (None, Some(_)) => Some("the run was cut short in its final phase".to_owned()),

@@ -228,7 +228,8 @@ impl History {
                 "contains" | "remove" | "delete" => continue,
                 _ => result,
             };
-            for item in result.as_items().unwrap_or_default().iter().chain([result]) {
+            let whole = (op.verb() != "read").then_some(result);
+            for item in result.as_items().unwrap_or_default().iter().chain(whole) {
                 if let Some(Some(status)) = by_item.get(&(op.key(), item)) {
                     counts.remove(status);
                 }

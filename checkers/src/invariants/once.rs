@@ -111,9 +111,8 @@ impl<'a> Request<'a> {
                 let latest = own.clone().next_back().filter(|it| last.precedes(&it.0));
                 if !latest.is_some_and(|(op, _)| own.any(|it| it.1 > 0 && !it.0.precedes(op))) {
                     let key = key_text(self.key);
-                    findings.undecided(|| {
-                        format!("the final read at event {at} finds no effect of {key}")
-                    });
+                    let what = latest.map_or("got no answer about", |_| "finds no effect of");
+                    findings.undecided(|| format!("the final read at event {at} {what} {key}"));
                 }
             }
             return;

@@ -146,8 +146,9 @@ fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
     };
     let orders = facts.orders.values();
     let open = orders.filter(|order| !order.effects.is_empty() && !facts.is_settled(order));
-    let open: BTreeSet<&str> =
-        open.filter_map(|order| field(order, "item").and_then(Value::as_str)).collect();
+    let items = open.clone().filter_map(|order| field(order, "item").and_then(Value::as_str));
+    let effects = open.flat_map(|order| &order.effects).filter(|it| it.service != "payments");
+    let open: BTreeSet<&str> = items.chain(effects.map(|it| it.account)).collect();
     let names_items = shipping.entries.keys().all(|it| shipping.accounts.contains_key(it));
     let unshipped = stock.accounts.keys().filter(|_| names_items);
     let items: BTreeSet<_> = shipping.accounts.keys().chain(unshipped).collect();

@@ -69,11 +69,11 @@ fn text(value: &Value) -> String {
         return format!("{pairs:?}");
     }
     if let Some(items) = value.as_items().filter(|it| it.iter().any(|it| it.as_map().is_some())) {
-        let mut items: Vec<_> = items.iter().map(text).collect();
+        let mut items = items.to_vec();
         if value.as_list().is_none() {
             items.sort();
         }
-        return format!("{items:?}");
+        return format!("{:?}", items.iter().map(text).collect::<Vec<_>>());
     }
     let printed = value.to_string();
     let bare = printed.trim_matches('"');

@@ -10,11 +10,12 @@ use crate::findings::Findings;
 use crate::history::{KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 
-/// Checks the versions and views of a feed, whose complete final phase begins at `final_phase`.
+/// Checks the versions and views of a feed, whose complete final phase begins at `final_phase`,
+/// and has no acknowledged append after `settled`.
 pub(super) fn check(
     feed: &Feed<'_>,
     group: &KeyGroup<'_>,
-    final_phase: Option<OpIndex>,
+    [final_phase, settled]: [Option<OpIndex>; 2],
     findings: &mut Findings,
 ) {
     let known = known_up_to(feed);
@@ -35,7 +36,8 @@ pub(super) fn check(
     let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);
     let views = || feed.views.iter().filter(is_final);
     // Each replica with a `final?` view must have all events; else one, those with known positions.
-    let due = final_replicas(group, "view", final_phase).into_keys().map(Some);
+    let due = final_replicas(group, "view", settled).into_keys().map(Some);
+    let due = due.filter(|_| final_phase.is_some());
     for place in due.chain(views().next().map(|_| None)) {
         let own = views().filter(|view| place.is_none_or(|it| it == replica(&view.op)));
         let newest = feed.newest(|seen| place.is_some() || !seen.is_polled).unwrap_or(0);

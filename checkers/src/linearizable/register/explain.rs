@@ -70,7 +70,13 @@ impl<'a> Explainer<'a, '_, '_> {
                     "{words} began after {value} had been replaced, unless a cas of unknown \
                      outcome restored it; but then {explanation}"
                 );
-                kind = if kind == "thin-air-read" { "stale-read" } else { kind };
+                // A value from another segment keeps its kind, by which its text is replaced.
+                let writes = |op: OpView<'_>| *op.written() == self.observed(calls[0]);
+                let changes = |op: &OpView<'_>| op.verb() != "read";
+                if kind == "thin-air-read" && !self.context.group.ops().filter(changes).any(writes)
+                {
+                    kind = "stale-read";
+                }
             } else {
                 let proof = "shows that a cas of unknown outcome took effect";
                 let _ = write!(explanation, " The {} {proof}.", words.trim_start_matches("the "));
