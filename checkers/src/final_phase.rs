@@ -29,9 +29,6 @@ pub const NODE_DIED: &str = "node-died";
 /// could not find out, or is `null`.
 pub const RUN_ENDED: &str = "run-ended";
 
-/// Events of the nemesis that certainly begin a fault.
-const FAULTS: [&str; 4] = ["kill", "pause", "power-off", "start-partition"];
-
 /// Returns whether an event of the nemesis marks a phase of the run.
 pub(crate) fn is_phase(event: EventView<'_>) -> bool {
     [MAIN_PHASE, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())
@@ -62,8 +59,8 @@ pub(crate) fn was_killed(event: EventView<'_>) -> bool {
     is_signal && event.f().as_str() == NODE_DIED
 }
 
-/// Returns why the run is no fair test of the database: it was cut short, somebody else killed a
-/// node, or its faults went on in the final phase.
+/// Returns why the run is no fair test of the database: it was cut short, or somebody else killed a
+/// node.
 pub(crate) fn disturbance(history: &History) -> Option<String> {
     let find = |f: &str| history.nemesis().find(|event| event.f().as_str() == f);
     if let Some(event) = find(INTERRUPTED) {
@@ -75,13 +72,7 @@ pub(crate) fn disturbance(history: &History) -> Option<String> {
             "{node} was killed, but not by Quorate; perhaps the system was out of memory"
         ));
     }
-    if find(MAIN_PHASE).is_none() {
-        let mut later = history.nemesis().skip_while(|event| event.f().as_str() != FINAL_PHASE);
-        let fault = later.find(|event| FAULTS.contains(&event.f().as_str()))?;
-        let is_hit = history.ops().any(|op| op.invoke.index > fault.index);
-        return is_hit
-            .then(|| format!("the fault {:?} follows the final phase", fault.f().as_str()));
-    }
+    find(MAIN_PHASE)?;
     match (find(RUN_ENDED), find(FINAL_PHASE)) {
         (Some(_), Some(_)) => None,
         (None, Some(_)) => Some("the run was cut short in its final phase".to_owned()),
@@ -421,17 +412,26 @@ pub(crate) fn replica<'a>(op: &OpView<'a>) -> Replica<'a> {
 }
 
 /// Returns the replicas that must have caught up: those of the operations `f` that began `after` an
-/// event, from the first with the field `final?` on. Each has the invocation of its last one.
+/// event, from the first with the field `final?` on. Each has the invocation of its last one. A
+/// process counts as a replica only if it read after the key had `settled`.
 pub(crate) fn final_replicas<'a>(
     group: &KeyGroup<'a>,
     f: &str,
-    after: Option<OpIndex>,
+    [after, settled]: [Option<OpIndex>; 2],
 ) -> BTreeMap<Replica<'a>, OpIndex> {
     let reads = || group.ops().filter(|op| op.f().as_str() == f && Some(op.invoke.index) > after);
-    let gone = LazyCell::new(|| replaced(group, reads().filter(|op| op.output().is_some())));
+    let answers = || reads().filter(|op| op.output().is_some());
+    let gone = LazyCell::new(|| replaced(group, answers()));
+    // Only an answer may name the node.
+    let answered = LazyCell::new(|| answers().map(|op| op.process()).collect::<BTreeSet<_>>());
+    let is_replica = |op: &OpView<'_>| {
+        is_final(op)
+            && Some(op.invoke.index) > settled
+            && !gone.contains(&op.process())
+            && (op.output().is_some() || !answered.contains(&op.process()))
+    };
     let finals = reads().skip_while(|op| !is_final(op));
-    let finals =
-        finals.filter(|op| !node(op).is_empty() || is_final(op) && !gone.contains(&op.process()));
+    let finals = finals.filter(|op| !node(op).is_empty() || is_replica(op));
     finals.map(|op| (replica(&op), op.invoke.index)).collect()
 }
 

@@ -174,7 +174,9 @@ fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, Stri
         let (kind, begins) = kind_of(f, restarts)?;
         // In `stop-node`, `start-node`, it is `stop` that begins the fault.
         let begins_first = *first_events.entry(kind).or_insert(begins || outcome.is_some());
-        if (begins || may_stop_node(*event, &known) && event.time().0 < load.end) && !begins_first {
+        if (begins || may_stop_node(*event, &known) && load.contains(&event.time().0))
+            && !begins_first
+        {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
         check_fields(*event)?;

@@ -79,9 +79,8 @@ pub fn check(history: &History) -> CheckerReport {
         let due = [None, over].map(|over| KeyPhase::after(over, &group, begin).is_due(&group));
         let is_due = |op: &OpView<'_>| due.iter().all(|is_due| is_due(op));
         deliveries::check(&feed, rounds.into_iter().flatten(), is_due, &mut findings);
-        let last = last.or(round(None));
-        deliveries::check_stalled(&feed, &group, last, &mut findings);
-        folds::check(&feed, &group, [final_phase, over.max(final_phase)], &mut findings);
+        deliveries::check_stalled(&feed, &group, [round(None), over], &mut findings);
+        folds::check(&feed, &group, [final_phase, over], &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {
             let why = "a poll without a position may have continued an earlier one; record as \

@@ -106,7 +106,7 @@ impl<'a> Request<'a> {
         };
         // Of reads that overlap, any may have been the last.
         if counts.iter().any(|(other, count)| *count > 0 && !other.precedes(read)) {
-            for (place, at) in final_replicas(group, "effects", last.end()) {
+            for (place, at) in final_replicas(group, "effects", [last.end(); 2]) {
                 let mut own = counts.iter().filter(|it| replica(&it.0) == place);
                 let latest = own.clone().next_back().filter(|it| last.precedes(&it.0));
                 if !latest.is_some_and(|(op, _)| own.any(|it| it.1 > 0 && !it.0.precedes(op))) {

@@ -93,7 +93,9 @@ fn mark(line: &str) -> &str {
     // A rotated log has a date or a number after its extension.
     let log = line.find(".log").filter(|at| first.is_none_or(|end| *at < end));
     let rotated = log.and_then(|at| Some(at + line[at..].find([':', ' '])? + 1)).filter(|at| {
-        line[..*at].ends_with(':') && is_match(at) && !line.get(at - 3..).is_some_and(is_clock)
+        line[..*at].ends_with(':')
+            && is_match(at)
+            && !line.get(at - 3..at + 5).is_some_and(is_clock)
     });
     let name = rotated.or(first).or(other.filter(is_match)).map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.

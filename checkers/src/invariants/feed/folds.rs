@@ -36,7 +36,7 @@ pub(super) fn check(
     let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);
     let views = || feed.views.iter().filter(is_final);
     // Each replica with a `final?` view must have all events; else one, those with known positions.
-    let due = final_replicas(group, "view", settled).into_keys().map(Some);
+    let due = final_replicas(group, "view", [final_phase, settled]).into_keys().map(Some);
     let due = due.filter(|_| final_phase.is_some());
     for place in due.chain(views().next().map(|_| None)) {
         let own = views().filter(|view| place.is_none_or(|it| it == replica(&view.op)));
