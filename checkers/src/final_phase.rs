@@ -422,13 +422,15 @@ pub(crate) fn final_replicas<'a>(
     let reads = || group.ops().filter(|op| op.f().as_str() == f && Some(op.invoke.index) > after);
     let answers = || reads().filter(|op| op.output().is_some());
     let gone = LazyCell::new(|| replaced(group, answers()));
-    // Only an answer may name the node.
+    // An answer is replaced only by that of another replica. And only an answer may name the node.
+    let outdated = LazyCell::new(|| replaced(group, answers().filter(is_final)));
     let answered = LazyCell::new(|| answers().map(|op| op.process()).collect::<BTreeSet<_>>());
     let is_replica = |op: &OpView<'_>| {
-        is_final(op)
-            && Some(op.invoke.index) > settled
-            && !gone.contains(&op.process())
-            && (op.output().is_some() || !answered.contains(&op.process()))
+        let counts = |process| match op.output() {
+            Some(_) => !outdated.contains(&process),
+            None => !gone.contains(&process) && !answered.contains(&process),
+        };
+        is_final(op) && Some(op.invoke.index) > settled && counts(op.process())
     };
     let finals = reads().skip_while(|op| !is_final(op));
     let finals = finals.filter(|op| !node(op).is_empty() || is_replica(op));

@@ -174,9 +174,7 @@ fn time_of_faults(history: &History, has_words: bool) -> Result<Range<u64>, Stri
         let (kind, begins) = kind_of(f, restarts)?;
         // In `stop-node`, `start-node`, it is `stop` that begins the fault.
         let begins_first = *first_events.entry(kind).or_insert(begins || outcome.is_some());
-        if (begins || may_stop_node(*event, &known) && load.contains(&event.time().0))
-            && !begins_first
-        {
+        if (begins || may_stop_node(*event, &known, &load)) && !begins_first {
             return Err(format!("the history does not show whether {f:?} begins or ends a fault"));
         }
         check_fields(*event)?;
@@ -264,9 +262,12 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
 }
 
 /// Checks whether a `stop` may begin the outage of a node, instead of ending a fault.
-fn may_stop_node(event: EventView<'_>, known: &BTreeSet<String>) -> bool {
+fn may_stop_node(event: EventView<'_>, known: &BTreeSet<String>, load: &Range<u64>) -> bool {
+    let (f, time) = (event.f().as_str(), event.time().0);
     let has_node = nodes(event, known).iter().flatten().any(|it| it.contains(char::is_numeric));
-    event.f().as_str() == "stop-node" || event.f().as_str().starts_with("stop") && has_node
+    // Before the load, one with a list or a result is a cleanup.
+    let is_cleanup = time < load.start && event.value().as_str().is_none();
+    time < load.end && (f == "stop-node" || f.starts_with("stop") && has_node && !is_cleanup)
 }
 
 /// Returns the kind of fault that an action concerns, and whether it begins that fault. If the

@@ -90,13 +90,15 @@ fn mark(line: &str) -> &str {
     let other = line.split_once(':').map(|it| it.0).filter(is_name).map(|it| it.len() + 1);
     let is_match = |at: &usize| numbered(*at).is_some_and(|it| it.ends_with(':'));
     let first = ends.filter_map(|end| Some(line.find(end)? + end.len())).min();
+    let is_in_clock = |at: usize| {
+        line.get(at - 3..at + 5).is_some_and(is_clock)
+            && !line[at + 5..].starts_with(char::is_numeric)
+    };
     // A rotated log has a date or a number after its extension.
     let log = line.find(".log").filter(|at| first.is_none_or(|end| *at < end));
-    let rotated = log.and_then(|at| Some(at + line[at..].find([':', ' '])? + 1)).filter(|at| {
-        line[..*at].ends_with(':')
-            && is_match(at)
-            && !line.get(at - 3..at + 5).is_some_and(is_clock)
-    });
+    let rotated = log
+        .and_then(|at| Some(at + line[at..].find([':', ' '])? + 1))
+        .filter(|at| line[..*at].ends_with(':') && is_match(at) && !is_in_clock(*at));
     let name = rotated.or(first).or(other.filter(is_match)).map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
         numbered(at)
