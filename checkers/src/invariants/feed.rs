@@ -72,15 +72,16 @@ pub fn check(history: &History) -> CheckerReport {
             mark if mark.f().as_str() == final_phase::FINAL_PHASE => Some(mark.index),
             _ => Some(OpIndex(KeyPhase::after(over, &group, begin).from?.0.saturating_sub(1))),
         };
-        let over = feed.appends.iter().filter_map(|it| it.op.output().and(it.op.end())).max();
+        let over = feed.appends.iter().filter_map(|it| it.op.end()).max();
         let last = round(over);
         let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
         let before = count(&findings);
         let due = [None, over].map(|over| KeyPhase::after(over, &group, begin).is_due(&group));
         let is_due = |op: &OpView<'_>| due.iter().all(|is_due| is_due(op));
         deliveries::check(&feed, rounds.into_iter().flatten(), is_due, &mut findings);
-        deliveries::check_stalled(&feed, &group, [round(None), over], &mut findings);
-        folds::check(&feed, &group, [final_phase, over], &mut findings);
+        let settled = feed.appends.iter().filter_map(|it| it.op.output().and(it.op.end())).max();
+        deliveries::check_stalled(&feed, &group, [round(None), settled], &mut findings);
+        folds::check(&feed, &group, [final_phase, settled], &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {
             let why = "a poll without a position may have continued an earlier one; record as \

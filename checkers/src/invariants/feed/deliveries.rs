@@ -6,7 +6,7 @@
 
 use super::observations::{Append, Feed, Poll, Sighting};
 use crate::FxMap;
-use crate::final_phase::{final_replicas, replica};
+use crate::final_phase::{final_replicas, is_final, replica};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -34,8 +34,10 @@ pub(super) fn check(
         match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
         {
             None if last_poll.is_some() => {}
-            // A long poll has returned it since.
-            Some((.., poll)) if *last_return > Some(poll.op.invoke.index) => {}
+            // Unlike the final phase of a run, the field `final?` does not wait for long polls.
+            Some((.., poll)) if is_final(&poll.op) && *last_return > Some(poll.op.invoke.index) => {
+                findings.undecided(|| format!("only a poll that began earlier returned {event}"));
+            }
             Some((.., poll)) => findings.add("lost", [*op, poll.op], || {
                 format!(
                     "Event {event} was acknowledged, but the feed ends without it.{} In the final \
