@@ -2,10 +2,10 @@
 //!
 //! (`DeCandia` et al. 2007, sections 4.5, 4.6 and 5.) A read asks all homes and answers when R
 //! have replied. When the others have replied too, or their time is up, outdated homes are sent the
-//! missing data (read repair). A write goes to all homes and is acknowledged when W have it on
-//! disk. If a home is suspected of having failed or does not answer in time, the next node of the
-//! ring replaces it and stores the data as a hint (sloppy quorum). A home and its stand-in count as
-//! one.
+//! missing data (read repair). A read that had to ask again repairs only if all reply. A write goes
+//! to all homes and is acknowledged when W have it on disk. If a home is suspected of having failed
+//! or does not answer in time, the next node of the ring replaces it and stores the data as a hint
+//! (sloppy quorum). A home and its stand-in count as one.
 
 use super::cell::Cell;
 use super::clock::Stamp;

@@ -145,7 +145,9 @@ impl RunKeys {
     pub fn response(&self, mut response: Response) -> Response {
         match &mut response {
             Response::Log(response) => self.restore(response),
-            Response::Txn(txn::Response::Committed { ops }) => {
+            Response::Txn(
+                txn::Response::Committed { ops } | txn::Response::CommittedAt { ops, .. },
+            ) => {
                 for txn::MicroOp(_, key, _) in ops {
                     self.restore_key(key);
                 }

@@ -33,8 +33,8 @@ pub(crate) struct JournalFile {
     /// The record of how far the journal is synced; see [`Disk::Simulated`].
     sync_marker: Arc<File>,
     /// The lock on the directory. The kernel releases it when the process ends, even after
-    /// `kill -9`.
-    _lock: File,
+    /// `kill -9`. A replacement shares it, because its rename may outlive a node that stops.
+    lock: Arc<File>,
 }
 
 impl JournalFile {
@@ -67,7 +67,9 @@ impl Storage for JournalFile {
         let file = Arc::new(self.write_new(records)?);
         self.file = Arc::clone(&file);
         let (dir, sync_marker) = (self.dir.clone(), Arc::clone(&self.sync_marker));
+        let lock = Arc::clone(&self.lock);
         Ok(Box::new(move || {
+            let _held = lock;
             if disk == Disk::Sync {
                 file.sync_all()?;
             }
@@ -117,7 +119,7 @@ pub(crate) fn open<R>(
 ) -> Result<(Journal<JournalFile>, Vec<R>), JournalError> {
     let unusable = |source| JournalError::Dir { dir: dir.to_owned(), source };
     fs::create_dir_all(dir).map_err(unusable)?;
-    let lock = lock(dir)?;
+    let lock = Arc::new(lock(dir)?);
     let path = dir.join(JournalFile::NAME);
     let io_error = |source| JournalError::Io { file: path.clone(), source };
     let bytes = match fs::read(&path) {
@@ -143,7 +145,7 @@ pub(crate) fn open<R>(
     let header = format::header(&owner);
     let sync_marker = create(dir.join(JournalFile::SYNC_MARKER)).map_err(unusable)?;
     let (file, sync_marker) = (Arc::new(file), Arc::new(sync_marker));
-    let mut storage = JournalFile { dir: dir.to_owned(), header, file, sync_marker, _lock: lock };
+    let mut storage = JournalFile { dir: dir.to_owned(), header, file, sync_marker, lock };
     if scan.intact == 0 {
         let barrier = storage.replace(&[], disk).map_err(io_error)?;
         barrier().map_err(io_error)?;

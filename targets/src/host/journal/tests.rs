@@ -135,6 +135,18 @@ fn a_directory_can_be_opened_only_once() {
     records(dir.path());
 }
 
+#[test]
+fn the_directory_stays_locked_until_a_rewrite_has_ended() {
+    let dir = tempdir().unwrap();
+    let (mut journal, _) = reopen(dir.path(), Disk::Sync);
+    let barrier = journal.storage.replace(&[], Disk::Sync).unwrap();
+    drop(journal);
+    let error = open(dir.path(), "toy", NodeId(1), Disk::Sync, NUMBER).unwrap_err();
+    assert!(matches!(error, JournalError::Locked { .. }), "{error}");
+    barrier().unwrap();
+    assert!(records(dir.path()).is_empty());
+}
+
 /// Returns the error from opening a journal that was changed in this way.
 fn open_error(change: impl FnOnce(&mut Vec<u8>)) -> String {
     let dir = tempdir().unwrap();
