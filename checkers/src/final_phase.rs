@@ -424,16 +424,19 @@ pub(crate) fn final_replicas<'a>(
     let gone = LazyCell::new(|| replaced(group, answers()));
     // An answer is replaced only by that of another replica. And only an answer may name the node.
     let outdated = LazyCell::new(|| replaced(group, answers().filter(is_final)));
-    let answered = LazyCell::new(|| answers().map(|op| op.process()).collect::<BTreeSet<_>>());
+    let is_late = |op: &OpView<'_>| is_final(op) && Some(op.invoke.index) > settled;
+    let finals = || reads().skip_while(|op| !is_final(op));
+    let counted =
+        || finals().filter(|op| op.output().is_some() && (is_late(op) || !node(op).is_empty()));
+    let answered = LazyCell::new(|| counted().map(|op| op.process()).collect::<BTreeSet<_>>());
     let is_replica = |op: &OpView<'_>| {
         let counts = |process| match op.output() {
             Some(_) => !outdated.contains(&process),
             None => !gone.contains(&process) && !answered.contains(&process),
         };
-        is_final(op) && Some(op.invoke.index) > settled && counts(op.process())
+        is_late(op) && counts(op.process())
     };
-    let finals = reads().skip_while(|op| !is_final(op));
-    let finals = finals.filter(|op| !node(op).is_empty() || is_replica(op));
+    let finals = finals().filter(|op| !node(op).is_empty() || is_replica(op));
     finals.map(|op| (replica(&op), op.invoke.index)).collect()
 }
 

@@ -168,7 +168,8 @@ pub(crate) fn in_parallel<T: Send, R: Send>(
     work: impl Fn(T, usize) -> R + Sync,
 ) -> Vec<R> {
     let is_parallel = options.threads != 1 && items.len() > 1;
-    let start = || rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
+    let threads = options.threads.min(items.len());
+    let start = || rayon::ThreadPoolBuilder::new().num_threads(threads).build();
     // If no thread can be started, the work is done on this one.
     let Some(Ok(pool)) = is_parallel.then(start) else {
         return items.into_iter().map(|item| work(item, options.bytes)).collect();

@@ -255,7 +255,11 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
     let is_teardown = |it: &EventView<'_>| {
         Some(it.time()) > end && matches!(it.f().as_str(), "kill" | "stop-node")
     };
-    let events = all.iter().copied().skip_while(is_setup);
+    // Jepsen records each action twice, the second time with its result.
+    let is_result = |at: usize| at > 0 && all[at].f() == all[at - 1].f() && is_setup(&all[at - 1]);
+    let is_early =
+        |at: &usize| is_setup(&all[*at]) || is_result(*at) && Some(all[*at].time()) <= load;
+    let events = (0..all.len()).skip_while(is_early).map(|at| all[at]);
     let events: Vec<_> = events.take_while(|it| !is_teardown(it)).collect();
     let restarts = restarts(&events);
     (events, restarts)
@@ -412,8 +416,8 @@ pub fn check(history: &History) -> CheckerReport {
     } else if !periods.iter().all(is_low) {
         (Valid::Unknown, format!("goodput was {goodput}, but it did not stay below half"))
     } else if periods.iter().any(may_be_up) {
-        let cause = "but the failures may be answers, because the name of no error ends in one of";
-        (Valid::Unknown, format!("goodput was {goodput}, {cause}: {}", OUTAGES.join(", ")))
+        let cause = "but the failures may be answers. An error shows an outage only if it ends in";
+        (Valid::Unknown, format!("goodput was {goodput}, {cause} one of: {}", OUTAGES.join(", ")))
     } else {
         let since = (after.time.end - healed) as f64 / 1e9;
         let why = format!(

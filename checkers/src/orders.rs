@@ -11,7 +11,8 @@
 //! - `effects`: each step takes effect once, for confirmed orders completely and for others not
 //!   at all (`duplicate-effect`, `missing-effect`, `leftover-effect`, `orphan-effect`).
 //! - `money`: for money and goods, the initial amount is the sum of what is left and what was
-//!   taken, and no amount falls below zero (`not-conserved`, `below-zero`).
+//!   taken, and no amount falls below zero (`not-conserved`, `below-zero`). A read may return any
+//!   amount that its account has at some time.
 //! - `liveness`: every order completes once the faults are healed (`stuck-saga`).
 //! - `isolation`: reads of changes that are undone later, and lost updates, are counted. They are
 //!   violations only if isolation is claimed (`dirty-read`, `lost-update`).
@@ -123,8 +124,8 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     if let Some(why) = effects::unknown(&facts) {
         findings.give_up(why);
     }
-    if let Some(missing) = facts.missing().or(unfinished) {
-        findings.undecided(|| missing);
+    if let Some(why) = facts.missing().or(unfinished).or_else(|| money::unexplained_read(&facts)) {
+        findings.undecided(|| why);
     }
     findings.report(1, "")
 }

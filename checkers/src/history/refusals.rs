@@ -133,13 +133,15 @@ impl History {
     }
 
     /// Returns a test for adds. A word that an `append` to a text returns is no status, because it
-    /// may be the whole text.
+    /// may be the whole text, unless some append returns `ok`.
     fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool + Copy + use<> {
         let finds_text =
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
-        let has_lists = self.names().contains("append") && !self.ops().any(finds_text);
+        let is_ok = |op: OpView<'_>| op.verb() == "append" && op.output().is_some_and(Value::is_ok);
+        let has_statuses = self.names().contains("append")
+            && (!self.ops().any(finds_text) || self.ops().any(is_ok));
         move |op| match op.verb() {
-            "append" => has_lists || op.output().is_some_and(Value::is_number),
+            "append" => has_statuses || op.output().is_some_and(Value::is_number),
             verb => ADDS.contains(&verb),
         }
     }
@@ -167,8 +169,11 @@ impl History {
     /// Returns whether enqueues, pushes or appends return several codes, such as 0 and 1 or 0 and
     /// -1, instead of their items.
     fn enqueues_return_codes(&self) -> bool {
-        let all =
-            || self.adds().filter(|(op, _)| matches!(op.verb(), "enqueue" | "push" | "append"));
+        // The adds of a set return whether the element was new.
+        let is_queue =
+            self.verbs().iter().any(|it| matches!(*it, "dequeue" | "peek" | "poll" | "pop"));
+        let is_enqueue = |verb| is_queue || matches!(verb, "enqueue" | "push" | "append");
+        let all = || self.adds().filter(|(op, _)| is_enqueue(op.verb()));
         let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
         results.len() > 1
             && results.iter().all(|result| matches!(result, Some(..=1)))

@@ -61,6 +61,8 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_empty_start(history);
     let (begin, mut polls) = (final_phase::complete(history), 0);
     let final_phase = begin.map(|event| event.index);
+    let flag = begin.filter(|event| event.f().as_str() != final_phase::FINAL_PHASE);
+    let open = flag.map(|_| deliveries::OpenAppends::of(history));
     let count = |findings: &Findings| findings.figures.found.values().sum::<u64>();
     for group in history.by_key().groups() {
         let feed = match Feed::of(group.ops().map(|op| history.op(op.position))) {
@@ -72,13 +74,19 @@ pub fn check(history: &History) -> CheckerReport {
             mark if mark.f().as_str() == final_phase::FINAL_PHASE => Some(mark.index),
             _ => Some(OpIndex(KeyPhase::after(over, &group, begin).from?.0.saturating_sub(1))),
         };
-        let over = feed.appends.iter().filter_map(|it| it.op.end()).max();
-        let last = round(over);
-        let rounds = [final_phase.zip(round(None)), final_phase.zip(last), last.zip(last)];
+        let last_poll = feed.polls.iter().map(|it| it.op.end()).max().flatten();
+        let appends = || feed.appends.iter().map(|it| it.op);
+        let appends = || appends().filter(|op| Some(op.invoke.index) < last_poll);
+        let over = appends().filter_map(|op| op.end()).max();
+        // A timeout does not divide a round that began while its append was open.
+        let began = appends().map(|op| op.output().and(op.end()).unwrap_or(op.invoke.index)).max();
+        let (first, last) = (round(began.min(over)), round(over));
+        let rounds = [final_phase.zip(round(None)), final_phase.zip(last), first.zip(last)];
         let before = count(&findings);
         let due = [None, over].map(|over| KeyPhase::after(over, &group, begin).is_due(&group));
         let is_due = |op: &OpView<'_>| due.iter().all(|is_due| is_due(op));
-        deliveries::check(&feed, rounds.into_iter().flatten(), is_due, &mut findings);
+        let rounds = rounds.into_iter().flatten();
+        deliveries::check(&feed, rounds, open.as_ref(), is_due, &mut findings);
         let settled = feed.appends.iter().filter_map(|it| it.op.output().and(it.op.end())).max();
         deliveries::check_stalled(&feed, &group, [round(None), settled], &mut findings);
         folds::check(&feed, &group, [final_phase, settled], &mut findings);

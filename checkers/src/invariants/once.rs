@@ -111,7 +111,8 @@ impl<'a> Request<'a> {
                 let latest = own.clone().next_back().filter(|it| last.precedes(&it.0));
                 if !latest.is_some_and(|(op, _)| own.any(|it| it.1 > 0 && !it.0.precedes(op))) {
                     let key = key_text(self.key);
-                    let what = latest.map_or("got no answer about", |_| "finds no effect of");
+                    let answer = latest.filter(|it| it.0.invoke.index >= at);
+                    let what = answer.map_or("got no answer about", |_| "finds no effect of");
                     findings.undecided(|| format!("the final read at event {at} {what} {key}"));
                 }
             }

@@ -112,6 +112,8 @@ pub fn has_rows(history: &History) -> bool {
         && history.ops().any(|op| op.verb() == "write" && may_add(op))
 }
 
+const INITIAL_HINT: &str = ". If the register was not null at first, give its value with --initial";
+
 /// Checks a history against each of these objects. The verdict is unknown unless all agree.
 pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>) -> CheckerReport {
     let mut reports = kinds.iter().map(|kind| (kind, check(history, *kind, options)));
@@ -134,12 +136,16 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
     }
     let why = format!(
         "The operations fit both {} and {}, but the results fit only one of them. Choose \
-         --model {}{} or --model {}",
+         --model {} or --model {}{}",
         first.with_article(),
         other.with_article(),
         first.name(),
-        if *first == ModelKind::Register { " (perhaps with --initial)" } else { "" },
-        other.name()
+        other.name(),
+        if *first == ModelKind::Register && history.initial().is_null() {
+            INITIAL_HINT
+        } else {
+            ""
+        },
     );
     let models = report.models.into_keys().map(|name| (name, Valid::Unknown)).collect();
     let CheckerReport { details, figures, .. } = report;

@@ -290,6 +290,7 @@ impl<'h> OrderHistory<'h> {
         }
         let initial = int(op, value, "initial")?;
         let mut audit = Audit { op, initial, accounts, entries: BTreeMap::new() };
+        let mut amounts = BTreeMap::new();
         for item in items(op, value, "effects")? {
             let (Some(order), Some(step), Some(account)) =
                 (text(item, "order"), text(item, "step"), text(item, "account"))
@@ -299,7 +300,7 @@ impl<'h> OrderHistory<'h> {
             if item.get("refused").is_some_and(|why| !why.is_null() && why.as_str().is_none()) {
                 return Err(malformed(op, "a text as the reason of each refusal"));
             }
-            let effect = Effect {
+            let mut effect = Effect {
                 service,
                 at: int(op, item, "at")?.saturating_sub(offset),
                 order,
@@ -309,6 +310,11 @@ impl<'h> OrderHistory<'h> {
                 after: int(op, item, "after")?,
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
+            let before = effect.has_amounts().then(|| amounts.insert(account, effect.after));
+            // A refusal that left the amount as it was may record the change that it attempted.
+            if effect.refused.is_some() && before.flatten().unwrap_or(initial) == effect.after {
+                effect.change = 0;
+            }
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);
         }

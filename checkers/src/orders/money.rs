@@ -45,6 +45,27 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     found
 }
 
+/// Names a read of an amount that the ledger of its account never had. That is no certain
+/// violation, because a service may hide the changes of open orders.
+pub(super) fn unexplained_read(facts: &OrderHistory<'_>) -> Option<String> {
+    let mut amounts = BTreeMap::new();
+    facts.reads.iter().find_map(|(op, account, amount, _)| {
+        let service = if op.f().as_str() == GOODS.quantity { GOODS.service } else { MONEY.service };
+        let audit = facts.audits.get(service)?;
+        let had: &BTreeSet<_> = amounts.entry((service, *account)).or_insert_with(|| {
+            let entries = audit.entries.get(account).into_iter().flatten();
+            entries
+                .filter(|it| it.has_amounts())
+                .map(|it| it.after)
+                .chain([audit.initial])
+                .collect()
+        });
+        let f = op.f();
+        let why = || format!("the ledger of {account} never had the {f} {amount} that was read");
+        (!had.contains(amount)).then(why)
+    })
+}
+
 fn below_zero<'a>(facts: &'a OrderHistory<'_>) -> impl Iterator<Item = Violation> + 'a {
     let reads = facts.reads.iter().filter(|(_, _, amount, _)| *amount < 0);
     let reads = reads.map(|(op, account, amount, _)| Violation {

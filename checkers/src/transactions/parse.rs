@@ -377,11 +377,17 @@ fn text(key: &Value) -> String {
 }
 
 /// Returns whether a completion has the same micro-operations as the invocation, except for the
-/// values that were read. An invocation may lack them.
+/// values that were read. An invocation may lack them, and a change that found no row becomes a
+/// read.
 fn repeats(input: &Value, items: &[Value]) -> bool {
     let Some(invoked) = input.as_list().filter(|invoked| !invoked.is_empty()) else { return true };
     let same = |(a, b): (&Value, &Value)| match (a.as_list(), b.as_list()) {
         (Some(a), Some(b)) if std::ptr::eq(a, b) => true,
+        (Some([name, key, ..]), Some([other, same_key, Value::Null]))
+            if matches!((name.as_str(), other.as_str()), (Some("w" | "delete"), Some("r"))) =>
+        {
+            key == same_key
+        }
         (Some([name, key, value]), Some([other, same_key, written])) => {
             name.as_str() == other.as_str()
                 && key == same_key

@@ -163,6 +163,7 @@ fn the_result_of_an_action_shows_which_nodes_it_affected() {
         ("4:start=null 4:start==n1 5:stop=null 5:stop==n1 19:stop=null 19:stop=no", "fell"),
         ("4:kill=n1,n2 5:start=null 5:start==n1", "\"kill\" never ended"),
         ("0:start=n1,n2 4:kill=n1 5:start=n1", "fell"),
+        ("0:stop-slow=null 0:stop-slow==n1 4:start-slow 5:stop-slow", "fell"),
         ("4:start-x=n1 4:start-x==eth0 4:start-x=n2 4:start-x==eth0 5:stop-x=n1", "never ended"),
         ("4:kill=all 4:kill==n1,n2 5:start=dc1 5:start==n1", "\"kill\" never ended"),
         ("4:kill=dc1 4:kill==n1 5:start=dc1 5:start==n1", "fell"),

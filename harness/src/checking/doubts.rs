@@ -281,7 +281,8 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         all.extend(and_earlier(Some(reading), &why));
     }
     // Without arguments or keys, nothing is known to have happened.
-    all.extend(shapes::unclear(history, is_monotonic).map(|why| (History::default(), why)));
+    let unclear = shapes::unclear(history, is_monotonic).or_else(|| unclear_update(history));
+    all.extend(unclear.map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both).chain(reordered_results));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
     all.extend(initial_item(history, &claims.objects));
@@ -290,6 +291,22 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         all.extend([(rest, CUT.to_owned())].into_iter().chain(others));
     }
     all
+}
+
+/// Names a `w` without a result, if another one shows that a `w` does nothing without its row.
+fn unclear_update(history: &History) -> Option<String> {
+    fn updates<'a>(op: &OpView<'a>, steps: &'a Value) -> usize {
+        accesses(op, steps).filter(|(f, key, _)| *f == "w" && key.is_some()).count()
+    }
+    let done = |op: &OpView<'_>| updates(op, transactions::best_event(op).value());
+    history.ops().find(|op| done(op) < updates(op, op.input()))?;
+    let is_open =
+        |op: &OpView<'_>| op.outcome != EventType::Fail && op.output().is_none_or(Value::is_null);
+    let index = history.ops().find(|op| is_open(op) && done(op) > 0)?.invoke.index;
+    Some(format!(
+        "Some updates found no row, and the history may be right if those of the transaction at \
+         index {index} did not either. Let each `w` create a missing row"
+    ))
 }
 
 fn missing_key(default: &str) -> String {

@@ -22,7 +22,7 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     let name = |line| Some(mark(line).strip_suffix(':')?.rsplit_once(':')?.0);
     let names = LazyCell::new(|| lines().filter_map(name).collect::<BTreeSet<_>>());
     let mark = |line| match mark(line) {
-        own if own.ends_with(':') || !line.contains(".log") => own,
+        own if own.ends_with(':') => own,
         own => names.iter().rev().find_map(|name| context_mark(line, name)).unwrap_or(own),
     };
     // The dates in a log begin like the numbers of context lines, but some line must have matched.
@@ -82,8 +82,11 @@ fn mark(line: &str) -> &str {
     let ends = [".txt:", ".txt-", ".log:", ".log-", ".edn:", ".edn-"].into_iter();
     // Other names, such as `jepsen.log.gz`, are recognized before a number.
     let is_name = |it: &&str| {
-        let is_word = !it.contains(' ')
-            && (!it.starts_with(char::is_numeric) || it.ends_with(char::is_alphabetic));
+        let is_word = |it: &str| {
+            !it.contains(' ')
+                && (!it.starts_with(char::is_numeric) || it.ends_with(char::is_alphabetic))
+        };
+        let is_word = is_word(it) || it.rsplit('/').next().is_some_and(is_word);
         !it.contains(['{', '[', '<'])
             && (is_word || it.contains(".log.") || *it == "(standard input)")
     };
@@ -111,7 +114,8 @@ fn mark(line: &str) -> &str {
     // A path may have blanks before its extension.
     let is_path = |mark: &&str| {
         let extensions = [".edn", ".json", ".log", ".txt", "input)"].into_iter();
-        extensions.filter_map(|it| mark.find(it)).min().is_some_and(|at| is_word(&&mark[at..]))
+        let at = extensions.filter_map(|it| mark.find(it)).min().or(mark.rfind('/'));
+        at.is_some_and(|at| is_word(&&mark[at..]))
     };
     marks.clone().find(is_word).or_else(|| marks.find(is_path)).unwrap_or_default()
 }
@@ -131,6 +135,10 @@ mod tests {
             ("j.log:7:INFO\nj.log-8-INFO\n", Some(("INFO\nINFO\n", true))),
             ("a b/h.edn:{a}\na b/h.txt:0 :ok\n", Some(("{a}\n0 :ok\n", false))),
             ("1:0 :fail see a.log: x\n", Some(("0 :fail see a.log: x\n", false))),
+            ("a b/j.out:2:INFO\n2024-01-10/run1:1:INFO\n", Some(("INFO\nINFO\n", true))),
+            ("j.out:7:INFO\nj.out-8-INFO\n", Some(("INFO\nINFO\n", true))),
+            ("2024-01-10/a:1:INFO\n2024-01-10/a-2-INFO\n", Some(("INFO\nINFO\n", false))),
+            ("1/10/24 9:15:00 INFO\n", None),
             ("12:00:00 INFO\n12:00:01 INFO\n", None),
             ("2019-05-01 12:00:00 INFO\n", None),
             ("1:{a}\n{b}\n", None),

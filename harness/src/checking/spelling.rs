@@ -75,6 +75,9 @@ fn text(value: &Value) -> String {
         }
         return format!("{:?}", items.iter().map(text).collect::<Vec<_>>());
     }
+    if value.as_str() == Some("null") {
+        return value.to_string();
+    }
     let printed = value.to_string();
     let bare = printed.trim_matches('"');
     bare.strip_prefix(':').unwrap_or(bare).to_owned()

@@ -791,3 +791,22 @@ fn lists_that_are_not_linearizable_may_be_causal() {
     let text = expect(&quorate(bench.path(), &["compare", "h.edn"]), 0);
     assert!(text.contains("is not linearizable") && text.contains("is an excerpt"), "{text}");
 }
+
+#[test]
+fn a_number_that_is_read_as_text_gets_a_note() {
+    let bench = tempfile::tempdir().unwrap();
+    let steps = [(0, "write", "x", json!(1)), (0, "read", "x", json!("1"))];
+    write(&bench.path().join("text.jsonl"), &steps);
+    let text = expect(&quorate(bench.path(), &["compare", "text.jsonl", "--format", "json"]), 0);
+    assert!(text.contains("Note that the number 1 was written"), "{text}");
+}
+
+#[test]
+fn keys_that_were_not_counted_get_no_count() {
+    let bench = tempfile::tempdir().unwrap();
+    let steps = [(0, "write", 1), (0, "write", 2), (1, "read", 2), (1, "read", 1)];
+    let steps = ["a", "b"].map(|key| steps.map(|(client, f, it)| (client, f, key, json!(it))));
+    write(&bench.path().join("two.jsonl"), &steps.concat());
+    let text = expect(&quorate(bench.path(), &["compare", "two.jsonl"]), 0);
+    assert!(text.contains("session-guarantees   no\n"), "{text}");
+}

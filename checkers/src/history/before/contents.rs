@@ -71,7 +71,8 @@ pub(super) fn without_old_feeds(history: &History) -> Option<(History, Value)> {
 
 /// Returns what a first read of each text shows before the pieces, if nobody had written it yet.
 pub(super) fn old_texts(history: &History) -> Vec<(Object<'_>, Value)> {
-    if !history.ops().all(|op| matches!(op.verb(), "append" | "read" | "write")) {
+    let mut done = history.ops().filter(|op| op.outcome != EventType::Fail);
+    if !done.all(|op| matches!(op.verb(), "append" | "read" | "write")) {
         return Vec::new();
     }
     let texts = history.by_key();
@@ -156,10 +157,11 @@ impl<'a> Collection<'a> {
     }
 
     /// Returns the items that nobody added, unless the first reads should have shown some of them.
-    /// A set that `has_removes` reuses its items, so one that was seen before its add counts too.
-    /// So does one that an earlier add found. Only the first read of a list may repeat items.
-    fn old_items(&mut self, has_removes: bool, is_list: bool) -> Vec<&'a Value> {
-        for (op, items) in self.reads.iter().filter(|(op, _)| has_removes || op.verb() == "add") {
+    /// A set with removes or a list with writes `reuses` its items, so one that was seen before its
+    /// add counts too. So does one that an earlier add found. Only the first read of a list may
+    /// repeat items.
+    fn old_items(&mut self, reuses: bool, is_list: bool) -> Vec<&'a Value> {
+        for (op, items) in self.reads.iter().filter(|(op, _)| reuses || op.verb() == "add") {
             for item in items {
                 if self.added.get(*item).copied() > op.end() {
                     self.added.remove(*item);
@@ -224,10 +226,10 @@ pub(super) fn with_old_items(history: &History) -> Option<(History, Value)> {
     let first = history.ops().next()?.invoke;
     let first = Event { time: Nanos(0), f: f.into(), extra: None, ..first.to_event() };
     let (mut events, mut example) = (Vec::new(), None);
-    let has_removes = names().any(|f| f == "remove");
     let is_list = !is_log && verbs.contains("append");
+    let reuses = verbs.contains("remove") || is_list && verbs.contains("write");
     for collection in all.values_mut() {
-        let ((key, log), items) = (collection.object, collection.old_items(has_removes, is_list));
+        let ((key, log), items) = (collection.object, collection.old_items(reuses, is_list));
         for (&item, process) in items.iter().zip(&mut unused) {
             example.get_or_insert_with(|| Value::list([item.clone()]));
             let value = match log {

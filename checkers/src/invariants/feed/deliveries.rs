@@ -8,15 +8,37 @@ use super::observations::{Append, Feed, Poll, Sighting};
 use crate::FxMap;
 use crate::final_phase::{final_replicas, is_final, replica};
 use crate::findings::{Findings, when};
-use crate::history::{EventType, KeyGroup, OpIndex, OpView};
+use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The invocations of all appends, each with the last end up to it. An open transaction may hold
+/// back every feed, even if it fails.
+pub(super) struct OpenAppends(Vec<(OpIndex, u32)>);
+
+impl OpenAppends {
+    pub(super) fn of(history: &History) -> OpenAppends {
+        let appends = history.ops().filter(|op| op.f().as_str() == "append");
+        let ends = appends.scan(0, |last, op| {
+            *last = op.end().map_or(u32::MAX, |end| end.0).max(*last);
+            Some((op.invoke.index, *last))
+        });
+        OpenAppends(ends.collect())
+    }
+
+    /// Returns the invocation of the first append that had not ended at this event.
+    fn first_at(&self, at: OpIndex) -> Option<OpIndex> {
+        Some(self.0.get(self.0.partition_point(|(_, last)| *last < at.0))?.0)
+    }
+}
+
 /// Checks a feed. Each of the `rounds` of a complete final phase has the event after which polls
-/// count as reading the feed, and the one after which the feed no longer lags.
+/// count as reading the feed, and the one after which the feed no longer lags. The final phase of a
+/// run waits for long polls and for `open` appends, so only that of the field `final?` has them.
 pub(super) fn check(
     feed: &Feed<'_>,
     rounds: impl Iterator<Item = (OpIndex, OpIndex)>,
+    open: Option<&OpenAppends>,
     counts: impl Fn(&OpView<'_>) -> bool,
     findings: &mut Findings,
 ) {
@@ -28,16 +50,35 @@ pub(super) fn check(
         Some((Some(begin), Some(settled), end))
     });
     let ends: Vec<_> = ends.collect();
+    let polled = feed.appends.iter().filter(|it| it.last_poll.is_some());
+    let newest = polled.map(|it| it.op.invoke.index).max();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
     for Append { op, event, last_poll, last_return, .. } in feed.appends.iter().filter(is_due) {
         let acknowledged = op.end();
+        let is_late = |poll: &Poll<'_>| {
+            (open.is_some() || is_final(&poll.op)) && *last_return > Some(poll.op.invoke.index)
+        };
+        let may_wait = |poll: &Poll<'_>| {
+            let first = open.and_then(|open| open.first_at(poll.op.invoke.index));
+            last_poll.is_none() && first.is_some() && first.max(newest) < acknowledged
+        };
         match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
         {
             None if last_poll.is_some() => {}
-            // Unlike the final phase of a run, the field `final?` does not wait for long polls.
-            Some((.., poll)) if is_final(&poll.op) && *last_return > Some(poll.op.invoke.index) => {
-                findings.undecided(|| format!("only a poll that began earlier returned {event}"));
+            Some((.., poll)) if is_late(poll) => {
+                findings.undecided(|| {
+                    format!(
+                        "the final polls lack event {event}, but an older poll returned it later; \
+                         begin the final polls after all others have ended"
+                    )
+                });
             }
+            Some((.., poll)) if may_wait(poll) => findings.undecided(|| {
+                format!(
+                    "the final polls lack event {event}, but an earlier append was still open; \
+                         begin the final polls after all appends have ended"
+                )
+            }),
             Some((.., poll)) => findings.add("lost", [*op, poll.op], || {
                 format!(
                     "Event {event} was acknowledged, but the feed ends without it.{} In the final \

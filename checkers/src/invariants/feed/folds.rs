@@ -5,7 +5,7 @@
 
 use super::observations::{Append, Feed, Sighting, View};
 use crate::FxMap;
-use crate::final_phase::{final_replicas, key_text, replica};
+use crate::final_phase::{final_replicas, key_text, of_key, replica};
 use crate::findings::Findings;
 use crate::history::{KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -105,10 +105,9 @@ fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findin
         let append = feed.append(seen.event).map(|append| append.op);
         findings.add("version-gap", previous.into_iter().chain(append).chain([seen.op]), || {
             format!(
-                "Event {} was appended as version {version} of stream {}, but it is number {} of \
-                 that stream in the feed.",
+                "Event {} has version {version}{}, but it is number {} of its stream in the feed.",
                 seen.event,
-                key_text(stream),
+                of_key(Some(*stream).filter(|it| !it.is_null())),
                 before + 1
             )
         });

@@ -1,7 +1,7 @@
 //! Explains a contradiction in a container: the operations that show it, and a sentence.
 
 use super::calls::{Action, ContainerCalls};
-use super::lifetimes::{Contradiction, Lifetime, NONE};
+use super::lifetimes::{Contradiction, Lifetime, NONE, first_sign};
 use super::{ModelKind, calls_of};
 use crate::history::OpView;
 use crate::linearizable::describe::describe;
@@ -83,9 +83,7 @@ fn order(
 ) -> Violation {
     let calls = calls_of(first).chain(calls_of(second)).collect();
     let (one, other) = (item(first.add), item(second.add));
-    // A peek can show that an item was added before its add ended.
-    let added =
-        words(if first.add_before == first.next_before { first.found.0 } else { first.add });
+    let added = words(first_sign(first));
     if first.take == NONE {
         let text = format!(
             "{added} had ended before {} began, and {} found {other}, but {one} had not been taken \
@@ -121,7 +119,7 @@ fn no_bottom(
     let text = format!(
         "From the end of {} until {until}, the stack was never empty, but no item can have been at \
          the bottom all that time: items were not taken last in, first out.",
-        words(first.add),
+        words(first_sign(first)),
     );
     ("reordered", calls, text)
 }

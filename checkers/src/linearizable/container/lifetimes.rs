@@ -58,7 +58,7 @@ pub(super) enum Contradiction {
     /// and in which they were the next item.
     Cycle(Lifetime, Lifetime),
     /// The first call found the container empty, although at every moment of it some item was
-    /// present. The second call added one of these items.
+    /// present. The second call shows one of these items.
     FalseEmpty(u32, u32),
     /// The order is wrong: the first item was added before the second, but taken after it, or
     /// never.
@@ -142,6 +142,11 @@ impl Lifetimes {
     }
 }
 
+/// Returns the first call to end that shows an item: its add, or a peek during that.
+pub(super) fn first_sign(item: &Lifetime) -> u32 {
+    if item.add_before == item.next_before { item.found.0 } else { item.add }
+}
+
 /// Returns one of these items that is certainly present at a moment.
 pub(super) fn present_at(items: &[Lifetime], moment: u32) -> Option<Lifetime> {
     items.iter().find(|item| (item.add_before..item.take_after).contains(&moment)).copied()
@@ -208,5 +213,5 @@ pub(super) fn false_empty(
     };
     let empty = *lifetimes.empties.iter().find(is_false)?;
     let there = present_at(&lifetimes.all, container.calls[empty as usize].invoke);
-    Some(Contradiction::FalseEmpty(empty, there.map_or(empty, |lifetime| lifetime.add)))
+    Some(Contradiction::FalseEmpty(empty, there.as_ref().map_or(empty, first_sign)))
 }

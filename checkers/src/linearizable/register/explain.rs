@@ -89,8 +89,9 @@ impl<'a> Explainer<'a, '_, '_> {
     /// Returns a call that ended, and found a value which only this crashed one can have written,
     /// and whether the register had that value before.
     fn witness(&self, crashed: u32) -> Option<(u32, bool)> {
-        let value = installs(self.action(crashed))?;
         let calls = &self.register.calls;
+        let is_open = calls[crashed as usize].complete == OPEN;
+        let value = installs(self.action(crashed)).filter(|_| is_open)?;
         let others = || (0..).zip(calls).filter(|(at, _)| *at != crashed);
         let writes = others().filter(|(_, call)| installs(call.action) == Some(value));
         let written = latest_before(writes.map(|(_, call)| (call.invoke, call.complete)));
@@ -99,11 +100,8 @@ impl<'a> Explainer<'a, '_, '_> {
             self.op(*at).outcome == EventType::Ok && left.is_some_and(|left| left != value)
         });
         let replaced = latest_before(changes.map(|(_, call)| (call.complete, call.invoke)));
-        let finders = others().filter(|(_, call)| {
-            calls[crashed as usize].complete == OPEN
-                && call.complete != OPEN
-                && observes(call.action) == Some(value)
-        });
+        let finders = others()
+            .filter(|(_, call)| call.complete != OPEN && observes(call.action) == Some(value));
         let proofs = finders.filter_map(|(at, call)| {
             let has_others = value == INITIAL || written(call.complete).is_some();
             let is_proof = !has_others || replaced(call.invoke) > written(call.complete);

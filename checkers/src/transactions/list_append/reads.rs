@@ -15,21 +15,23 @@ impl Key<'_> {
         let initial = self.table.initial_list().len();
         self.garbage = (initial..self.writers.len()).find(|at| self.writers[*at] == NONE);
         self.check_order(lists);
-        let mut beyond = None;
+        let (mut beyond, mut is_swapped) = (None, false);
         for run in Accesses::runs(self.accesses) {
             if lists.committed.contains(run[0].txn) {
                 for access in run {
                     self.check_read(*access, &mut beyond, lists, scratch);
                 }
+                is_swapped |= within::own_order(self, run, &mut lists.findings, scratch);
                 within::check(self, run, &mut lists.findings, scratch);
             }
         }
         self.lost_updates(lists);
         if lists.findings.kinds.contains(AnomalyKind::IncompatibleOrder)
-            && self.has_fork(lists, scratch)
+            && (is_swapped || self.has_fork(lists, scratch))
         {
             let key = self.table.key_text(self.id);
-            let why = || format!("reads of {key} disagree on the order of committed appends");
+            let whom = if is_swapped { " with a writer" } else { "" };
+            let why = || format!("reads of {key} disagree{whom} on the order of committed appends");
             lists.findings.record_unchecked(why);
         }
         beyond.map(|access| access.txn)

@@ -4,7 +4,7 @@ use super::Key;
 use crate::transactions::access::Access;
 use crate::transactions::finding::{Finding, Findings, internal};
 use crate::transactions::kind::{AnomalyKind, KindSet};
-use crate::transactions::scratch::Scratch;
+use crate::transactions::scratch::{NONE, Scratch};
 use crate::transactions::table::{Action, ValueId};
 
 /// Checks the accesses of one transaction to one key, in their order.
@@ -12,7 +12,6 @@ pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scra
     if run.len() < 2 {
         return;
     }
-    own_order(key, run, findings, scratch);
     if run.iter().all(|access| matches!(access.action, Action::Append(_))) {
         return;
     }
@@ -40,9 +39,15 @@ pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scra
 }
 
 /// Checks that a transaction's own appends appear in the order in which it made them, and that
-/// none appears without the earlier ones.
-fn own_order(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &mut Scratch) {
-    let mut last: Option<ValueId> = None;
+/// none appears without the earlier ones. Returns whether two are swapped: the rollback of another
+/// transaction may undo an append, but cannot do that.
+pub(super) fn own_order(
+    key: &Key<'_>,
+    run: &[Access],
+    findings: &mut Findings,
+    scratch: &mut Scratch,
+) -> bool {
+    let (mut last, mut is_swapped) = (None, false);
     for access in run {
         let Action::Append(element) = access.action else { continue };
         let Some(before) = last.replace(element) else { continue };
@@ -50,6 +55,7 @@ fn own_order(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &m
         // Elements that no read shows have the place `NONE`, which is the greatest number.
         let Some((reader, read)) = key.longest.filter(|_| first > second) else { continue };
         let table = key.table;
+        is_swapped |= first != NONE;
         findings.add(AnomalyKind::IncompatibleOrder, || Finding {
             text: format!(
                 "{} appended {} to {} before it appended {}, but {} reads {}.",
@@ -64,6 +70,7 @@ fn own_order(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &m
             evidence: key.evidence(&[("value", before), ("value'", element)]),
         });
     }
+    is_swapped
 }
 
 fn report_internal(

@@ -93,7 +93,7 @@ fn sentence(registers: &ReadsFrom<'_>, level: Level, edge: Edge) -> String {
     let saw = registers.saw(edge.reader, edge.to, edge.key);
     let key = registers.key_text(edge.key);
     let seen = match level {
-        Level::ReadCommitted => format!("{reader} read from {a} first"),
+        Level::ReadCommitted => format!("{reader} had already read from {a}"),
         Level::ReadAtomic => format!("{reader} saw {a}"),
         Level::Causal => sees(registers, edge.from, edge.reader),
     };

@@ -338,7 +338,7 @@ fn registers(history: &History, options: &linearizable::Options<'_>) -> Results 
             };
             anomalies.extend(own.first().map(|first| (*model, (*first).clone())));
             let keys = report.figures.violating_keys.get(model).copied();
-            let violations = keys.unwrap_or(own.len()) as u64;
+            let violations = keys.unwrap_or(0) as u64;
             Cell { violations, unit: "key", ..Cell::new(valid, why) }
         };
         cells.insert(*model, cell);
@@ -386,8 +386,13 @@ fn evidence(
     let failing = models(cells, Valid::False);
     let weakest =
         |model: &&Model| !failing.iter().any(|other| other != *model && model.implies(*other));
+    let note = LazyCell::new(|| checking::spelling::number_as_text(history));
     let shown = failing.iter().filter(weakest).filter_map(|model| {
-        let anomaly = anomalies.get(model)?.clone();
+        let mut anomaly = anomalies.get(model)?.clone();
+        if let Some(note) = &*note {
+            let text = anomaly.explanation.trim_end_matches('.');
+            anomaly.explanation = format!("{text}. Note that {note}.");
+        }
         let operations = anomaly.ops.iter().map(|index| summary::operation_line(history, *index));
         Some(Evidence { model: *model, operations: operations.collect(), anomaly })
     });
