@@ -133,15 +133,13 @@ impl History {
     }
 
     /// Returns a test for adds. A word that an `append` to a text returns is no status, because it
-    /// may be the whole text, unless some append returns `ok`.
+    /// may be the whole text.
     fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool + Copy + use<> {
         let finds_text =
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
-        let is_ok = |op: OpView<'_>| op.verb() == "append" && op.output().is_some_and(Value::is_ok);
-        let has_statuses = self.names().contains("append")
-            && (!self.ops().any(finds_text) || self.ops().any(is_ok));
+        let has_lists = self.names().contains("append") && !self.ops().any(finds_text);
         move |op| match op.verb() {
-            "append" => has_statuses || op.output().is_some_and(Value::is_number),
+            "append" => has_lists || op.output().is_some_and(Value::is_number),
             verb => ADDS.contains(&verb),
         }
     }

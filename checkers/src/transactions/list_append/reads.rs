@@ -30,8 +30,8 @@ impl Key<'_> {
             && (is_swapped || self.has_fork(lists, scratch))
         {
             let key = self.table.key_text(self.id);
-            let whom = if is_swapped { " with a writer" } else { "" };
-            let why = || format!("reads of {key} disagree{whom} on the order of committed appends");
+            let with = if is_swapped { " with a writer" } else { "" };
+            let why = || format!("reads of {key} disagree{with} on the order of committed appends");
             lists.findings.record_unchecked(why);
         }
         beyond.map(|access| access.txn)
