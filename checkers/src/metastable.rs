@@ -257,8 +257,9 @@ fn faults(history: &History) -> (Vec<EventView<'_>>, bool) {
     };
     // Jepsen records each action twice, the second time with its result.
     let is_result = |at: usize| at > 0 && all[at].f() == all[at - 1].f() && is_setup(&all[at - 1]);
-    let is_early =
-        |at: &usize| is_setup(&all[*at]) || is_result(*at) && Some(all[*at].time()) <= load;
+    let is_prompt =
+        |it: &EventView<'_>| Some(it.time()) <= load || it.f().as_str() == "stop-partition";
+    let is_early = |at: &usize| is_setup(&all[*at]) || is_result(*at) && is_prompt(&all[*at]);
     let events = (0..all.len()).skip_while(is_early).map(|at| all[at]);
     let events: Vec<_> = events.take_while(|it| !is_teardown(it)).collect();
     let restarts = restarts(&events);

@@ -72,12 +72,13 @@ pub fn check(history: &History) -> CheckerReport {
     let done = history.ops().filter(|op| !sent.is_empty() && is_answer(op));
     let answers: BTreeMap<_, _> =
         done.map(|op| (final_phase::node(&op), op.invoke.index)).collect();
-    // Single tries of several requests count only if the node answered no later one.
+    // Single tries of several requests count only if the node answered no later one. So do all
+    // tries outside a run, because only a run repeats a request until its time is up.
     let last_answer = answers.values().max();
     let latest = |node: &str| if node.is_empty() { last_answer } else { answers.get(node) };
     let is_silent = |it: &Request<'_>| sent[it.node] > 1 && latest(it.node) < Some(&it.last);
     let (unanswered, in_doubt): (Vec<_>, Vec<_>) =
-        unanswered.iter().partition(|it| it.sent > 1 && !it.is_value || is_silent(it));
+        unanswered.iter().partition(|it| it.sent > 1 && history.is_run() || is_silent(it));
     let mut details = serde_json::Map::new();
     details.insert("final_phase".into(), begun.is_some().into());
     details.insert("unserved".into(), unanswered.len().into());
@@ -118,8 +119,6 @@ struct Request<'a> {
     sent: usize,
     /// Whether a try failed. Other tools also record answers so, such as that of an empty queue.
     is_unclear: bool,
-    /// Whether `key` is only an argument, so that later requests may use the same object.
-    is_value: bool,
 }
 
 fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = EventView<'a>> {
@@ -145,8 +144,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
-        let is_value = !is_run && op.key().is_none() && !op.input().is_null();
-        let new = Request { node, key: key.clone(), last, is_value, ..Request::default() };
+        let new = Request { node, key: key.clone(), last, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
         let may_answer = op.verb() != "read" || op.complete.and_then(EventView::error).is_some();

@@ -29,6 +29,9 @@ const SHOWN_MAX: usize = 4;
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("exactly-once").only(history, &["request", "effects"]);
     findings.need_real_time(history);
+    if *history.initial() != Value::Int(0) {
+        findings.need_empty_start(history);
+    }
     let begin = final_phase::complete(history);
     let mut repeated = 0;
     let has_keys = history.ops().any(|op| op.key().is_some());

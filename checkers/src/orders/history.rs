@@ -159,8 +159,9 @@ pub(super) struct OrderHistory<'h> {
     pub(super) book: Option<OpView<'h>>,
     /// The audits by service: `payments`, `inventory`, `shipping`.
     pub(super) audits: BTreeMap<&'h str, Audit<'h>>,
-    /// Reads of balances and stocks: the account, the amount, and the number of entries so far.
-    pub(super) reads: Vec<(OpView<'h>, &'h str, i64, i64)>,
+    /// Reads of balances and stocks: the service and account, the amount, and the number of entries
+    /// so far.
+    pub(super) reads: Vec<(OpView<'h>, (&'h str, &'h str), i64, i64)>,
     /// The last invocation before the book that found no order in progress.
     pub(super) drained: Option<OpIndex>,
     /// The end of the last such operation, also after the book.
@@ -182,12 +183,13 @@ impl<'h> OrderHistory<'h> {
             let key = || op.key().and_then(Value::as_str).ok_or_else(no_name);
             match op.f().as_str() {
                 "place" | "cancel" | "read" => facts.of_order(op, key()?)?,
-                "balance" | "stock" => {
+                f @ ("balance" | "stock") => {
                     let Some(output) = op.output() else { continue };
                     let Some(&[Value::Int(amount), Value::Int(version)]) = output.as_list() else {
                         return Err(malformed(op, "[amount, entries]"));
                     };
-                    facts.reads.push((op, key()?, amount, version));
+                    let service = if f == "stock" { "inventory" } else { "payments" };
+                    facts.reads.push((op, (service, key()?), amount, version));
                 }
                 "drain" if op.output() == Some(&Value::Int(0)) => {
                     drained = Some(op);
@@ -310,6 +312,10 @@ impl<'h> OrderHistory<'h> {
                 after: int(op, item, "after")?,
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
+            // A refusal may also record the amount that it would have left, or none.
+            if effect.refused.is_some() && item.get("after").and_then(Value::as_int) < Some(0) {
+                (effect.change, effect.after) = (0, 0);
+            }
             let before = effect.has_amounts().then(|| amounts.insert(account, effect.after));
             // A refusal that left the amount as it was may record the change that it attempted.
             if effect.refused.is_some() && before.flatten().unwrap_or(initial) == effect.after {

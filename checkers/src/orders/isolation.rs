@@ -33,9 +33,8 @@ pub(super) fn count(facts: &OrderHistory<'_>) -> Isolation {
             traces.insert((*service, *account), trace);
         }
     }
-    for (op, account, amount, version) in &facts.reads {
-        let service = if op.f().as_str() == "stock" { "inventory" } else { "payments" };
-        let trace = traces.get(&(service, *account));
+    for (op, ledger @ (_, account), amount, version) in &facts.reads {
+        let trace = traces.get(ledger);
         let order = trace.and_then(|trace| *trace.get(usize::try_from(*version).ok()?)?);
         if let Some(order) = order {
             let words = format!(

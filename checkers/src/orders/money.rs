@@ -49,10 +49,9 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
 /// violation, because a service may hide the changes of open orders.
 pub(super) fn unexplained_read(facts: &OrderHistory<'_>) -> Option<String> {
     let mut amounts = BTreeMap::new();
-    facts.reads.iter().find_map(|(op, account, amount, _)| {
-        let service = if op.f().as_str() == GOODS.quantity { GOODS.service } else { MONEY.service };
+    facts.reads.iter().find_map(|(op, (service, account), amount, _)| {
         let audit = facts.audits.get(service)?;
-        let had: &BTreeSet<_> = amounts.entry((service, *account)).or_insert_with(|| {
+        let had: &BTreeSet<_> = amounts.entry((service, account)).or_insert_with(|| {
             let entries = audit.entries.get(account).into_iter().flatten();
             entries
                 .filter(|it| it.has_amounts())
@@ -60,15 +59,15 @@ pub(super) fn unexplained_read(facts: &OrderHistory<'_>) -> Option<String> {
                 .chain([audit.initial])
                 .collect()
         });
-        let f = op.f();
-        let why = || format!("the ledger of {account} never had the {f} {amount} that was read");
+        let (f, at) = (op.f(), op.invoke.index);
+        let why = || format!("the ledger of {account} never had the {f} {amount} of event {at}");
         (!had.contains(amount)).then(why)
     })
 }
 
 fn below_zero<'a>(facts: &'a OrderHistory<'_>) -> impl Iterator<Item = Violation> + 'a {
     let reads = facts.reads.iter().filter(|(_, _, amount, _)| *amount < 0);
-    let reads = reads.map(|(op, account, amount, _)| Violation {
+    let reads = reads.map(|(op, (_, account), amount, _)| Violation {
         kind: "below-zero",
         order: None,
         explanation: format!("The {} of {account} fell to {amount}", op.f()),

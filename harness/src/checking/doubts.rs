@@ -304,8 +304,8 @@ fn unclear_update(history: &History) -> Option<String> {
         |op: &OpView<'_>| op.outcome != EventType::Fail && op.output().is_none_or(Value::is_null);
     let index = history.ops().find(|op| is_open(op) && done(op) > 0)?.invoke.index;
     Some(format!(
-        "Some updates found no row, and the history may be right if those of the transaction at \
-         index {index} did not either. Let each `w` create a missing row"
+        "The transaction at index {index} has no result, and the history may be right if its \
+         updates found no row, as others did. Let each `w` create a missing row"
     ))
 }
 

@@ -245,15 +245,16 @@ pub fn describe_anomalies(verdict: &Verdict) -> String {
         }
     }
     let words: BTreeMap<&str, &str> = ANOMALY_NAMES.iter().copied().collect();
-    let has_one_key = |anomaly: &Anomaly| {
+    // Write skew and read skew need two keys.
+    let is_lost_update = |anomaly: &Anomaly| {
         let steps = anomaly.evidence.cycle.as_ref().map(|cycle| &cycle.steps[..]);
-        matches!(steps, Some([one, other]) if one.key.is_some() && one.key == other.key)
+        let Some([one, other]) = steps else { return false };
+        one.key.is_some() && one.key == other.key && one.kind != "wr" && other.kind != "wr"
     };
-    // Write skew needs two keys.
-    let is_lost_update =
-        verdict.anomalies.iter().filter(|it| it.kind == "G2-item").all(has_one_key);
     let name = |kind: &str| {
-        let kind = if kind == "G2-item" && is_lost_update { "lost-update" } else { kind };
+        let is_renamed = matches!(kind, "G2-item" | "G-single-item")
+            && verdict.anomalies.iter().filter(|it| it.kind == kind).all(is_lost_update);
+        let kind = if is_renamed { "lost-update" } else { kind };
         words.get(kind).map_or_else(|| text::label(kind), |words| (*words).to_owned())
     };
     // Two checkers may report the same anomaly under different names.

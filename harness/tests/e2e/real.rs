@@ -115,9 +115,9 @@ fn a_running_server_is_left_unchanged() {
 #[test]
 fn an_isolated_etcd_leader_answers_no_requests() {
     let Some(bench) = bench_with(&["etcd"]) else { return };
-    // With this seed, the first partition lasts 5 s, and an election takes up to 3 s.
-    let aimed = ["--nemesis", "partition", "--nemesis-aim", "leader", "--seed", "3", "-t", "8"];
-    assert_valid_run(&bench, "etcd", &aimed);
+    // With this seed, the partition lasts 10 s. An election takes up to 2 s, and votes may split.
+    let aimed = "--nemesis partition --nemesis-aim leader --nemesis-min 6s --seed 3 -t 14";
+    assert_valid_run(&bench, "etcd", &aimed.split(' ').collect::<Vec<_>>());
     let history = bench.history();
     let at = |f: &str| {
         let mut found = history.iter().filter(|e| e["f"] == f && e["outcome"] == "installed");

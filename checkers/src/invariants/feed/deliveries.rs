@@ -50,6 +50,7 @@ pub(super) fn check(
         Some((Some(begin), Some(settled), end))
     });
     let ends: Vec<_> = ends.collect();
+    let last_final = feed.polls.iter().rfind(|it| is_final(&it.op)).map(|it| it.op.invoke.index);
     let polled = feed.appends.iter().filter(|it| it.last_poll.is_some());
     let newest = polled.map(|it| it.op.invoke.index).max();
     let is_due = |it: &&Append<'_>| it.op.outcome == EventType::Ok && !missed.contains(&it.event);
@@ -59,8 +60,8 @@ pub(super) fn check(
             (open.is_some() || is_final(&poll.op)) && *last_return > Some(poll.op.invoke.index)
         };
         let may_wait = |poll: &Poll<'_>| {
-            let first = open.and_then(|open| open.first_at(poll.op.invoke.index));
-            last_poll.is_none() && first.is_some() && first.max(newest) < acknowledged
+            let first = open?.first_at(last_final?.min(poll.op.invoke.index))?;
+            (last_poll.is_none() && Some(first).max(newest) < acknowledged).then_some(first)
         };
         match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
         {
@@ -73,10 +74,10 @@ pub(super) fn check(
                     )
                 });
             }
-            Some((.., poll)) if may_wait(poll) => findings.undecided(|| {
+            Some((.., poll)) if let Some(at) = may_wait(poll) => findings.undecided(|| {
                 format!(
-                    "the final polls lack event {event}, but an earlier append was still open; \
-                         begin the final polls after all appends have ended"
+                    "the final polls lack event {event}, but the append at index {at} was still \
+                     open; begin the final polls after all appends have ended"
                 )
             }),
             Some((.., poll)) => findings.add("lost", [*op, poll.op], || {
@@ -88,7 +89,10 @@ pub(super) fn check(
                 )
             }),
             None => findings.undecided(|| {
-                format!("no poll returned event {event}, but no final phase has waited for it")
+                format!(
+                    "no poll returned event {event}, but no final phase has read the feed from \
+                     position 0 to its end"
+                )
             }),
         }
     }

@@ -133,7 +133,7 @@ fn outranked(
 ) -> Violation {
     let calls = calls_of(taken).chain(calls_of(greater)).collect();
     let text = format!(
-        "{} found {}, but there was always a greater item during that time, at first {}.",
+        "{} found {}, but whenever it could have done so, there was a greater item, at first {}.",
         words(taken.take),
         item(taken.take),
         item(greater.add),

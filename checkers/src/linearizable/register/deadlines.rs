@@ -4,22 +4,18 @@
 //! value was observed is treated as if it had completed at its deadline, and one whose value
 //! nobody observed is removed. After that, zones decide as usual.
 
-use super::calls::{Action, OPEN, RegisterCall, RegisterCalls, ValueId};
+use super::calls::{OPEN, RegisterCall, RegisterCalls, ValueId};
 use super::versions::installs;
 use super::zones::Clusters;
 use crate::linearizable::key::KeyContext;
 
 /// Returns the register in which the crashed calls that took effect end at their deadlines, and
-/// all other crashed calls are removed. Returns `None` if values repeat, or if a refused
-/// compare-and-set may need a call that nobody observed.
+/// all other crashed calls are removed. Returns `None` if values repeat.
 pub(super) fn settle<'a>(
     context: &KeyContext<'_, '_>,
     register: &RegisterCalls<'a>,
 ) -> Option<RegisterCalls<'a>> {
     let calls = &register.calls;
-    if calls.iter().any(|call| matches!(call.action, Action::Refused(_))) {
-        return None;
-    }
     let mut found = Clusters::new(calls, register.values.len())?;
     // After a conflict, all calls stay as they are, so that zones report the same one.
     let has_conflict = found.settle_who_took_effect().is_err();

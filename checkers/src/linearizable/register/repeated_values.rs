@@ -89,7 +89,7 @@ pub(super) fn whole(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
 
 /// The number of crashed calls from which the search first tries deadlines.
 const CRASHED_MANY: usize = 32;
-/// The number of calls between a crash and such a deadline.
+/// The maximum number of calls between a crash and such a deadline.
 const CALLS_SOON: usize = 64;
 /// The budget of this attempt for each call.
 const STEPS_PER_CALL: u64 = 500;
@@ -98,14 +98,15 @@ const STEPS_PER_CALL: u64 = 500;
 /// search. But most take effect soon or never, and an order in which all do is a linearization too.
 fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> KeyReport {
     let crashed = part.calls.iter().filter(|call| call.complete == OPEN).count();
-    // Calls with deadlines count as open, so only a few may have one at a time.
-    if crashed >= CRASHED_MANY && crashed * CALLS_SOON <= 4 * part.calls.len() {
+    if crashed >= CRASHED_MANY {
+        // Calls with deadlines count as open, so only a few may have one at a time.
+        let delay = CALLS_SOON.min(4 * part.calls.len() / crashed);
         let (model, calls) = (Register { initial: INITIAL }, part.for_model(&context.group).calls);
         let soon = |call: &RegisterCall| {
             let crash =
                 context.op(call.op as usize).complete.map_or(call.invoke, |end| end.index.0);
             let next = part.calls.partition_point(|other| other.invoke <= crash);
-            calls.get(next + CALLS_SOON).map(|later| later.invoke)
+            calls.get(next + delay).map(|later| later.invoke)
         };
         let deadlines: Vec<Option<u64>> = part.calls.iter().map(soon).collect();
         let (limit, meter) = (context.meter.steps_max, &mut context.meter);

@@ -1,6 +1,7 @@
 //! Reports the reads of one list that are wrong in any order of transactions.
 
 use super::{Key, Lists, within};
+use crate::FxMap;
 use crate::transactions::access::{Access, Accesses};
 use crate::transactions::finding::{Finding, WrongRead, evidence};
 use crate::transactions::kind::{AnomalyKind, KindSet};
@@ -15,26 +16,41 @@ impl Key<'_> {
         let initial = self.table.initial_list().len();
         self.garbage = (initial..self.writers.len()).find(|at| self.writers[*at] == NONE);
         self.check_order(lists);
-        let (mut beyond, mut is_swapped) = (None, false);
+        let mut beyond = None;
         for run in Accesses::runs(self.accesses) {
             if lists.committed.contains(run[0].txn) {
                 for access in run {
                     self.check_read(*access, &mut beyond, lists, scratch);
                 }
-                is_swapped |= within::own_order(self, run, &mut lists.findings, scratch);
+                within::own_order(self, run, &mut lists.findings, scratch);
                 within::check(self, run, &mut lists.findings, scratch);
             }
         }
         self.lost_updates(lists);
-        if lists.findings.kinds.contains(AnomalyKind::IncompatibleOrder)
-            && (is_swapped || self.has_fork(lists, scratch))
-        {
-            let key = self.table.key_text(self.id);
-            let with = if is_swapped { " with a writer" } else { "" };
-            let why = || format!("reads of {key} disagree{with} on the order of committed appends");
+        let (kinds, key) = (lists.findings.kinds, || self.table.key_text(self.id));
+        let disagree = kinds.contains(AnomalyKind::IncompatibleOrder);
+        if (disagree || kinds.contains(AnomalyKind::Internal)) && self.has_swap(lists, scratch) {
+            let why = || format!("a read of {} swaps two appends of one transaction", key());
+            lists.findings.record_unchecked(why);
+        } else if disagree && self.has_fork(lists, scratch) {
+            let why = || format!("reads of {} disagree on the order of committed appends", key());
             lists.findings.record_unchecked(why);
         }
         beyond.map(|access| access.txn)
+    }
+
+    /// Returns whether a read swaps two appends of a committed transaction. The rollback of another
+    /// transaction may undo an append, but cannot do that.
+    fn has_swap(&self, lists: &Lists, scratch: &mut Scratch) -> bool {
+        let reads = self.accesses.iter().filter(|access| lists.committed.contains(access.txn));
+        let reads = reads.filter_map(|access| self.table.list_read(access.action));
+        reads.filter(|read| !self.is_prefix(read)).chain([&self.order[..]]).any(|read| {
+            let mut last = FxMap::default();
+            read.iter().map(|element| scratch.entry(*element).writer).any(|write| {
+                let txn = self.writer(write).filter(|txn| lists.committed.contains(*txn));
+                txn.is_some_and(|txn| last.insert(txn, write) > Some(write))
+            })
+        })
     }
 
     /// Returns whether a read and the longest one leave the order of committed appends open: the

@@ -4,7 +4,7 @@ use super::Key;
 use crate::transactions::access::Access;
 use crate::transactions::finding::{Finding, Findings, internal};
 use crate::transactions::kind::{AnomalyKind, KindSet};
-use crate::transactions::scratch::{NONE, Scratch};
+use crate::transactions::scratch::Scratch;
 use crate::transactions::table::{Action, ValueId};
 
 /// Checks the accesses of one transaction to one key, in their order.
@@ -39,15 +39,14 @@ pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scra
 }
 
 /// Checks that a transaction's own appends appear in the order in which it made them, and that
-/// none appears without the earlier ones. Returns whether two are swapped: the rollback of another
-/// transaction may undo an append, but cannot do that.
+/// none appears without the earlier ones.
 pub(super) fn own_order(
     key: &Key<'_>,
     run: &[Access],
     findings: &mut Findings,
     scratch: &mut Scratch,
-) -> bool {
-    let (mut last, mut is_swapped) = (None, false);
+) {
+    let mut last = None;
     for access in run {
         let Action::Append(element) = access.action else { continue };
         let Some(before) = last.replace(element) else { continue };
@@ -55,7 +54,6 @@ pub(super) fn own_order(
         // Elements that no read shows have the place `NONE`, which is the greatest number.
         let Some((reader, read)) = key.longest.filter(|_| first > second) else { continue };
         let table = key.table;
-        is_swapped |= first != NONE;
         findings.add(AnomalyKind::IncompatibleOrder, || Finding {
             text: format!(
                 "{} appended {} to {} before it appended {}, but {} reads {}.",
@@ -70,7 +68,6 @@ pub(super) fn own_order(
             evidence: key.evidence(&[("value", before), ("value'", element)]),
         });
     }
-    is_swapped
 }
 
 fn report_internal(

@@ -220,7 +220,7 @@ impl ReadsFrom<'_> {
         let failed = |row: TxnId| self.table.txn(row).outcome == Outcome::Fail;
         let writer = writers.min_by_key(|row| (failed(*row), *row != id));
         let (kind, which) = match writer.map(|row| (row, self.table.name(row))) {
-            None => ("garbage-read", "that was never written".to_owned()),
+            None => ("garbage-read", "that nobody can have written".to_owned()),
             Some((row, _)) if row == id => ("future-read", "that it writes only later".to_owned()),
             Some((row, name)) if failed(row) => ("G1a", format!("written by {name}, which failed")),
             Some((_, name)) => ("G1b", format!("that {name} wrote and then overwrote")),

@@ -224,5 +224,10 @@ mod tests {
             Response::Log(log::Response::Transacted { results: vec![polled] })
         };
         assert_eq!(keys.response(polled("p-k1")), polled("k1"));
+        let committed = |key: &str| {
+            let ops = serde_json::from_value(serde_json::json!([["r", key, null]])).unwrap();
+            Response::Txn(txn::Response::CommittedAt { ops, time: 1 })
+        };
+        assert_eq!(keys.response(committed("p-k1")), committed("k1"));
     }
 }
