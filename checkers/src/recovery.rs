@@ -53,7 +53,7 @@ pub fn check(history: &History) -> CheckerReport {
     }
     let is_open = |it: &Request<'_>| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
     if unanswered.iter().any(is_open)
-        && unanswered.iter().all(|it| is_open(it) || it.sent <= 1 || it.is_unclear)
+        && unanswered.iter().all(|it| is_open(it) || it.sent.len() <= 1 || it.is_unclear)
         && nemesis_events(history, final_phase::RUN_ENDED).next().is_none()
     {
         return CheckerReport::unknown("the history ends before its final requests do".to_owned());
@@ -65,20 +65,24 @@ pub fn check(history: &History) -> CheckerReport {
             "the final requests failed, which may be an answer".to_owned(),
         );
     }
+    // Outside a run, which repeats each request until its time is up, only the tries after the last
+    // answer of a node count. So do single tries of several requests.
+    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op));
+    let mut answers = BTreeMap::new();
+    for (node, end) in done.flat_map(|op| [final_phase::node(&op), ""].map(|it| (it, op.end()))) {
+        answers.insert(node, end.max(answers.get(node).copied().flatten()));
+    }
+    let late = |it: &Request<'_>| {
+        let answer = answers.get(it.node).copied().flatten();
+        it.sent.iter().filter(|sent| Some(**sent) > answer).count()
+    };
     let mut sent: BTreeMap<&str, usize> = BTreeMap::new();
     for request in &unanswered {
-        *sent.entry(request.node).or_default() += request.sent;
+        *sent.entry(request.node).or_default() += late(request);
     }
-    let done = history.ops().filter(|op| !sent.is_empty() && is_answer(op));
-    let answers: BTreeMap<_, _> =
-        done.map(|op| (final_phase::node(&op), op.invoke.index)).collect();
-    // Single tries of several requests count only if the node answered no later one. So do all
-    // tries outside a run, because only a run repeats a request until its time is up.
-    let last_answer = answers.values().max();
-    let latest = |node: &str| if node.is_empty() { last_answer } else { answers.get(node) };
-    let is_silent = |it: &Request<'_>| sent[it.node] > 1 && latest(it.node) < Some(&it.last);
+    let is_silent = |it: &Request<'_>| sent[it.node] > 1 && late(it) > 0;
     let (unanswered, in_doubt): (Vec<_>, Vec<_>) =
-        unanswered.iter().partition(|it| it.sent > 1 && history.is_run() || is_silent(it));
+        unanswered.iter().partition(|it| it.sent.len() > 1 && history.is_run() || is_silent(it));
     let mut details = serde_json::Map::new();
     details.insert("final_phase".into(), begun.is_some().into());
     details.insert("unserved".into(), unanswered.len().into());
@@ -97,7 +101,7 @@ pub fn check(history: &History) -> CheckerReport {
         None if begun.is_none() => disturbance.or_else(|| Some(NO_FINAL_PHASE.to_owned())),
         None => in_doubt.first().map(|request| {
             let node = if request.node.is_empty() { "the cluster" } else { request.node };
-            let why = match request.sent {
+            let why = match request.sent.len() {
                 0 => "no client process was ready to send it",
                 1 => "it was sent only once",
                 _ => "it answered a later one",
@@ -115,8 +119,8 @@ struct Request<'a> {
     key: String,
     last: OpIndex,
     tries: usize,
-    /// The tries for which a client was ready.
-    sent: usize,
+    /// The invocations of the tries for which a client was ready.
+    sent: Vec<OpIndex>,
     /// Whether a try failed. Other tools also record answers so, such as that of an empty queue.
     is_unclear: bool,
 }
@@ -152,7 +156,9 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
             !is_run && may_answer && (metastable::is_unclear(&op) || metastable::is_answered(&op));
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
-        request.sent += usize::from(!texts.any(|text| text.starts_with(CLIENT_NOT_READY)));
+        request
+            .sent
+            .extend((!texts.any(|text| text.starts_with(CLIENT_NOT_READY))).then_some(last));
     }
     // A try that names no node may have gone to any, but a node that was addressed must answer.
     requests.retain(|(node, key), request| {
@@ -175,7 +181,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     let names = if names.is_empty() { "the cluster" } else { &names };
     let had_faults = history.nemesis().any(|event| !final_phase::is_phase(event));
     let explanation = format!(
-        "{}, {names} did not answer. {} of the final reads failed, the first{} \
+        "{}, {names} did not answer. {} of the final requests failed, the first{} \
          after {} {}.",
         if had_faults { "After all faults had ended" } else { "At the end" },
         unanswered.len(),

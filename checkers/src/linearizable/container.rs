@@ -6,7 +6,7 @@
 //! ignored, because nothing needs it. A take with an unknown outcome may have taken any item, or
 //! none. It is first ignored, and then assigned to items that nobody else is known to have taken,
 //! at first to the most likely ones, then by [`deadlines`], and finally to all. The search decides
-//! if that takes too long, if items repeat, or if clients peek at the items of a stack.
+//! if that takes too long, if [`repeats`] leave the result open, or if clients peek at a stack.
 
 mod calls;
 mod deadlines;
@@ -15,6 +15,7 @@ mod lifetimes;
 mod min_tree;
 mod priority;
 mod queue;
+mod repeats;
 mod stack;
 
 use super::by_model::{malformed_input, malformed_output};
@@ -67,12 +68,16 @@ fn by_algorithm(
     kind: ModelKind,
     order: ModelKind,
 ) -> KeyReport {
+    let part = repeats::unique_part(container);
+    let unique = part.as_ref().unwrap_or(container);
     // The intervals cannot represent deadlines, but a violation without them is also one with them.
     if !context.must_search
-        && let Some((found, is_example)) = by_lifetimes(container, order, &context.meter)
-        && (found.is_err() || context.deadlines.is_none())
+        && let Some((found, is_example)) = by_lifetimes(unique, order, &context.meter)
+        && (found.is_err()
+            || context.deadlines.is_none()
+                && (part.is_none() || repeats::fit(context, container, order)))
     {
-        let mut anomaly = found.err().map(|why| explain::explain(context, container, kind, &why));
+        let mut anomaly = found.err().map(|why| explain::explain(context, unique, kind, &why));
         if is_example && let Some(anomaly) = &mut anomaly {
             let text = "No order fits, whichever items the takes of unknown outcome removed. With \
                         one choice of these items: ";
@@ -95,7 +100,7 @@ fn by_lifetimes(
     kind: ModelKind,
     meter: &Meter<'_>,
 ) -> Option<(Result<(), Contradiction>, bool)> {
-    let mut lifetimes = match Lifetimes::of(container)? {
+    let mut lifetimes = match Lifetimes::of(container) {
         Ok(lifetimes) => lifetimes,
         Err(fault) => return Some((Err(fault), false)),
     };

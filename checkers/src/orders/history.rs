@@ -292,7 +292,6 @@ impl<'h> OrderHistory<'h> {
         }
         let initial = int(op, value, "initial")?;
         let mut audit = Audit { op, initial, accounts, entries: BTreeMap::new() };
-        let mut amounts = BTreeMap::new();
         for item in items(op, value, "effects")? {
             let (Some(order), Some(step), Some(account)) =
                 (text(item, "order"), text(item, "step"), text(item, "account"))
@@ -312,14 +311,9 @@ impl<'h> OrderHistory<'h> {
                 after: int(op, item, "after")?,
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
-            // A refusal may also record the amount that it would have left, or none.
-            if effect.refused.is_some() && item.get("after").and_then(Value::as_int) < Some(0) {
+            // A refusal may record the change that it attempted, and the amount that it would leave.
+            if effect.refused.is_some() && effect.change != 0 {
                 (effect.change, effect.after) = (0, 0);
-            }
-            let before = effect.has_amounts().then(|| amounts.insert(account, effect.after));
-            // A refusal that left the amount as it was may record the change that it attempted.
-            if effect.refused.is_some() && before.flatten().unwrap_or(initial) == effect.after {
-                effect.change = 0;
             }
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);

@@ -260,7 +260,7 @@ fn add_micro_ops<'h>(
     let items = steps(op).ok_or_else(|| Malformed::new(at, "value", TXN, whole))?;
     if let (Some(_), Some(key)) = (rows, op.key()) {
         return Err(Malformed::new(at, "key", NO_KEY, key));
-    } else if !repeats(op.input(), items, rows.is_some()) {
+    } else if !repeats(op.input(), items) {
         return Err(Malformed::new(at, "value", REPLY, whole));
     }
     let has_results = op.outcome == EventType::Ok && at != op.invoke.index;
@@ -382,14 +382,14 @@ fn text(key: &Value) -> String {
 /// Returns whether a completion has the same micro-operations as the invocation, except for the
 /// values that were read. An invocation may lack them, and a change that found no row becomes a
 /// read.
-fn repeats(input: &Value, items: &[Value], has_rows: bool) -> bool {
+fn repeats(input: &Value, items: &[Value]) -> bool {
     let Some(invoked) = input.as_list().filter(|invoked| !invoked.is_empty()) else { return true };
     let same = |(a, b): (&Value, &Value)| match (a.as_list(), b.as_list()) {
         (Some(a), Some(b)) if std::ptr::eq(a, b) => true,
         (Some([name, key, ..]), Some([other, same_key, Value::Null]))
             if matches!((name.as_str(), other.as_str()), (Some("w" | "delete"), Some("r"))) =>
         {
-            has_rows && key == same_key
+            key == same_key
         }
         (Some([name, key, value]), Some([other, same_key, written])) => {
             name.as_str() == other.as_str()

@@ -201,6 +201,35 @@ fn containers_with_crashed_takes() {
     crashed_takes(&UnorderedQueue::new(), ModelKind::UnorderedQueue, middle);
 }
 
+/// The add of 1 crashes, and is retried after that of 2.
+#[test]
+fn a_retried_add_leaves_a_queue_to_the_intervals() {
+    let call = |input, output, at: u64| Call {
+        output: Some(output),
+        complete: Some(2 * at + 1),
+        ..Call::crashed(0, input, 2 * at)
+    };
+    // The crashed add of 1 took effect before that of 2, after the retry, or never.
+    for (taken, valid) in [
+        (&[1, 2, 1, 3][..], Valid::True),
+        (&[1, 2], Valid::True),
+        (&[2, 1, 3], Valid::True),
+        (&[2, 1, 3, 1], Valid::True),
+        (&[2, 1, 3, 3], Valid::False),
+        (&[1, 3, 2, 1], Valid::False),
+    ] {
+        let adds = [2, 1, 3].map(|item| (ContainerInput::Add(item), ContainerOutput::Added));
+        let takes = taken.iter().map(|it| (ContainerInput::Take, ContainerOutput::Item(Some(*it))));
+        let done = adds.into_iter().chain(takes).zip(1..).map(|(it, at)| call(it.0, it.1, at));
+        let calls: Vec<_> =
+            [Call::crashed(1, ContainerInput::Add(1), 0)].into_iter().chain(done).collect();
+        let report =
+            check(&record(&calls, |_| None, record_pool), ModelKind::Queue, &Options::default());
+        assert_eq!(report.valid, valid, "{taken:?}: {:?}", report.why);
+        assert_eq!(report.details["algorithms"], serde_json::json!({"intervals": 1}), "{taken:?}");
+    }
+}
+
 /// Returns rounds in which a crashed take must have taken an item that has no deadline at first,
 /// because the take that it blocks began before it was added. The least items stay for ever.
 fn late_blockers(rounds: i64) -> Vec<Call<ContainerInput<i64>, ContainerOutput<i64>>> {

@@ -102,10 +102,14 @@ fn every_step_agrees_with_the_oracle() {
 
 #[test]
 fn crashed_calls_of_a_long_history_do_not_exhaust_the_search() {
-    let recipe =
-        Recipe { clients: 8, calls: 10_000, values: 9, crashed: 0.01, cas: 0.3, wrong: 0.0 };
-    let history = record(&run(&mut rng(1), recipe), |_| None, record_register);
-    let report =
-        check(&history, ModelKind::Register, &Options { steps: 2_000_000, ..Options::default() });
-    assert_eq!(report.valid, Valid::True, "{:?}", report.why);
+    for (calls, values, crashed) in [(10_000, 9, 0.01), (2_000, 40, 0.1)] {
+        let recipe = Recipe { clients: 8, calls, values, crashed, cas: 0.3, wrong: 0.0 };
+        let history = record(&run(&mut rng(1), recipe), |_| None, record_register);
+        let report = check(
+            &history,
+            ModelKind::Register,
+            &Options { steps: 2_000_000, ..Options::default() },
+        );
+        assert_eq!(report.valid, Valid::True, "{:?}", report.why);
+    }
 }

@@ -246,15 +246,18 @@ pub fn describe_anomalies(verdict: &Verdict) -> String {
     }
     let words: BTreeMap<&str, &str> = ANOMALY_NAMES.iter().copied().collect();
     // Write skew and read skew need two keys.
-    let is_lost_update = |anomaly: &Anomaly| {
+    let is_update = |anomaly: &Anomaly| {
         let steps = anomaly.evidence.cycle.as_ref().map(|cycle| &cycle.steps[..]);
         let Some([one, other]) = steps else { return false };
         one.key.is_some() && one.key == other.key && one.kind != "wr" && other.kind != "wr"
     };
     let name = |kind: &str| {
-        let is_renamed = matches!(kind, "G2-item" | "G-single-item")
-            && verdict.anomalies.iter().filter(|it| it.kind == kind).all(is_lost_update);
-        let kind = if is_renamed { "lost-update" } else { kind };
+        let has_one_key = || verdict.anomalies.iter().filter(|it| it.kind == kind).all(is_update);
+        let kind = match kind {
+            "G2-item" if has_one_key() => "lost-update",
+            "G-single-item" if has_one_key() => return "updates after stale reads".to_owned(),
+            kind => kind,
+        };
         words.get(kind).map_or_else(|| text::label(kind), |words| (*words).to_owned())
     };
     // Two checkers may report the same anomaly under different names.

@@ -28,22 +28,21 @@ impl Input {
         // An `init` has replaced whatever the object held before.
         let is_setup =
             |it: EventView<'_>| it.f().as_str() == "init" && it.value() == history.initial();
-        if !history.initial().is_null() {
-            let (is_same, has_init) =
-                (value == *history.initial(), history.nemesis().any(is_setup));
-            let note = if has_init {
-                "`init` sets the initial value, and replaces --initial"
-            } else {
-                "--initial replaces the initial value that the file declares"
-            };
-            loaded.notes.extend((!is_same).then(|| note.to_owned()));
-            if is_same || has_init {
-                history.set_from_start();
-                return Ok(());
+        if !history.initial().is_null() && history.nemesis().any(is_setup) {
+            if value != *history.initial() {
+                loaded
+                    .notes
+                    .push("`init` sets the initial value, and replaces --initial".to_owned());
             }
+            history.set_from_start();
+            return Ok(());
         }
         let is_null = history.zero_is_null && value == Value::Int(0);
-        history.set_initial(if is_null { Value::Null } else { as_recorded(&value, text, history) });
+        let value = if is_null { Value::Null } else { as_recorded(&value, text, history) };
+        if !history.initial().is_null() && value != *history.initial() {
+            loaded.notes.push("--initial replaces the initial value of the file".to_owned());
+        }
+        history.set_initial(value);
         Ok(())
     }
 }

@@ -60,7 +60,8 @@ pub(super) fn check(
             (open.is_some() || is_final(&poll.op)) && *last_return > Some(poll.op.invoke.index)
         };
         let may_wait = |poll: &Poll<'_>| {
-            let first = open?.first_at(last_final?.min(poll.op.invoke.index))?;
+            let at = poll.op.invoke.index;
+            let first = open?.first_at(last_final.unwrap_or(at).min(at))?;
             (last_poll.is_none() && Some(first).max(newest) < acknowledged).then_some(first)
         };
         match ends.iter().find(|(begin, settled, _)| last_poll <= begin && acknowledged <= *settled)
@@ -91,7 +92,7 @@ pub(super) fn check(
             None => findings.undecided(|| {
                 format!(
                     "no poll returned event {event}, but no final phase has read the feed from \
-                     position 0 to its end"
+                     position 0 after its append"
                 )
             }),
         }

@@ -45,6 +45,16 @@ pub(super) struct ContainerCall {
     pub(super) action: Action,
 }
 
+impl ContainerCall {
+    /// Returns the item that it added or found.
+    pub(super) fn item(&self) -> Option<Item> {
+        match self.action {
+            Action::Add(item) | Action::Take(item) | Action::Peek(item) => Some(item),
+            Action::Empty | Action::TakeUnknown => None,
+        }
+    }
+}
+
 /// The operations of one container that can matter.
 pub(super) struct ContainerCalls<'a> {
     pub(super) calls: Vec<ContainerCall>,

@@ -1,6 +1,6 @@
 //! Explains a contradiction in a container: the operations that show it, and a sentence.
 
-use super::calls::{Action, ContainerCalls};
+use super::calls::ContainerCalls;
 use super::lifetimes::{Contradiction, Lifetime, NONE, first_sign};
 use super::{ModelKind, calls_of};
 use crate::history::OpView;
@@ -17,11 +17,9 @@ pub(super) fn explain(
 ) -> Anomaly {
     let op = |call: u32| context.op(container.calls[call as usize].op as usize);
     let words = |call: u32| describe(&op(call));
-    let item = |call: u32| match container.calls[call as usize].action {
-        Action::Add(item) | Action::Take(item) | Action::Peek(item) => {
-            container.items[item as usize].to_string()
-        }
-        Action::Empty | Action::TakeUnknown => "nothing".to_string(),
+    let item = |call: u32| {
+        let item = container.calls[call as usize].item();
+        item.map_or_else(|| "nothing".to_owned(), |it| container.items[it as usize].to_string())
     };
     let (name, mut calls, text) = match *contradiction {
         Contradiction::Phantom(got) => {

@@ -84,8 +84,8 @@ pub(super) struct Lifetimes {
 }
 
 impl Lifetimes {
-    /// Determines the lifetimes of all items; `None` if an item was added twice.
-    pub(super) fn of(container: &ContainerCalls<'_>) -> Option<Result<Lifetimes, Contradiction>> {
+    /// Determines the lifetimes of all items, none of which may have been added twice.
+    pub(super) fn of(container: &ContainerCalls<'_>) -> Result<Lifetimes, Contradiction> {
         let mut adds = vec![NONE; container.items.len()];
         let mut takes = vec![NONE; container.items.len()];
         let (mut empties, mut unknown, mut peeks) = (Vec::new(), Vec::new(), Vec::new());
@@ -93,7 +93,6 @@ impl Lifetimes {
         for (index, call) in container.calls.iter().enumerate() {
             let index = index as u32;
             match call.action {
-                Action::Add(item) if adds[item as usize] != NONE => return None,
                 Action::Add(item) => adds[item as usize] = index,
                 Action::Take(item) => {
                     let known = &mut takes[item as usize];
@@ -111,7 +110,7 @@ impl Lifetimes {
         if let Some((item, fault)) = duplicate
             && adds[item as usize] != NONE
         {
-            return Some(Err(fault));
+            return Err(fault);
         }
         peeks.sort_unstable();
         let mut all = Vec::with_capacity(container.items.len());
@@ -119,12 +118,9 @@ impl Lifetimes {
         for (item, (add, take)) in adds.into_iter().zip(takes).enumerate() {
             let (own, others) = rest.split_at(rest.partition_point(|peek| peek.0 <= item as Item));
             rest = others;
-            match lifetime(container, item as Item, (add, take), own) {
-                Ok(lifetime) => all.extend(lifetime),
-                Err(fault) => return Some(Err(fault)),
-            }
+            all.extend(lifetime(container, item as Item, (add, take), own)?);
         }
-        Some(Ok(Lifetimes { all, empties, peeks, unknown }))
+        Ok(Lifetimes { all, empties, peeks, unknown })
     }
 
     /// Returns the number of items that are certainly present at each moment. Moment r lies between

@@ -176,15 +176,19 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
         _ => false,
     };
     match op.complete.filter(|end| end.kind() == EventType::Ok || is_pair(end.value())) {
-        Some(end) if !end.value().is_null() && end.value() != op.input() => Err(format!(
-            "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
+        Some(end)
+            if !end.value().is_null() && !end.value().is_ok() && end.value() != op.input() =>
+        {
+            Err(format!(
+                "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
              unclear which of the two happened; record the argument or null as its result",
-            op.f(),
-            op.invoke.index,
-            op.input(),
-            end.index,
-            end.value()
-        )),
+                op.f(),
+                op.invoke.index,
+                op.input(),
+                end.index,
+                end.value()
+            ))
+        }
         _ => Ok(()),
     }
 }

@@ -8,7 +8,8 @@
 //! - Otherwise, fix an order of the chains and let each value begin as early as possible. A
 //!   refused call that still does not fit can only be helped by letting its value begin later.
 //!   This is monotone, so the loop ends with the least solution for this order, or finds that
-//!   there is none.
+//!   there is none. If the value cannot begin later, a crashed write that nobody observed may end
+//!   it early.
 //!
 //! If none of the orders tried has a solution, the question is left open.
 
@@ -31,15 +32,21 @@ pub(super) fn decide(
             Action::Refused(old) => Some((old, index)),
             _ => None,
         })
-        .filter(|(old, _)| *old == INITIAL || clusters.clusters[*old as usize].took_effect)
         .collect();
     if refused.is_empty() {
         return Some(Ok(()));
     }
     refused.sort_unstable();
+    let is_spare = |call: &&RegisterCall| {
+        matches!(call.action, Action::Write(new)
+            if !clusters.clusters[new as usize].took_effect && of_value(&refused, new).is_empty())
+    };
+    let mut spare: Vec<u32> = calls.iter().filter(is_spare).map(|call| call.invoke).collect();
+    spare.sort_unstable();
     let conflict = zones.iter().find_map(|(head, _)| impossible(clusters, calls, *head, &refused));
-    let fits =
-        |order| Schedule::new(clusters, calls, &heads(zones, order)).satisfy(calls, &refused);
+    let fits = |order| {
+        Schedule::new(clusters, calls, &heads(zones, order)).satisfy(calls, &refused, &spare)
+    };
     conflict.map(Err).or_else(|| ORDERS.into_iter().any(fits).then_some(Ok(())))
 }
 
@@ -129,6 +136,8 @@ struct Lifetime {
     before: u32,
     /// The earliest possible end: the latest start among the reads of this value.
     used_until: u32,
+    /// Whether a compare-and-set replaces the value.
+    is_replaced: bool,
     /// The start: just after this event.
     begins: u32,
 }
@@ -154,6 +163,7 @@ impl Schedule {
                     not_before: installer.map_or(0, |call| call.invoke),
                     before: written.min(read),
                     used_until: call(cluster.last_begin).map_or(0, |call| call.invoke),
+                    is_replaced: cluster.next != NONE,
                     begins: 0,
                 }
             })
@@ -161,17 +171,24 @@ impl Schedule {
         Schedule { lifetimes }
     }
 
-    /// Returns whether all refused calls fit into this order.
-    fn satisfy(&mut self, calls: &[RegisterCall], refused: &[(ValueId, u32)]) -> bool {
+    /// Returns whether all refused calls fit into this order. `spare` has the starts of the crashed
+    /// writes that nothing else depends on, in ascending order.
+    fn satisfy(
+        &mut self,
+        calls: &[RegisterCall],
+        refused: &[(ValueId, u32)],
+        spare: &[u32],
+    ) -> bool {
         for _ in 0..PASSES_MAX {
             if !self.earliest() {
                 return false;
             }
-            let mut raised = false;
+            // For each value that a spare write must end: the event before which it must do so.
+            let (mut raised, mut needed) = (false, Vec::new());
             for at in 0..self.lifetimes.len() {
                 // The value ends just after this event, or never if nothing replaces it.
                 let ends = self.lifetimes.get(at + 1).map_or(OPEN, |next| next.begins);
-                let lifetime = &mut self.lifetimes[at];
+                let (lifetime, mut due) = (&mut self.lifetimes[at], OPEN);
                 for (_, index) in of_value(refused, lifetime.value) {
                     let call = &calls[*index as usize];
                     if lifetime.begins >= call.invoke && lifetime.value != INITIAL
@@ -179,15 +196,21 @@ impl Schedule {
                     {
                         continue;
                     }
-                    if lifetime.value == INITIAL {
-                        return false; // The initial value cannot begin later.
+                    if lifetime.value != INITIAL && call.invoke < lifetime.before {
+                        lifetime.not_before = lifetime.not_before.max(call.invoke);
+                        raised = true;
+                    } else if lifetime.is_replaced || lifetime.used_until >= call.complete {
+                        return false;
+                    } else {
+                        due = due.min(call.complete);
                     }
-                    lifetime.not_before = lifetime.not_before.max(call.invoke);
-                    raised = true;
                 }
+                needed.extend((due != OPEN).then_some(due));
             }
             if !raised {
-                return true;
+                needed.sort_unstable();
+                return needed.len() <= spare.len()
+                    && spare.iter().zip(needed).all(|(a, b)| *a < b);
             }
         }
         false

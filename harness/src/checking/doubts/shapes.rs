@@ -3,12 +3,13 @@
 use quorate_checkers::history::{ADDS, EventType, History, OpView};
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
-                    those of one register. Record each key in the field `key`";
+                    those of one object. Record each key in the field `key`";
 const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` or `#<...>` does not \
                        show which are equal. Record their contents as plain values";
 
@@ -48,20 +49,26 @@ fn may_have_tuples(history: &History) -> bool {
     fits && history.ops().any(needs_key) && !history.ops().all(is_read)
 }
 
-/// Checks whether the keys of registers may be in the arguments in another form: each write has a
-/// list or a map, and each read has an argument that is not always its result.
+/// Checks whether the keys may be in the arguments in another form: each change has a list or a map,
+/// and each read has an argument that is not always its result. That of a take must begin an item.
 fn may_name_keys(history: &History) -> bool {
-    let has_room = |op: OpView<'_>| match op.verb() {
-        "read" => !op.input().is_null(),
-        "write" | "cas" => matches!(op.input(), Value::List(_) | Value::Map(_)),
-        _ => false,
+    let is_write = |op: &OpView<'_>| op.verb() == "write" || ADDS.contains(&op.verb());
+    let is_read = |op: &OpView<'_>| matches!(op.verb(), "read" | "dequeue" | "pop" | "peek");
+    let has_room = |op: OpView<'_>| match op.input() {
+        Value::List(_) | Value::Map(_) if is_write(&op) || op.verb() == "cas" => true,
+        input => is_read(&op) && !input.is_null(),
     };
+    let firsts = LazyCell::new(|| {
+        let items = history.ops().filter(is_write).filter_map(|op| op.input().as_list()?.first());
+        items.collect::<BTreeSet<_>>()
+    });
     let asks = |op: OpView<'_>| {
-        op.verb() == "read" && op.output().is_some_and(|result| result != op.input())
+        op.output().is_some_and(|result| is_read(&op) && result != op.input())
+            && (op.verb() == "read" || firsts.contains(op.input()))
     };
     history.ops().all(|op| op.key().is_none() && has_room(op))
+        && history.ops().any(|op| is_write(&op))
         && history.ops().any(asks)
-        && history.ops().any(|op| op.verb() == "write")
         && !is_transactional(history)
 }
 
