@@ -67,7 +67,8 @@ pub fn check(history: &History) -> CheckerReport {
     }
     // Outside a run, which repeats each request until its time is up, only the tries after the last
     // answer of a node count. So do single tries of several requests.
-    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op));
+    let is_local = |op: &OpView<'_>| matches!(op.verb(), "assign" | "subscribe");
+    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op) && !is_local(op));
     let mut answers = BTreeMap::new();
     for (node, end) in done.flat_map(|op| [final_phase::node(&op), ""].map(|it| (it, op.end()))) {
         answers.insert(node, end.max(answers.get(node).copied().flatten()));
@@ -104,7 +105,7 @@ pub fn check(history: &History) -> CheckerReport {
             let why = match request.sent.len() {
                 0 => "no client process was ready to send it",
                 1 => "it was sent only once",
-                _ => "it answered a later one",
+                _ => "it answered another one later",
             };
             format!("{node} did not answer the final request for key {}, but {why}", request.key)
         }),

@@ -81,6 +81,10 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     // In a prefix, an earlier read from the future would look like this one.
     let is_unwritten = matches!(smaller.anomaly.as_deref(), Some("thin-air-read" | "aborted-read"));
     let needed = named.last().filter(|_| is_unwritten && kind == ModelKind::Register);
+    // In a prefix, the take of another item may still be open, so that this item seems at fault.
+    if matches!(smaller.anomaly.as_deref(), Some("false-empty" | "duplicated")) {
+        smaller.keep_evidence(&named);
+    }
     smaller.shortest_prefix(needed.copied());
     // If shorter prefixes were undecided, the part could fail for a reason that only follows.
     // Without a crashed `cas` whose expected value nobody wrote, nobody wrote its new one either.

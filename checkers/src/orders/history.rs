@@ -151,6 +151,23 @@ pub(super) struct Audit<'h> {
     pub(super) entries: BTreeMap<&'h str, Vec<Effect<'h>>>,
 }
 
+impl Audit<'_> {
+    /// Removes the changes that refusals only attempted: all, unless the balance needs them.
+    fn forget_attempts(&mut self) {
+        for (account, entries) in &mut self.entries {
+            let changes = entries.iter().map(|it| (it.refused.is_some(), i128::from(it.change)));
+            let all: i128 = changes.clone().map(|it| it.1).sum();
+            let refused: i128 = changes.filter(|it| it.0).map(|it| it.1).sum();
+            let left = self.accounts.get(account).map(|it| i128::from(*it));
+            if refused == 0 || left != Some(i128::from(self.initial) + all) {
+                let attempts =
+                    entries.iter_mut().filter(|it| it.refused.is_some() && it.change != 0);
+                attempts.for_each(|it| (it.change, it.after) = (0, 0));
+            }
+        }
+    }
+}
+
 /// The facts about all orders of a history.
 #[derive(Debug, Default)]
 pub(super) struct OrderHistory<'h> {
@@ -301,7 +318,7 @@ impl<'h> OrderHistory<'h> {
             if item.get("refused").is_some_and(|why| !why.is_null() && why.as_str().is_none()) {
                 return Err(malformed(op, "a text as the reason of each refusal"));
             }
-            let mut effect = Effect {
+            let effect = Effect {
                 service,
                 at: int(op, item, "at")?.saturating_sub(offset),
                 order,
@@ -311,13 +328,10 @@ impl<'h> OrderHistory<'h> {
                 after: int(op, item, "after")?,
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
-            // A refusal may record the change that it attempted, and the amount that it would leave.
-            if effect.refused.is_some() && effect.change != 0 {
-                (effect.change, effect.after) = (0, 0);
-            }
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);
         }
+        audit.forget_attempts();
         for item in items(op, value, "repeats")? {
             if let [order, step, count] = item.as_list().unwrap_or_default()
                 && let (Some(order), Some(step)) = (order.as_str(), step.as_str())

@@ -300,6 +300,14 @@ impl Report<'_, '_> {
             against.extend(holds.decide_open(&possible, wanted.into_iter(), whole));
             possible.steps = steps;
         }
+        // Some models have no rule, and hold only if a stronger one does.
+        let stronger = Model::SnapshotIsolation;
+        let lacks_rule = |it| holds.of(it) == Valid::Unknown && !holds.open.contains_key(&it);
+        if requested.iter().any(|it| stronger.implies(*it) && lacks_rule(*it)) {
+            possible.steps = self.options.steps.min(STEPS_REQUESTED);
+            against.extend(holds.decide_open(&possible, [stronger].into_iter(), whole));
+            possible.steps = steps;
+        }
         against.extend(holds.decide_open(&possible, others.into_iter(), whole));
         let named = self.options.named_kinds();
         let counts = |(model, anomaly): &(Model, Anomaly)| {

@@ -112,6 +112,19 @@ fn a_part_keeps_the_operations_that_give_the_last_one_its_meaning() {
 }
 
 #[test]
+fn an_item_whose_take_was_still_open_is_not_blamed() {
+    let mut text = String::new();
+    let events = "0 invoke push 1; 0 ok push 1; 0 invoke push 2; 0 ok push 2; 1 invoke pop null; \
+                  0 invoke pop null; 0 ok pop null; 1 ok pop 2";
+    for words in events.split("; ").map(|it| it.split(' ').collect::<Vec<_>>()) {
+        event(&mut text, words[0].parse().unwrap(), words[1], words[2], words[3]);
+    }
+    let small = minimize(&read(&text), ModelKind::Stack, &Options::default()).unwrap();
+    let inputs: Vec<_> = small.ops().map(|op| op.input().to_string()).collect();
+    assert_eq!(inputs, ["1", "null"]);
+}
+
+#[test]
 fn the_right_operation_is_blamed() {
     for (kind, ops, words) in [
         (ModelKind::Stack, "push 1 true; push 2 true; pop null 2; pop null", "at first 1"),

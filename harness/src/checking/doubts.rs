@@ -118,6 +118,7 @@ pub(super) fn doubt(
     recheck: impl Fn(&History) -> Verdict,
 ) -> Option<String> {
     let (mut kinds, mut remains) = (verdict.anomaly_types.clone(), None);
+    let mut found = kinds.clone();
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
     let mut all = readings(history, claims);
@@ -139,6 +140,7 @@ pub(super) fn doubt(
             return Some(why);
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
+        found.extend_from_slice(&certain.anomaly_types);
         // Later readings combine the earlier ones, so they excuse more.
         remains = without_positions(&reading, &certain);
         let remaining = Remaining::of(&reading, &certain);
@@ -165,7 +167,7 @@ pub(super) fn doubt(
     }
     verdict.notes.extend(super::spelling::number_as_text(history));
     models::forget_boundaries(verdict, has_excused);
-    of_excerpt(history, objects, &verdict.anomaly_types, &kinds)
+    of_excerpt(history, objects, &found, &kinds)
 }
 
 /// Checks whether an operation is a transaction that does not say what it did.
@@ -233,8 +235,9 @@ pub(super) fn accesses<'a>(
         [f, key, value] => Some((f.as_str()?, Some(key), value)),
         _ => None,
     };
-    let is_step =
-        |(f, ..): &(&str, _, _)| matches!(*f, "r" | "w" | "read" | "write" | "append" | "send");
+    let is_step = |(f, ..): &(&str, _, _)| {
+        matches!(*f, "r" | "w" | "read" | "write" | "append" | "insert" | "send")
+    };
     let steps = value.as_list().unwrap_or_default().iter().filter_map(step).filter(is_step);
     let whole = steps.clone().next().is_none().then_some((op.verb(), None, value));
     steps.chain(whole)
@@ -356,11 +359,17 @@ fn earlier_writes(history: &History) -> Option<(History, String)> {
     }
     let mut steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
     let has_rows = Workload::guess(history) == Ok(Workload::ClosedPredicate);
-    if !has_rows && steps.any(|(f, _, written)| matches!(f, "w" | "write") && *written == value) {
+    if steps
+        .any(|(f, _, it)| (matches!(f, "w" | "write") || has_rows && f == "insert") && *it == value)
+    {
+        let remedy = if has_rows {
+            "list its first rows in an operation `init`"
+        } else {
+            "say with --initial what the database held (`null` for nothing)"
+        };
         let why = format!(
             "The history writes values such as {value}, but may be right if its first reads got \
-             them from writes before it began. Check the whole history, or say with --initial \
-             what the database held (`null` for nothing)"
+             them from writes before it began. Check the whole history, or {remedy}"
         );
         return Some((assumed, why));
     }

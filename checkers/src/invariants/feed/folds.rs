@@ -105,7 +105,7 @@ fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findin
         let append = feed.append(seen.event).map(|append| append.op);
         findings.add("version-gap", previous.into_iter().chain(append).chain([seen.op]), || {
             format!(
-                "Event {} was meant to be version {version}{}, but is number {} of its stream.",
+                "Event {} was appended as version {version}{}, but is number {} of its stream.",
                 seen.event,
                 of_key(Some(*stream).filter(|it| !it.is_null())),
                 before + 1

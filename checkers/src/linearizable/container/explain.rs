@@ -115,8 +115,8 @@ fn no_bottom(
         take => format!("{} began", words(take)),
     };
     let text = format!(
-        "From the end of {} until {until}, the stack was never empty, but no item can have been at \
-         the bottom all that time: items were not taken last in, first out.",
+        "From the end of {} until {until}, the stack was never empty, but no item pushed in that \
+         time can have stayed at its bottom: items were not taken last in, first out.",
         words(first_sign(first)),
     );
     ("reordered", calls, text)

@@ -119,9 +119,12 @@ pub(in crate::checking) fn is_excerpt(history: &History) -> bool {
 /// Checks whether a completion that usually repeats the argument has another value of its type. A
 /// gap may have hidden the end of one operation and the beginning of the next.
 fn changes_argument(op: &OpView<'_>) -> bool {
-    let repeats = op.outcome == EventType::Fail || ADDS.contains(&op.verb()) || op.verb() == "echo";
-    let differs = |it: &Value| it != op.input() && discriminant(it) == discriminant(op.input());
-    repeats && op.complete.is_some_and(|end| differs(end.value()))
+    let is_change = ADDS.contains(&op.verb()) || op.verb() == "write";
+    let repeats = |it: &Value| {
+        (is_change || op.outcome == EventType::Fail) && discriminant(it) == discriminant(op.input())
+            || op.verb() == "echo" && op.outcome == EventType::Ok
+    };
+    op.complete.is_some_and(|end| end.value() != op.input() && repeats(end.value()))
 }
 
 /// Checks whether an invocation that the reader added may have a status in place of its item. The

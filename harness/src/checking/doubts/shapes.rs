@@ -1,9 +1,9 @@
 //! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
 
-use quorate_checkers::history::{ADDS, EventType, History, OpView};
+use quorate_checkers::history::{ADDS, ASKS, EventType, History, OpView};
+use quorate_checkers::invariants::feed;
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
@@ -50,26 +50,34 @@ fn may_have_tuples(history: &History) -> bool {
 }
 
 /// Checks whether the keys may be in the arguments in another form: each change has a list or a map,
-/// and each read has an argument that is not always its result. That of a take must begin an item.
+/// and each read has an argument that is not always its result. In a collection, the argument must
+/// share a part with an item.
 fn may_name_keys(history: &History) -> bool {
-    let is_write = |op: &OpView<'_>| op.verb() == "write" || ADDS.contains(&op.verb());
-    let is_read = |op: &OpView<'_>| matches!(op.verb(), "read" | "dequeue" | "pop" | "peek");
+    fn parts(value: &Value) -> impl Iterator<Item = &Value> {
+        let fields = value.as_map().unwrap_or_default().iter().map(|(_, field)| field);
+        value.as_list().unwrap_or_default().iter().chain(fields).chain([value])
+    }
+    let is_read = |op: &OpView<'_>| ASKS.contains(&op.verb());
     let has_room = |op: OpView<'_>| match op.input() {
-        Value::List(_) | Value::Map(_) if is_write(&op) || op.verb() == "cas" => true,
-        input => is_read(&op) && !input.is_null(),
+        input if is_read(&op) => !input.is_null(),
+        Value::List(_) | Value::Map(_) => {
+            ADDS.contains(&op.verb()) || matches!(op.verb(), "write" | "cas" | "remove")
+        }
+        _ => false,
     };
-    let firsts = LazyCell::new(|| {
-        let items = history.ops().filter(is_write).filter_map(|op| op.input().as_list()?.first());
-        items.collect::<BTreeSet<_>>()
-    });
-    let asks = |op: OpView<'_>| {
-        op.output().is_some_and(|result| is_read(&op) && result != op.input())
-            && (op.verb() == "read" || firsts.contains(op.input()))
+    let asks = || {
+        let reads = history.ops().filter(is_read);
+        reads.filter(|op| op.output().is_some_and(|result| result != op.input()))
+    };
+    let names_item = || {
+        let adds = history.ops().filter(|op| ADDS.contains(&op.verb()));
+        let added: BTreeSet<_> = adds.flat_map(|op| parts(op.input())).collect();
+        asks().any(|op| parts(op.input()).any(|part| added.contains(part)))
     };
     history.ops().all(|op| op.key().is_none() && has_room(op))
-        && history.ops().any(|op| is_write(&op))
-        && history.ops().any(asks)
+        && (asks().next().is_some() && history.ops().any(|op| op.verb() == "write") || names_item())
         && !is_transactional(history)
+        && !feed::is_feed(history)
 }
 
 /// Names an `init` of rows that did not precede all transactions of its database.
