@@ -68,7 +68,10 @@ pub fn check(history: &History) -> CheckerReport {
     // Outside a run, which repeats each request until its time is up, only the tries after the last
     // answer of a node count. So do single tries of several requests.
     let is_local = |op: &OpView<'_>| matches!(op.verb(), "assign" | "subscribe");
-    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op) && !is_local(op));
+    let all_count =
+        unanswered.iter().filter_map(|it| history.op_at(it.last)).any(|op| is_local(&op));
+    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op));
+    let done = done.filter(|op| all_count || !is_local(op));
     let mut answers = BTreeMap::new();
     for (node, end) in done.flat_map(|op| [final_phase::node(&op), ""].map(|it| (it, op.end()))) {
         answers.insert(node, end.max(answers.get(node).copied().flatten()));

@@ -100,7 +100,9 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     smaller.shrink(clusters);
     smaller.shrink(observers);
     let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
-    if !has_sums || smaller.anomaly.as_deref() == Some("lost-update") {
+    // Without its take, any item would seem to have been there.
+    let needs_takes = smaller.anomaly.as_deref() == Some("false-empty");
+    if !has_sums && !needs_takes || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
         smaller.shrink(empty_writes);
     }
@@ -396,8 +398,8 @@ fn clusters(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
             | ModelKind::Stack
             | ModelKind::PriorityQueue
             | ModelKind::UnorderedQueue => {
-                let seen = op.output().filter(|_| op.input().is_null());
-                let item = seen.unwrap_or_else(|| op.input());
+                let item =
+                    if takes(&op) || op.verb() == "peek" { op.output()? } else { op.input() };
                 (!item.is_null()).then(|| groups.member(item))
             }
             _ => None,

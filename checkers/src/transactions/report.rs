@@ -162,11 +162,11 @@ impl Report<'_, '_> {
             Some(IfOrderUnknown::Leave) => None,
             Some(IfOrderUnknown::Search) if held && possible.is_empty() => early,
             _ => open
-                .map(|why| if self.stop.has_stopped() { LATE.to_owned() } else { why })
                 .or_else(timeless)
                 .or_else(|| self.unsettled(&requested, &holds))
                 .or(early)
-                .or_else(|| self.hidden_anomaly(possible)),
+                .or_else(|| self.hidden_anomaly(possible))
+                .map(|why| if self.stop.has_stopped() { LATE.to_owned() } else { why }),
         };
         match how {
             Some(IfOrderUnknown::Pass) => holds.only_implied_by(&requested),

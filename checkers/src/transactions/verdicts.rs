@@ -18,7 +18,10 @@ use super::table::Table;
 use super::version_order::{Answer, VersionOrderSearch};
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{Anomaly, Valid};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+
+/// The steps of the first search for each model, in addition to a few for each transaction.
+const STEPS_BRIEF: u64 = 50_000;
 
 /// The verdict on each model of transactions.
 pub(super) struct ModelVerdicts {
@@ -139,7 +142,8 @@ impl ModelVerdicts {
         let implies = if whole { Model::implies_by_key } else { Model::implies };
         let registers = ReadsFrom::new(table);
         let stopped = || stop.now();
-        let options = serial::Options { stop: Some(&stopped), ..serial::Options::default() };
+        let full = serial::Options { stop: Some(&stopped), ..serial::Options::default() };
+        let brief = serial::Options { steps: STEPS_BRIEF + 4 * table.len() as u64, ..full };
         let mut against = Vec::new();
         for flaw in registers.flaws(true) {
             let is_garbage = AnomalyKind::of(flaw) == Some(AnomalyKind::GarbageRead);
@@ -149,16 +153,24 @@ impl ModelVerdicts {
             against.extend(requested.iter().any(is_new).then(|| flaw.clone()));
             self.note(row, Valid::False, implies);
         }
-        for model in isolation::MODELS {
+        // A hard model must not hold up an easy one that decides the request.
+        let mut attempts = VecDeque::from(isolation::MODELS.map(|model| (model, true)));
+        while let Some((model, is_first)) = attempts.pop_front() {
+            let is_needed =
+                requested.is_empty() || requested.iter().any(|it| self.of(*it) == Valid::Unknown);
             let is_requested = requested.iter().any(|requested| implies(*requested, model));
             if !self.leaves_open(model)
                 || (isolation::needs_real_time(model) && !real_time)
                 || !(whole || is_requested)
+                || !(is_first || is_needed)
                 || stop.now()
             {
                 continue;
             }
-            let (found, _) = isolation::one(&registers, model, &options);
+            let (found, _) =
+                isolation::one(&registers, model, if is_first { &brief } else { &full });
+            attempts
+                .extend((is_first && found.valid() == Valid::Unknown).then_some((model, false)));
             if whole || found.valid() == Valid::False {
                 self.note(model, found.valid(), implies);
             }

@@ -5,7 +5,7 @@
 
 use super::observations::{Append, Feed, Sighting, View};
 use crate::FxMap;
-use crate::final_phase::{final_replicas, key_text, of_key, replica};
+use crate::final_phase::{final_replicas, key_text, replica};
 use crate::findings::Findings;
 use crate::history::{KeyGroup, OpIndex, OpView};
 use crate::value::Value;
@@ -104,11 +104,12 @@ fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findin
         let previous = entries[..before].last().map(|entry| entry[0].op);
         let append = feed.append(seen.event).map(|append| append.op);
         findings.add("version-gap", previous.into_iter().chain(append).chain([seen.op]), || {
+            let name = if stream.is_null() { String::new() } else { format!(" {stream}") };
             format!(
-                "Event {} was appended as version {version}{}, but is number {} of its stream.",
+                "Event {} is number {} of its stream{name} in the feed, but its append or a poll \
+                 implies version {version}.",
                 seen.event,
-                of_key(Some(*stream).filter(|it| !it.is_null())),
-                before + 1
+                before + 1,
             )
         });
     }

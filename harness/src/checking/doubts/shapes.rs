@@ -4,7 +4,7 @@ use quorate_checkers::history::{ADDS, ASKS, EventType, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
@@ -49,9 +49,9 @@ fn may_have_tuples(history: &History) -> bool {
     fits && history.ops().any(needs_key) && !history.ops().all(is_read)
 }
 
-/// Checks whether the keys may be in the arguments in another form: each change has a list or a map,
-/// and each read has an argument that is not always its result. In a collection, the argument must
-/// share a part with an item.
+/// Checks whether the keys may be in the arguments in another form: each change has a list or a
+/// map, and each read has an argument that is not always its result. In a collection, these
+/// arguments must differ, or have a text that some item lacks.
 fn may_name_keys(history: &History) -> bool {
     fn parts(value: &Value) -> impl Iterator<Item = &Value> {
         let fields = value.as_map().unwrap_or_default().iter().map(|(_, field)| field);
@@ -69,13 +69,15 @@ fn may_name_keys(history: &History) -> bool {
         let reads = history.ops().filter(is_read);
         reads.filter(|op| op.output().is_some_and(|result| result != op.input()))
     };
-    let names_item = || {
-        let adds = history.ops().filter(|op| ADDS.contains(&op.verb()));
-        let added: BTreeSet<_> = adds.flat_map(|op| parts(op.input())).collect();
-        asks().any(|op| parts(op.input()).any(|part| added.contains(part)))
+    let selects = || {
+        let items = || history.ops().filter(|op| ADDS.contains(&op.verb())).map(|op| op.input());
+        let Some(first) = asks().next().filter(|_| items().next().is_some()) else { return false };
+        let is_rare = |text: &Value| items().any(|item| parts(item).all(|part| part != text));
+        asks().any(|op| op.input() != first.input())
+            || parts(first.input()).any(|part| part.as_str().is_some() && is_rare(part))
     };
     history.ops().all(|op| op.key().is_none() && has_room(op))
-        && (asks().next().is_some() && history.ops().any(|op| op.verb() == "write") || names_item())
+        && (asks().next().is_some() && history.ops().any(|op| op.verb() == "write") || selects())
         && !is_transactional(history)
         && !feed::is_feed(history)
 }
