@@ -67,15 +67,7 @@ pub fn check(history: &History) -> CheckerReport {
     }
     // Outside a run, which repeats each request until its time is up, only the tries after the last
     // answer of a node count. So do single tries of several requests.
-    let is_local = |op: &OpView<'_>| matches!(op.verb(), "assign" | "subscribe");
-    let all_count =
-        unanswered.iter().filter_map(|it| history.op_at(it.last)).any(|op| is_local(&op));
-    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op));
-    let done = done.filter(|op| all_count || !is_local(op));
-    let mut answers = BTreeMap::new();
-    for (node, end) in done.flat_map(|op| [final_phase::node(&op), ""].map(|it| (it, op.end()))) {
-        answers.insert(node, end.max(answers.get(node).copied().flatten()));
-    }
+    let answers = last_answers(history, &unanswered);
     let late = |it: &Request<'_>| {
         let answer = answers.get(it.node).copied().flatten();
         it.sent.iter().filter(|sent| Some(**sent) > answer).count()
@@ -114,6 +106,24 @@ pub fn check(history: &History) -> CheckerReport {
         }),
     };
     CheckerReport { details, anomalies, ..CheckerReport::new(valid, why) }
+}
+
+/// Returns the end of the last answer of each node, and under `""` that of any. A client may do an
+/// `assign` on its own, so it counts only if one is `unanswered`.
+fn last_answers<'a>(
+    history: &'a History,
+    unanswered: &[Request<'_>],
+) -> BTreeMap<&'a str, Option<OpIndex>> {
+    let is_local = |op: &OpView<'_>| matches!(op.verb(), "assign" | "subscribe");
+    let all_count =
+        unanswered.iter().filter_map(|it| history.op_at(it.last)).any(|op| is_local(&op));
+    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op));
+    let done = done.filter(|op| all_count || !is_local(op));
+    let mut answers = BTreeMap::new();
+    for (node, end) in done.flat_map(|op| [final_phase::node(&op), ""].map(|it| (it, op.end()))) {
+        answers.insert(node, end.max(answers.get(node).copied().flatten()));
+    }
+    answers
 }
 
 /// A request of the final phase, with its last try.
