@@ -20,6 +20,7 @@ use crate::metastable;
 use crate::protocol::field;
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of the checker.
@@ -67,9 +68,10 @@ pub fn check(history: &History) -> CheckerReport {
     }
     // Outside a run, which repeats each request until its time is up, only the tries after the last
     // answer of a node count. So do single tries of several requests.
-    let answers = last_answers(history, &unanswered);
+    let answers = LazyCell::new(|| last_answers(history));
     let late = |it: &Request<'_>| {
-        let answer = answers.get(it.node).copied().flatten();
+        let is_local = history.op_at(it.last).is_some_and(|op| is_local(&op));
+        let answer = answers.get(&(it.node, is_local)).copied().flatten();
         it.sent.iter().filter(|sent| Some(**sent) > answer).count()
     };
     let mut sent: BTreeMap<&str, usize> = BTreeMap::new();
@@ -102,35 +104,36 @@ pub fn check(history: &History) -> CheckerReport {
                 1 => "it was sent only once",
                 _ => "it answered another one later",
             };
-            format!("{node} did not answer the final request for key {}, but {why}", request.key)
+            let key = history.op_at(request.last).and_then(|op| op.key());
+            let key = key.map(|key| format!(" for key {key}")).unwrap_or_default();
+            format!("{node} did not answer a final request{key}, but {why}")
         }),
     };
     CheckerReport { details, anomalies, ..CheckerReport::new(valid, why) }
 }
 
 /// Returns the end of the last answer of each node, and under `""` that of any. A client may do an
-/// `assign` on its own, so it counts only if one is `unanswered`.
-fn last_answers<'a>(
-    history: &'a History,
-    unanswered: &[Request<'_>],
-) -> BTreeMap<&'a str, Option<OpIndex>> {
-    let is_local = |op: &OpView<'_>| matches!(op.verb(), "assign" | "subscribe");
-    let all_count =
-        unanswered.iter().filter_map(|it| history.op_at(it.last)).any(|op| is_local(&op));
-    let done = history.ops().filter(|op| !unanswered.is_empty() && is_answer(op));
-    let done = done.filter(|op| all_count || !is_local(op));
+/// `assign` on its own, so such answers count only under `true`.
+fn last_answers(history: &History) -> BTreeMap<(&str, bool), Option<OpIndex>> {
     let mut answers = BTreeMap::new();
-    for (node, end) in done.flat_map(|op| [final_phase::node(&op), ""].map(|it| (it, op.end()))) {
-        answers.insert(node, end.max(answers.get(node).copied().flatten()));
+    for op in history.ops().filter(is_answer) {
+        for node in [final_phase::node(&op), ""] {
+            for key in [(node, true), (node, is_local(&op))] {
+                answers.insert(key, op.end().max(answers.get(&key).copied().flatten()));
+            }
+        }
     }
     answers
+}
+
+fn is_local(op: &OpView<'_>) -> bool {
+    matches!(op.verb(), "assign" | "subscribe")
 }
 
 /// A request of the final phase, with its last try.
 #[derive(Default)]
 struct Request<'a> {
     node: &'a str,
-    key: String,
     last: OpIndex,
     tries: usize,
     /// The invocations of the tries for which a client was ready.
@@ -162,7 +165,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
-        let new = Request { node, key: key.clone(), last, ..Request::default() };
+        let new = Request { node, last, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
         let may_answer = op.verb() != "read" || op.complete.and_then(EventView::error).is_some();

@@ -67,7 +67,7 @@ pub fn check(history: &History) -> CheckerReport {
                     let insertion = describe(op);
                     format!("{} saw row {row}, but {insertion} cannot explain it.", reader(&read))
                 }),
-                None if !history.initial().is_null() => {
+                None if !history.initial().is_null() || history.is_declared_empty() => {
                     findings.add_about("unexpected", (read.key(), row), [read], || {
                         format!("{} saw row {row}, which nobody inserted.", reader(&read))
                     });

@@ -233,15 +233,15 @@ impl<'a> Queue<'a> {
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
                 let (f, index) = (first.verb(), first.invoke.index);
-                if sent.is_empty() && f == "dequeue" && self.may_be_status(value) {
-                    findings.give_up(format!(
-                        "the dequeue at event {index} returned {value}, which may mean that there \
-                         was no message; record that as null"
-                    ));
-                    break;
-                } else if sent.is_empty() && value.is_null() {
+                if sent.is_empty() && value.is_null() {
                     findings.undecided(|| format!("the {f} at event {index} lists null; omit it"));
                     continue;
+                } else if sent.is_empty() && self.may_be_status(value, f) {
+                    findings.give_up(format!(
+                        "the {f} at event {index} returned {value}, which may mean that there was \
+                         no message; record that as null"
+                    ));
+                    break;
                 }
                 let when = if sent.is_empty() { "but never" } else { "before it was" };
                 let explain =
@@ -259,14 +259,14 @@ impl<'a> Queue<'a> {
     }
 
     /// Returns whether a result that nobody sent may be a status, such as -1, `false` or `"empty"`.
-    fn may_be_status(&self, value: &Value) -> bool {
+    fn may_be_status(&self, value: &Value, f: &str) -> bool {
         match value {
             Value::Int(number) => *number <= 0,
             _ if matches!(value.as_str(), Some("" | "empty" | "busy")) => true,
             _ if matches!((value.as_items(), value.as_map()), (Some([]), _) | (_, Some([]))) => {
                 true
             }
-            _ => self.sent.iter().all(|(_, op)| op.input().kind() != value.kind()),
+            _ => f != "drain" && self.sent.iter().all(|(_, op)| op.input().kind() != value.kind()),
         }
     }
 

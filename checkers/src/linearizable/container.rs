@@ -26,6 +26,7 @@ use super::options::Unknown;
 use super::{ModelKind, Outcome};
 use crate::history::OpView;
 use crate::model::{PriorityQueue, Queue, Stack, UnorderedQueue};
+use crate::verdict::Anomaly;
 use calls::{Action, ContainerCalls};
 use lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
 
@@ -68,21 +69,9 @@ fn by_algorithm(
     kind: ModelKind,
     order: ModelKind,
 ) -> KeyReport {
-    let part = repeats::unique_part(container);
-    let unique = part.as_ref().unwrap_or(container);
-    // The intervals cannot represent deadlines, but a violation without them is also one with them.
     if !context.must_search
-        && let Some((found, is_example)) = by_lifetimes(unique, order, &context.meter)
-        && (found.is_err()
-            || context.deadlines.is_none()
-                && (part.is_none() || repeats::fit(context, container, order)))
+        && let Some(anomaly) = by_intervals(context, container, kind, order)
     {
-        let mut anomaly = found.err().map(|why| explain::explain(context, unique, kind, &why));
-        if is_example && let Some(anomaly) = &mut anomaly {
-            let text = "No order fits, whichever items the takes of unknown outcome removed. With \
-                        one choice of these items: ";
-            anomaly.explanation.insert_str(0, text);
-        }
         return decided(Algorithm::Intervals, anomaly);
     }
     match order {
@@ -91,6 +80,32 @@ fn by_algorithm(
         ModelKind::UnorderedQueue => container.search(context, &UnorderedQueue::new()),
         _ => container.search(context, &Queue::new()),
     }
+}
+
+/// Returns the violation, if there is one, or `None` if only the search can tell.
+fn by_intervals(
+    context: &KeyContext<'_, '_>,
+    container: &ContainerCalls<'_>,
+    kind: ModelKind,
+    order: ModelKind,
+) -> Option<Option<Anomaly>> {
+    let part = repeats::unique_part(container);
+    let unique = part.as_ref().unwrap_or(container);
+    let (found, is_example) = by_lifetimes(unique, order, &context.meter)?;
+    if let Err(why) = found {
+        let mut anomaly = explain::explain(context, unique, kind, &why);
+        if is_example {
+            let text = "No order fits, whichever items the takes of unknown outcome removed. With \
+                        one choice of these items: ";
+            anomaly.explanation.insert_str(0, text);
+        }
+        return Some(Some(anomaly));
+    } else if let Some(anomaly) = part.as_ref().and_then(|_| repeats::excess(context, container)) {
+        return Some(Some(anomaly));
+    }
+    // The intervals cannot represent deadlines, but a violation without them is also one with them.
+    let fits = || part.is_none() || repeats::fit(context, container, order);
+    (context.deadlines.is_none() && fits()).then_some(None)
 }
 
 /// Decides by the intervals of the items, if that is possible. Also returns whether a contradiction

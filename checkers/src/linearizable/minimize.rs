@@ -94,7 +94,8 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     {
         smaller.kept.clone_from(&named);
     }
-    let is_ambiguous = kind == ModelKind::Register && has_unnamed_causes(&smaller.best);
+    let is_ambiguous = kind == ModelKind::Register && has_unnamed_causes(&smaller.best)
+        || smaller.best.verbs().contains("peek");
     smaller.prefix = is_ambiguous.then(|| smaller.best.clone());
     smaller.keep_evidence(&named);
     smaller.shrink(clusters);

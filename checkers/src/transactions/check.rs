@@ -184,7 +184,9 @@ fn expect_certain(
     {
         let why = "There is a violation only if transactions of unknown outcome committed. \
                    Their writes were read, but these may have been dirty reads.";
-        let table = table.with_unknown_as_aborted();
+        // Aborted reads of registers would end the search for other violations.
+        let unread = (workload == Workload::Register).then(|| table.without_reads_of_unknown());
+        let table = unread.as_ref().unwrap_or(table).with_unknown_as_aborted();
         let rest = rest.insert(recheck(&table, why)?);
         if workload == Workload::ClosedPredicate {
             expect_clean_reads(rest, &table, options, stop)?;

@@ -171,7 +171,7 @@ pub(super) fn one(
     if let Some(level) = Level::ALL.into_iter().find(|level| level.model() == model) {
         let found = weak::check_until(registers, level, &|| options.must_stop());
         let open = found.valid() == Valid::Unknown;
-        let goal = Goal::SessionSerializable;
+        let goal = Goal::SessionSnapshotIsolation;
         let proof = open.then(|| serial::strict_order(registers, goal, options)).flatten();
         return (if proof.is_some() { Conclusion::default() } else { found }, proof);
     }

@@ -281,12 +281,14 @@ impl Report<'_, '_> {
         let (table, stop, snapshots) = (self.table, self.stop, OnceCell::new());
         let mut possible = VersionOrderSearch { table, facts, snapshots, steps, stop };
         let mut against = holds.decide_open(&possible, wanted.iter().copied(), whole);
-        let mut by_rows = Vec::new();
+        let mut by_registers = Vec::new();
         if !holds.open.is_empty() {
             if self.workload == Workload::ClosedPredicate {
                 let rows = closed_predicate::as_registers(table);
                 let real_time = self.options.real_time;
-                by_rows = holds.search(&rows, &wanted, real_time, false, stop);
+                by_registers = holds.search(&rows, &wanted, real_time, false, stop);
+            } else if self.workload == Workload::Register {
+                by_registers = holds.refute_weakly(table, &wanted, stop);
             }
             // A serial order is often easier to find, and proves the weaker models.
             let serial = [Model::StrictSerializable, Model::Serializable].into_iter();
@@ -315,7 +317,7 @@ impl Report<'_, '_> {
                 || AnomalyKind::of(anomaly).is_some_and(|kind| named.contains(kind))
         };
         let against = against.into_iter().filter(counts).map(|(_, anomaly)| anomaly);
-        by_rows.into_iter().chain(against).collect()
+        by_registers.into_iter().chain(against).collect()
     }
 
     /// Makes up for registers that the inference had to skip: it has not looked for the named

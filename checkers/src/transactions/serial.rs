@@ -53,6 +53,8 @@ const SOURCES_MANY: usize = 8;
 /// one attempt moves back in time.
 const STRICT_ATTEMPTS_MAX: usize = 8;
 const BACKDATED_MAX: usize = 32;
+/// Each of these attempts may use the budget divided by this.
+const TIMED_SHARE: u64 = 100;
 
 /// The guarantee to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -204,7 +206,7 @@ pub fn check_with_effort(
     if !anomalies.is_empty() {
         return (found(anomalies), Effort::default());
     }
-    let mut is_untried = goal != Goal::StrictSerializable;
+    let mut is_untried = true;
     let mut strict = || take(&mut is_untried).then(|| strict_order(registers, goal, options))?;
     if is_ambiguous(registers)
         && let Some(effort) = strict()
@@ -268,27 +270,40 @@ fn is_ambiguous(registers: &ReadsFrom<'_>) -> bool {
         > SOURCES_MANY * reads().count()
 }
 
-/// Tries to find a serial order that agrees with real time within a few steps, and returns the
-/// effort if there is one. All models here hold in that case. If values repeat, this order is
-/// often found immediately while others take a long search, because real time leaves few choices.
+/// Tries to find an order that agrees with real time and implies the `goal` within a few steps, and
+/// returns the effort if there is one. If values repeat, this order is often found immediately
+/// while others take a long search, because real time leaves few choices.
+pub(super) fn strict_order(
+    registers: &ReadsFrom<'_>,
+    goal: Goal,
+    options: &Options<'_>,
+) -> Option<Effort> {
+    let stronger = [Goal::StrictSerializable, Goal::StrongSnapshotIsolation].into_iter();
+    let mut stronger = stronger.filter(|it| *it != goal && (goal.split() || !it.split()));
+    stronger.find_map(|timed| timed_order(registers, timed, goal, options))
+}
+
+/// Like [`strict_order`], for one goal that is `timed`.
 ///
 /// A stale read prevents such an order, although only goals with real time forbid it. For others,
 /// the read-only transactions in a conflict may move back in time for the next attempt, and also
 /// within their sessions unless the `goal` includes them.
-pub(super) fn strict_order(
+fn timed_order(
     registers: &ReadsFrom<'_>,
+    timed: Goal,
     goal: Goal,
     options: &Options<'_>,
 ) -> Option<Effort> {
     if registers.flawed() > 0 {
         return None;
     }
-    let few = few_steps(registers, options);
+    let steps = few_steps(registers, options).steps.max(options.steps / TIMED_SHARE);
+    let few = Options { steps, ..*options };
     let mut table = Cow::Borrowed(registers.table());
     for attempt in 0..STRICT_ATTEMPTS_MAX {
         let backdated = (attempt > 0).then(|| ReadsFrom::new(&table));
         let registers = backdated.as_ref().unwrap_or(registers);
-        let blamed = match decide(registers, Goal::StrictSerializable, &few) {
+        let blamed = match decide(registers, timed, &few) {
             (Decision::Possible, effort) => return Some(effort),
             (Decision::Impossible(blamed), _) => blamed,
             (Decision::Open, _) => return None,

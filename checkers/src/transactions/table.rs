@@ -388,20 +388,31 @@ impl Table {
         table
     }
 
+    /// Returns a copy without the results of reads that returned one of these `writes`.
+    fn without_reads_of(&self, writes: &BTreeSet<(KeyId, ValueId)>) -> Table {
+        self.without_reads(|op| {
+            self.values_read(&op.action).iter().any(|value| writes.contains(&(op.key, *value)))
+        })
+    }
+
+    /// Returns the writes of all transactions whose outcome `fits`.
+    fn writes_if(&self, fits: fn(Outcome) -> bool) -> impl Iterator<Item = (KeyId, ValueId)> {
+        self.ids().filter(move |id| fits(self.txn(*id).outcome)).flat_map(|id| self.writes(id))
+    }
+
+    /// Returns a copy without the results of reads that may have seen a transaction of unknown
+    /// outcome.
+    pub(super) fn without_reads_of_unknown(&self) -> Table {
+        self.without_reads_of(&self.writes_if(|it| it == Outcome::Info).collect())
+    }
+
     /// Returns a copy without the results of reads that may have seen either an aborted write or
     /// its retry, or `None` if no write was retried.
     pub(super) fn without_reads_of_retries(&self) -> Option<Table> {
-        let writes = |aborted: bool| -> Vec<(KeyId, ValueId)> {
-            let ids = self.ids().filter(|id| (self.txn(*id).outcome == Outcome::Fail) == aborted);
-            ids.flat_map(|id| self.writes(id)).collect()
-        };
-        let mut seen: BTreeSet<_> = writes(false).into_iter().collect();
-        let retried: BTreeSet<_> =
-            writes(true).into_iter().filter(|it| !seen.insert(*it)).collect();
-        let is_doubted = |op: &MicroOp| {
-            self.values_read(&op.action).iter().any(|value| retried.contains(&(op.key, *value)))
-        };
-        (!retried.is_empty()).then(|| self.without_reads(is_doubted))
+        let mut seen: BTreeSet<_> = self.writes_if(|it| it != Outcome::Fail).collect();
+        let aborted = self.writes_if(|it| it == Outcome::Fail);
+        let retried: BTreeSet<_> = aborted.filter(|it| !seen.insert(*it)).collect();
+        (!retried.is_empty()).then(|| self.without_reads_of(&retried))
     }
 
     /// Returns a transaction that read the value of an aborted write, and the retry that wrote it

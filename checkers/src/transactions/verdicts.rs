@@ -15,10 +15,11 @@ use super::registers::ReadsFrom;
 use super::serial;
 use super::stop::Stop;
 use super::table::Table;
-use super::version_order::{Answer, VersionOrderSearch};
+use super::version_order::{Answer, VersionOrderSearch, needs_order};
+use super::weak::{self, Level};
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{Anomaly, Valid};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 /// The steps of the first search for each model, in addition to a few for each transaction.
 const STEPS_BRIEF: u64 = 50_000;
@@ -153,29 +154,54 @@ impl ModelVerdicts {
             against.extend(requested.iter().any(is_new).then(|| flaw.clone()));
             self.note(row, Valid::False, implies);
         }
-        // A hard model must not hold up an easy one that decides the request.
-        let mut attempts = VecDeque::from(isolation::MODELS.map(|model| (model, true)));
-        while let Some((model, is_first)) = attempts.pop_front() {
-            let is_needed =
-                requested.is_empty() || requested.iter().any(|it| self.of(*it) == Valid::Unknown);
-            let is_requested = requested.iter().any(|requested| implies(*requested, model));
-            if !self.leaves_open(model)
-                || (isolation::needs_real_time(model) && !real_time)
-                || !(whole || is_requested)
-                || !(is_first || is_needed)
-                || stop.now()
-            {
-                continue;
-            }
-            let (found, _) =
-                isolation::one(&registers, model, if is_first { &brief } else { &full });
-            attempts
-                .extend((is_first && found.valid() == Valid::Unknown).then_some((model, false)));
-            if whole || found.valid() == Valid::False {
-                self.note(model, found.valid(), implies);
-            }
-            if is_requested {
-                against.extend(found.anomalies);
+        // A hard model must not hold up an easy one that decides the request. Nor must it hold up
+        // a request that an order of versions is likely to satisfy at once.
+        let is_hard = |model: &&Model| needs_order(**model) && **model != Model::CursorStability;
+        let mut undecided = isolation::MODELS.to_vec();
+        for options in [brief, full] {
+            undecided.retain(|&model| {
+                let is_needed = options.steps == brief.steps
+                    || requested.is_empty()
+                    || requested.iter().filter(is_hard).any(|it| self.of(*it) == Valid::Unknown);
+                let is_requested = requested.iter().any(|requested| implies(*requested, model));
+                if !(is_needed && self.leaves_open(model) && (whole || is_requested))
+                    || (isolation::needs_real_time(model) && !real_time)
+                    || stop.now()
+                {
+                    return false;
+                }
+                let (found, _) = isolation::one(&registers, model, &options);
+                let valid = found.valid();
+                if whole || valid == Valid::False {
+                    self.note(model, valid, implies);
+                }
+                against.extend(found.anomalies.into_iter().filter(|_| is_requested));
+                valid == Valid::Unknown
+            });
+        }
+        against
+    }
+
+    /// Looks for violations of open `requested` models that the weak levels of registers show
+    /// without the order of sessions. That takes no search.
+    pub(super) fn refute_weakly(
+        &mut self,
+        table: &Table,
+        requested: &[Model],
+        stop: &Stop<'_>,
+    ) -> Vec<Anomaly> {
+        let mut apart = table.clone();
+        table.ids().for_each(|id| apart.backdate(id, false));
+        let (registers, mut against) = (ReadsFrom::new(&apart), Vec::new());
+        for (level, model) in
+            [(Level::ReadAtomic, Model::ReadAtomic), (Level::Causal, Model::CausalCerone)]
+        {
+            if requested.iter().any(|it| it.implies(model) && self.of(*it) == Valid::Unknown) {
+                against.extend(weak::check_until(&registers, level, &|| stop.now()).anomalies);
+                if !against.is_empty() {
+                    self.note(model, Valid::False, Model::implies);
+                    break;
+                }
             }
         }
         against

@@ -175,6 +175,8 @@ impl<'a> Collection<'a> {
             let first = ends.entry(node(op)).or_insert(end.index);
             *first = end.index.min(*first);
         }
+        // The first item is the example of what reads returned.
+        self.reads.sort_by_key(|(op, _)| OF_MEMBERS.contains(&op.verb()));
         let is_old = |item: &&Value| !self.added.contains_key(*item);
         let shows_old = |(op, items): &(OpView<'_>, Vec<&Value>)| {
             let is_first = ends.get(node(op)).is_none_or(|end| op.invoke.index < *end);

@@ -69,7 +69,11 @@ fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findi
     let acknowledged = feed.appends.iter().filter(|it| !is_unusual || has_result(it));
     let acknowledged = acknowledged.filter_map(|it| Some((it, it.version?, &it.op)));
     let polled = feed.sightings.iter().filter(|seen| seen.is_polled);
-    let polled = polled.filter_map(|it| Some((feed.append(it.event)?, it.version?, &it.op)));
+    let polled = polled.filter_map(|it| {
+        let append = feed.append(it.event)?;
+        let required = append.expected.filter(|_| !is_unusual).map(|it| it.saturating_add(1));
+        Some((append, it.version.or(required)?, &it.op))
+    });
     // The first event with each version, and whether a second one was reported.
     let mut owners: FxMap<_, (i64, &OpView<'_>, bool)> = FxMap::default();
     for (Append { event, stream, .. }, version, op) in
@@ -92,10 +96,9 @@ fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findi
 /// Reports the first wrong version of each stream, because the later ones follow from it.
 fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findings) {
     let mut streams: FxMap<&Value, Vec<&[Sighting<'_>]>> = FxMap::default();
-    for entry in feed.entries() {
-        if let Some(append) = feed.append(entry[0].event) {
-            streams.entry(append.stream).or_default().push(entry);
-        }
+    // An event that nobody appended may belong to any stream.
+    for (append, entry) in feed.entries().map_while(|it| Some((feed.append(it[0].event)?, it))) {
+        streams.entry(append.stream).or_default().push(entry);
     }
     for (stream, entries) in &streams {
         let Some((seen, version, before)) = first_wrong_version(feed, entries, known) else {
@@ -106,10 +109,9 @@ fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findin
         findings.add("version-gap", previous.into_iter().chain(append).chain([seen.op]), || {
             let name = if stream.is_null() { String::new() } else { format!(" {stream}") };
             format!(
-                "Event {} is number {} of its stream{name} in the feed, but its append or a poll \
-                 implies version {version}.",
+                "Before the position of event {}, the feed has {before} of its stream{name}, but \
+                 its append or a poll implies version {version}.",
                 seen.event,
-                before + 1,
             )
         });
     }

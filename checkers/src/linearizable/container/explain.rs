@@ -26,8 +26,11 @@ pub(super) fn explain(
             ("phantom", vec![got], format!("{} returned an item that was never added.", words(got)))
         }
         Contradiction::Duplicate(first, second) => {
-            let (one, other, item) = (words(first), words(second), item(first));
-            let text = format!("{one} and {other} both took {item}, which was added only once.");
+            let [one, other] = [first, second].map(|call| op(call).invoke.index);
+            let text = format!(
+                "The takes at events {one} and {other} both got {}, which was added only once.",
+                item(first)
+            );
             ("duplicated", vec![first, second], text)
         }
         Contradiction::Early { got, add } => (

@@ -13,6 +13,7 @@ use super::{by_lifetimes, explain::explain};
 use crate::history::OpView;
 use crate::linearizable::ModelKind;
 use crate::linearizable::key::KeyContext;
+use crate::verdict::Anomaly;
 
 /// The maximum number of attempts to match takes with adds.
 const ATTEMPTS_MAX: usize = 64;
@@ -33,6 +34,20 @@ pub(super) fn unique_part<'a>(container: &ContainerCalls<'a>) -> Option<Containe
     let is_kept = |call: &&ContainerCall| call.item().is_none_or(|it| counts[it as usize] < 2);
     let calls = container.calls.iter().filter(is_kept).copied().collect();
     Some(ContainerCalls { calls, items: container.items.clone(), ranks: container.ranks })
+}
+
+/// Returns an anomaly if an item was taken more often than anybody can have added it.
+pub(super) fn excess(
+    context: &KeyContext<'_, '_>,
+    container: &ContainerCalls<'_>,
+) -> Option<Anomaly> {
+    let counts = count(container, Action::Add).into_iter().zip(count(container, Action::Take));
+    let (item, (adds, takes)) = (0..).zip(counts).find(|(_, (adds, takes))| takes > adds)?;
+    let calls = container.calls.iter().filter(|call| call.action == Action::Take(item));
+    let ops: Vec<_> = calls.map(|call| context.op(call.op as usize)).collect();
+    let item = container.items[item as usize];
+    let text = format!("{item} was taken {takes} times, but added at most {adds} times.");
+    Some(context.anomaly("duplicated", &ops, &text))
 }
 
 /// Returns whether retries explain the repeated items. The result `false` proves nothing.

@@ -223,7 +223,7 @@ fn any_version(
 
 /// Returns the direct dependencies for a choice of versions.
 fn graph(order: &[Vec<Version>], reads: &[(usize, i64, RowCondition)], seen: &[usize]) -> Graph {
-    let mut graph = Graph::new();
+    let (mut graph, mut loops) = (Graph::new(), Graph::new());
     let mut push = |from: Option<usize>, to: Option<usize>, kind: Kind| {
         if let (Some(from), Some(to)) = (from, to)
             && from != to
@@ -247,11 +247,18 @@ fn graph(order: &[Vec<Version>], reads: &[(usize, i64, RowCondition)], seen: &[u
                     condition.fits(versions[*at].1) != condition.fits(versions[at - 1].1)
                 };
                 let last = (1..=*at).rev().find(changes);
-                push(last.and_then(|last| versions[last].0), reader, Kind::Read);
+                let cause = last.and_then(|last| versions[last].0);
+                push(cause, reader, Kind::Read);
+                // The reader has not written the row yet. If its write explains the miss, then it
+                // depends on itself. (In the thesis, it depends on the writer of the version that
+                // it selected, which closes a cycle, too.)
+                if cause == reader {
+                    loops.extend(reader.map(|reader| (reader, reader, Kind::Read)));
+                }
                 let next = (at + 1..versions.len()).find(changes);
                 push(reader, next.and_then(|next| versions[next].0), Kind::Predicate);
             }
         }
     }
-    graph
+    [graph, loops].concat()
 }

@@ -4,12 +4,12 @@ use quorate_checkers::history::{ADDS, ASKS, EventType, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
                       object. Record each key in the field `key`";
-const KEYS: &str = "Reads have arguments, but no operation has a key, so all were checked as \
-                    those of one object. Record each key in the field `key`";
+const KEYS: &str = "Reads or takes have arguments, but no operation has a key, so all were checked \
+                    as those of one object. Record each key in the field `key`";
 const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` or `#<...>` does not \
                        show which are equal. Record their contents as plain values";
 
@@ -50,36 +50,48 @@ fn may_have_tuples(history: &History) -> bool {
 }
 
 /// Checks whether the keys may be in the arguments in another form: each change has a list or a
-/// map, and each read has an argument that is not always its result. In a collection, these
-/// arguments must differ, or have a text that some item lacks.
+/// map, and some reads have an argument that is not their result.
 fn may_name_keys(history: &History) -> bool {
+    let is_read = |op: &OpView<'_>| ASKS.contains(&op.verb());
+    let has_room = |op: OpView<'_>| {
+        matches!(op.input(), Value::List(_) | Value::Map(_))
+            && (ADDS.contains(&op.verb()) || matches!(op.verb(), "write" | "cas" | "remove"))
+    };
+    if !history.ops().all(|op| op.key().is_none() && (is_read(&op) || has_room(op))) {
+        return false;
+    }
+    let reads = history.ops().filter(is_read).filter_map(|op| Some((op.input(), op.output()?)));
+    let asks: Vec<_> =
+        reads.filter(|(input, result)| !input.is_null() && input != result).collect();
+    !asks.is_empty()
+        && (history.ops().any(|op| op.verb() == "write") || may_select(history, &asks))
+        && !is_transactional(history)
+        && !feed::is_feed(history)
+}
+
+/// Checks whether the arguments of reads, given with their results, may select among the items of a
+/// collection. A constant one may if some of the items have a part of it, and reads return no
+/// others, or only pieces of items.
+fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
     fn parts(value: &Value) -> impl Iterator<Item = &Value> {
         let fields = value.as_map().unwrap_or_default().iter().map(|(_, field)| field);
         value.as_list().unwrap_or_default().iter().chain(fields).chain([value])
     }
-    let is_read = |op: &OpView<'_>| ASKS.contains(&op.verb());
-    let has_room = |op: OpView<'_>| match op.input() {
-        input if is_read(&op) => !input.is_null(),
-        Value::List(_) | Value::Map(_) => {
-            ADDS.contains(&op.verb()) || matches!(op.verb(), "write" | "cas" | "remove")
-        }
-        _ => false,
+    let adds = history.ops().filter(|op| ADDS.contains(&op.verb()));
+    let items: BTreeSet<&Value> = adds.map(|op| op.input()).collect();
+    let results = asks.iter().map(|ask| ask.1).filter(|result| !result.is_null());
+    let returned = results.flat_map(|result| {
+        let list = result.as_items().filter(|_| !items.contains(result));
+        list.unwrap_or(std::slice::from_ref(result))
+    });
+    let has_pieces = returned.clone().any(|item| !items.contains(item));
+    let selects = |key: &Value| {
+        let has_key = |item: &Value| parts(item).any(|part| part == key);
+        let count = items.iter().filter(|item| has_key(item)).count();
+        has_pieces && count > 0 || count < items.len() && returned.clone().all(has_key)
     };
-    let asks = || {
-        let reads = history.ops().filter(is_read);
-        reads.filter(|op| op.output().is_some_and(|result| result != op.input()))
-    };
-    let selects = || {
-        let items = || history.ops().filter(|op| ADDS.contains(&op.verb())).map(|op| op.input());
-        let Some(first) = asks().next().filter(|_| items().next().is_some()) else { return false };
-        let is_rare = |text: &Value| items().any(|item| parts(item).all(|part| part != text));
-        asks().any(|op| op.input() != first.input())
-            || parts(first.input()).any(|part| part.as_str().is_some() && is_rare(part))
-    };
-    history.ops().all(|op| op.key().is_none() && has_room(op))
-        && (asks().next().is_some() && history.ops().any(|op| op.verb() == "write") || selects())
-        && !is_transactional(history)
-        && !feed::is_feed(history)
+    let mut keys = parts(asks[0].0).filter(|part| part.as_str().is_some() || part.is_number());
+    !items.is_empty() && (asks.iter().any(|ask| ask.0 != asks[0].0) || keys.any(selects))
 }
 
 /// Names an `init` of rows that did not precede all transactions of its database.
