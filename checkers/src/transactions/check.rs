@@ -182,7 +182,7 @@ fn expect_certain(
         && may_rest_on_dirty_reads(rest.as_ref().unwrap_or(report), options)
         && table.txns().iter().any(|txn| txn.outcome == Outcome::Info)
     {
-        let why = "There is a violation only if transactions of unknown outcome committed. \
+        let why = "A violation is certain only if transactions of unknown outcome committed. \
                    Their writes were read, but these may have been dirty reads.";
         // Aborted reads of registers would end the search for other violations.
         let unread = (workload == Workload::Register).then(|| table.without_reads_of_unknown());

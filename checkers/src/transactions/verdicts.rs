@@ -196,11 +196,15 @@ impl ModelVerdicts {
         for (level, model) in
             [(Level::ReadAtomic, Model::ReadAtomic), (Level::Causal, Model::CausalCerone)]
         {
-            if requested.iter().any(|it| it.implies(model) && self.of(*it) == Valid::Unknown) {
-                against.extend(weak::check_until(&registers, level, &|| stop.now()).anomalies);
-                if !against.is_empty() {
+            // Each order of versions closes such a cycle with at most one anti-dependency.
+            let broken = [model, Model::ConsistentView];
+            let is_open = |it: &Model| {
+                self.of(*it) == Valid::Unknown && broken.iter().any(|weaker| it.implies(*weaker))
+            };
+            if against.is_empty() && requested.iter().any(is_open) {
+                against = weak::check_until(&registers, level, &|| stop.now()).anomalies;
+                for model in broken.into_iter().filter(|_| !against.is_empty()) {
                     self.note(model, Valid::False, Model::implies);
-                    break;
                 }
             }
         }

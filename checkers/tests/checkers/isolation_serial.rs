@@ -174,6 +174,22 @@ fn a_stale_read_does_not_hide_the_order() {
     assert_eq!(verdict(Goal::SessionSerializable), Valid::False);
 }
 
+#[test]
+fn write_skew_does_not_hide_the_order_of_snapshots() {
+    let mut table = of_few_values(true);
+    let [x, y] = [10, 11].map(|key| table.key_id(&Value::Int(key)));
+    let one = table.value_id(&Value::Int(1));
+    for (at, read, written) in [(0, x, y), (1, y, x)] {
+        table.begin(Session(at), Outcome::Ok, Some(OpIndex(5_000 + at)), Some(OpIndex(5_002 + at)));
+        table.push(read, Action::Read(ValueId::NIL));
+        table.push(written, Action::Write(one));
+    }
+    let options = Options { steps: 20_000, ..Options::default() };
+    let verdict = |goal| check(&ReadsFrom::new(&table), goal, &options).valid();
+    assert_eq!(verdict(Goal::SnapshotIsolation), Valid::True);
+    assert_eq!(verdict(Goal::Serializable), Valid::False);
+}
+
 /// With the same number of steps, the search alone finds no order, but real time reveals one.
 #[test]
 fn a_stronger_model_decides_if_it_is_easier_to_prove() {

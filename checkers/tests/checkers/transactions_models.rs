@@ -14,19 +14,16 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 
-fn checked(world: &World, model: &str) -> CheckerReport {
-    let models = vec![Family::Transactions.find(model).unwrap()];
-    let workload = Some(world.workload);
-    check(
-        &world.history(),
-        &Options {
-            workload,
-            models,
-            if_order_unknown: IfOrderUnknown::Search,
-            deletes_always_write: true,
-            ..Options::default()
-        },
-    )
+fn checked(world: &World, model: &str, steps: u64) -> CheckerReport {
+    let options = Options {
+        workload: Some(world.workload),
+        models: vec![Family::Transactions.find(model).unwrap()],
+        if_order_unknown: IfOrderUnknown::Search,
+        deletes_always_write: true,
+        steps,
+        ..Options::default()
+    };
+    check(&world.history(), &options)
 }
 
 /// The number of times that each model got each verdict.
@@ -37,7 +34,7 @@ impl Counts {
     /// Checks and counts a verdict. `strict` and `lax` are whether the model holds in its
     /// stricter and in its weaker interpretation.
     fn note(&mut self, model: &'static str, world: &World, strict: bool, lax: bool) {
-        let report = checked(world, model);
+        let report = checked(world, model, Options::default().steps);
         let right = match report.valid {
             Valid::True => strict,
             Valid::False => !lax,
@@ -93,6 +90,24 @@ fn registers() {
 #[test]
 fn registers_with_repeated_values() {
     by_visibility(Workload::Register, Some(3));
+}
+
+/// Without any steps, the search for an order of versions gives up, as it may on long histories.
+#[test]
+fn fractured_reads_need_no_search() {
+    let mut found: BTreeMap<&str, bool> = BTreeMap::new();
+    for seed in 0..crate::rounds(1_500, 50_000) {
+        let world = random(seed, Workload::Register, (seed % 4 == 0).then_some(3), 5);
+        let view = || phenomena::allows(&world, LEVELS[1].1) == Some(true);
+        let visible = MODELS.map(|(model, axioms)| (model, holds(&world, axioms, false)));
+        for (model, is_allowed) in visible.into_iter().chain([(LEVELS[1].0, view())]) {
+            let report = checked(&world, model, 0);
+            assert!(report.valid != Valid::False || !is_allowed, "{model}\n{}", world.text());
+            let is_fractured = report.anomalies.iter().any(|it| it.kind == "fractured-read");
+            *found.entry(model).or_default() |= is_fractured;
+        }
+    }
+    assert!(found["causal-cerone"] && found["consistent-view"], "{found:?}");
 }
 
 #[test]
