@@ -387,8 +387,9 @@ fn outcome_of(event: EventView<'_>) -> Option<&str> {
 /// Checks whether an action of the nemesis may not have taken effect.
 fn has_failed(event: EventView<'_>) -> bool {
     let mut errors = event.error().into_iter().chain(event.field("exception"));
-    errors.any(|error| !error.is_null() && error.as_str() != Some(""))
-        || outcome_of(event) == Some("indeterminate")
+    errors.any(|error| {
+        !matches!(error, Value::Null | Value::Bool(false)) && error.as_str() != Some("")
+    }) || outcome_of(event) == Some("indeterminate")
 }
 
 /// Checks whether goodput returned after the faults.

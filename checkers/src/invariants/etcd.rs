@@ -96,7 +96,7 @@ pub fn check(history: &History) -> CheckerReport {
             ("watch", _) => watches::add(&mut watches, op),
             _ => Request::parse(op).map(|request| requests.push(request)),
         };
-        if parsed.is_none() {
+        if parsed.is_none() && !history.lacks_beginning() {
             super::watch::malformed(&op, &mut findings);
         }
     }

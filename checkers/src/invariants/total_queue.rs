@@ -233,15 +233,19 @@ impl<'a> Queue<'a> {
                 && sent.first().is_none_or(|op| end(first) < op.invoke.index)
             {
                 let (f, index) = (first.verb(), first.invoke.index);
-                if sent.is_empty() && value.is_null() {
-                    findings.undecided(|| format!("the {f} at event {index} lists null; omit it"));
-                    continue;
-                } else if sent.is_empty() && self.may_be_status(value, f) {
+                if sent.is_empty() && f == "dequeue" && self.may_be_status(value) {
                     findings.give_up(format!(
-                        "the {f} at event {index} returned {value}, which may mean that there was \
-                         no message; record that as null"
+                        "the dequeue at event {index} returned {value}, which may mean that there \
+                         was no message; record that as null"
                     ));
                     break;
+                } else if sent.is_empty() && is_nothing(value) {
+                    findings.undecided(|| {
+                        format!(
+                            "the {f} at event {index} lists {value}; omit it if it is no message"
+                        )
+                    });
+                    continue;
                 }
                 let when = if sent.is_empty() { "but never" } else { "before it was" };
                 let explain =
@@ -259,15 +263,10 @@ impl<'a> Queue<'a> {
     }
 
     /// Returns whether a result that nobody sent may be a status, such as -1, `false` or `"empty"`.
-    fn may_be_status(&self, value: &Value, f: &str) -> bool {
-        match value {
-            Value::Int(number) => *number <= 0,
-            _ if matches!(value.as_str(), Some("" | "empty" | "busy")) => true,
-            _ if matches!((value.as_items(), value.as_map()), (Some([]), _) | (_, Some([]))) => {
-                true
-            }
-            _ => f != "drain" && self.sent.iter().all(|(_, op)| op.input().kind() != value.kind()),
-        }
+    fn may_be_status(&self, value: &Value) -> bool {
+        is_nothing(value)
+            || value.as_int().is_none()
+                && self.sent.iter().all(|(_, op)| op.input().kind() != value.kind())
     }
 
     /// Returns, in ascending order, the events by which delivered messages were in the queue, each
@@ -343,6 +342,13 @@ impl<'a> Queue<'a> {
             });
         }
     }
+}
+
+/// Returns whether a value is a usual way to say that there was no message.
+fn is_nothing(value: &Value) -> bool {
+    matches!(value, Value::Null | Value::Int(..=0))
+        || matches!(value.as_str(), Some("" | "empty" | "busy"))
+        || matches!((value.as_items(), value.as_map()), (Some([]), _) | (_, Some([])))
 }
 
 /// Returns the acknowledgements of the messages of one value that were never delivered; `None` for

@@ -14,8 +14,11 @@ pub fn check(history: &History) -> CheckerReport {
     let mut generated = 0;
     for (op, id) in results(history.ops(), "generate") {
         generated += 1;
+        // Maelstrom records the whole body of the reply.
+        let is_body = id.get("type").and_then(Value::as_str) == Some("generate_ok");
+        let id = if is_body { id.get("id").unwrap_or(&Value::Null) } else { id };
         let earlier = *first.entry((op.key(), id)).or_insert(op);
-        if id.is_null() {
+        if matches!(id, Value::Null | Value::Bool(_)) {
             findings.undecided(|| format!("the generate at event {} has no id", op.invoke.index));
         } else if earlier.position != op.position {
             findings.add("duplicate-id", [earlier, op], || {

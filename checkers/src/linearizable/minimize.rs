@@ -82,7 +82,8 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     let is_unwritten = matches!(smaller.anomaly.as_deref(), Some("thin-air-read" | "aborted-read"));
     let needed = named.last().filter(|_| is_unwritten && kind == ModelKind::Register);
     // In a prefix, the take of another item may still be open, so that this item seems at fault.
-    if matches!(smaller.anomaly.as_deref(), Some("false-empty" | "duplicated")) {
+    let needs_items = matches!(smaller.anomaly.as_deref(), Some("false-empty" | "duplicated"));
+    if needs_items {
         smaller.keep_evidence(&named);
     }
     smaller.shortest_prefix(needed.copied());
@@ -101,9 +102,8 @@ pub fn minimize(history: &History, kind: ModelKind, options: &Options<'_>) -> Op
     smaller.shrink(clusters);
     smaller.shrink(observers);
     let has_sums = matches!(kind, ModelKind::Counter | ModelKind::Semaphore);
-    // Without its take, any item would seem to have been there.
-    let needs_takes = smaller.anomaly.as_deref() == Some("false-empty");
-    if !has_sums && !needs_takes || smaller.anomaly.as_deref() == Some("lost-update") {
+    // Without its take, any item would seem to have been there; without an add, to be duplicated.
+    if !has_sums && !needs_items || smaller.anomaly.as_deref() == Some("lost-update") {
         smaller.shrink(singles);
         smaller.shrink(empty_writes);
     }

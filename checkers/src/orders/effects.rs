@@ -2,13 +2,10 @@
 //! all.
 
 use super::Violation;
-use super::history::{COMPENSATIONS, FINAL_STEPS, Order, OrderHistory, Stage};
+use super::history::{CLOCK_TOLERANCE, COMPENSATIONS, FINAL_STEPS, Order, OrderHistory, Stage};
 use crate::value::Value;
 use std::cmp::Ordering::{Equal, Greater};
 use std::collections::BTreeMap;
-
-/// The tolerance for the clocks of services, in nanoseconds.
-const CLOCK_TOLERANCE: i64 = 100_000_000;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -83,6 +80,14 @@ fn partial(
             (true, _) => ("missing-effect", format!("is {end}, but it was never {did}")),
             (_, Greater) => {
                 ("leftover-effect", format!("is {end}, but it was {did} and never {undid}"))
+            }
+            // A service may record a compensation that found nothing to undo.
+            _ if order
+                .effects
+                .iter()
+                .all(|it| it.step != *undo || it.change == 0 && it.after != 0) =>
+            {
+                continue;
             }
             _ => ("duplicate-effect", format!("was {undid}, although it had not been {did}")),
         };

@@ -5,6 +5,9 @@ use crate::history::{EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
+/// The tolerance for the clocks of services, in nanoseconds.
+pub(super) const CLOCK_TOLERANCE: i64 = 100_000_000;
+
 /// The steps that can be undone, each with its compensation and its service.
 pub(super) const COMPENSATIONS: [(&str, &str, &str); 3] = [
     ("reserve", "release", "inventory"),
@@ -179,8 +182,8 @@ pub(super) struct OrderHistory<'h> {
     /// Reads of balances and stocks: the service and account, the amount, and the number of entries
     /// so far.
     pub(super) reads: Vec<(OpView<'h>, (&'h str, &'h str), i64, i64)>,
-    /// The last invocation before the book that found no order in progress.
-    pub(super) drained: Option<OpIndex>,
+    /// The last operation before the book that found no order in progress.
+    pub(super) drained: Option<OpView<'h>>,
     /// The end of the last such operation, also after the book.
     idle: Option<OpIndex>,
     /// Whether orders may have been placed by operations that the history lacks.
@@ -218,7 +221,7 @@ impl<'h> OrderHistory<'h> {
                     drained.take_if(|it| it.precedes(&op));
                 }
                 "book" if op.outcome == EventType::Ok => {
-                    facts.drained = drained.map(|it| it.invoke.index);
+                    facts.drained = drained;
                     // An earlier book shows only the stages at its time.
                     if let Some(earlier) = facts.book.replace(op) {
                         facts.read_book(earlier)?;

@@ -2,18 +2,20 @@
 //!
 //! The final phase repeatedly requests the number of orders in progress, until there are none or
 //! a time limit is reached. An order that is open in the book afterwards is stuck. But if there
-//! were none, a delayed message may have placed it later, unless a client had seen it before.
-//! The last book counts as final, even in a history that does not show the wait.
+//! were none, a delayed message may have placed it later, unless a client or the book
+//! shows it before. The last book counts as final, even in a history that does not show the
+//! wait.
 
 use super::Violation;
-use super::history::OrderHistory;
+use super::history::{CLOCK_TOLERANCE, Order, OrderHistory};
+use crate::history::OpView;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = facts.orders.iter().filter_map(|(id, order)| {
         let stage = order.last.filter(|stage| !stage.is_end())?;
         // Only a drain after its last request says anything about this order.
-        if let Some(drained) = facts.drained.filter(|at| Some(*at) > order.placed().max())
-            && !order.seen.iter().any(|seen| seen.stage.is_some() && seen.end < drained)
+        if let Some(drain) = facts.drained.filter(|it| Some(it.invoke.index) > order.placed().max())
+            && !is_older(order, &drain, &facts.book?)
         {
             return None;
         }
@@ -25,4 +27,13 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
         Some(Violation::of("stuck-saga", id, explanation, order.first_ops()))
     });
     open.collect()
+}
+
+/// Returns whether an order existed before the `drain` began. The times in the `book` are uncertain
+/// by as long as it took.
+fn is_older(order: &Order<'_>, drain: &OpView<'_>, book: &OpView<'_>) -> bool {
+    let took = book.complete.map_or(0, |end| end.time().0.saturating_sub(book.invoke.time().0));
+    let latest = i128::from(drain.invoke.time().0) - i128::from(took) - i128::from(CLOCK_TOLERANCE);
+    order.seen.iter().any(|seen| seen.stage.is_some() && seen.end < drain.invoke.index)
+        || order.moves.iter().any(|it| it.at > 0 && i128::from(it.at) < latest)
 }

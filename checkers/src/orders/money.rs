@@ -5,7 +5,7 @@
 
 use super::Violation;
 use super::effects::done;
-use super::history::{Audit, Effect, Order, OrderHistory, Stage};
+use super::history::{Audit, COMPENSATIONS, Effect, Order, OrderHistory, Stage};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,25 +115,29 @@ fn not_conserved(audit: &Audit<'_>, order: Option<&str>, explanation: String) ->
     Violation { kind: "not-conserved", order: order.map(str::to_owned), explanation, ops }
 }
 
-/// Returns the amount that confirmed orders took from each account; `None` if an order is not
-/// settled.
+/// Returns the amount that confirmed orders took from each account; `None` if one has no amount.
 fn taken<'h>(facts: &OrderHistory<'h>, kind: &AccountKind) -> BTreeMap<&'h str, Option<i128>> {
     let mut taken: BTreeMap<&str, Option<i128>> = BTreeMap::new();
     for order in facts.orders.values() {
         let Some(account) = field(order, kind.account).and_then(Value::as_str) else { continue };
-        let amount = field(order, kind.amount).and_then(Value::as_int).map(i128::from);
         let sum = taken.entry(account).or_insert(Some(0));
-        *sum = match (order.last, *sum) {
-            (Some(Stage::Confirmed), Some(sum)) if facts.is_settled(order) => {
-                amount.map(|amount| sum + amount)
-            }
-            (Some(_), sum) if facts.is_settled(order) => sum,
-            // An order that is neither in the book nor has any effects took nothing.
-            (None, sum) if order.effects.is_empty() => sum,
-            (_, _) => None,
-        };
+        if order.last == Some(Stage::Confirmed) && facts.is_settled(order) {
+            let amount = field(order, kind.amount).and_then(Value::as_int);
+            *sum = sum.zip(amount).map(|(sum, amount)| sum + i128::from(amount));
+        }
     }
     taken
+}
+
+/// Returns whether an effect belongs to an order that may hold any amount. One that is not in the
+/// book holds nothing once its step is undone.
+fn is_open(facts: &OrderHistory<'_>, effect: &Effect<'_>) -> bool {
+    let order = &facts.orders[effect.order];
+    let undoes = |it: &Effect<'_>| {
+        it.refused.is_none()
+            && COMPENSATIONS.iter().any(|of| (of.1, of.2) == (it.step, effect.service))
+    };
+    !facts.is_settled(order) && (order.last.is_some() || !order.effects.iter().any(undoes))
 }
 
 fn field<'h>(order: &Order<'h>, name: &str) -> Option<&'h Value> {
@@ -145,10 +149,14 @@ fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> V
     for (account, taken) in taken(facts, kind) {
         let Some(taken) = taken else { continue };
         let left = audit.accounts.get(account).copied().unwrap_or(audit.initial);
-        if i128::from(audit.initial) != i128::from(left) + taken {
+        let entries = audit.entries.get(account).into_iter().flatten();
+        let held: i128 =
+            entries.filter(|it| is_open(facts, it)).map(|it| -i128::from(it.change)).sum();
+        if i128::from(audit.initial) != i128::from(left) + taken + held {
+            let open = if held == 0 { String::new() } else { format!(" and others {held}") };
             let explanation = format!(
-                "The {} of {account} was {} at first, and confirmed orders took {taken}, but {left} \
-                 is left",
+                "The {} of {account} was {} at first, and confirmed orders took {taken}{open}, but \
+                 {left} is left",
                 kind.quantity, audit.initial
             );
             found.push(not_conserved(audit, None, explanation));
@@ -164,6 +172,10 @@ fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
     else {
         return Vec::new();
     };
+    let mut accounts = shipping.accounts.keys().peekable();
+    if accounts.peek().is_some() && !accounts.any(|it| stock.accounts.contains_key(it)) {
+        return Vec::new(); // They are carriers, for example.
+    }
     let orders = facts.orders.values();
     let open = orders.filter(|order| !order.effects.is_empty() && !facts.is_settled(order));
     let items = open.clone().filter_map(|order| field(order, "item").and_then(Value::as_str));

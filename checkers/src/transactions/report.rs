@@ -281,14 +281,16 @@ impl Report<'_, '_> {
         let (table, stop, snapshots) = (self.table, self.stop, OnceCell::new());
         let mut possible = VersionOrderSearch { table, facts, snapshots, steps, stop };
         let mut against = holds.decide_open(&possible, wanted.iter().copied(), whole);
+        let is_undecided = wanted.iter().any(|model| holds.of(*model) == Valid::Unknown);
         let mut by_registers = Vec::new();
+        if is_undecided && self.workload == Workload::Register {
+            by_registers = holds.refute_weakly(table, &wanted, stop);
+        }
         if !holds.open.is_empty() {
             if self.workload == Workload::ClosedPredicate {
                 let rows = closed_predicate::as_registers(table);
                 let real_time = self.options.real_time;
                 by_registers = holds.search(&rows, &wanted, real_time, false, stop);
-            } else if self.workload == Workload::Register {
-                by_registers = holds.refute_weakly(table, &wanted, stop);
             }
             // A serial order is often easier to find, and proves the weaker models.
             let serial = [Model::StrictSerializable, Model::Serializable].into_iter();

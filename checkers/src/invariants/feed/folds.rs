@@ -71,7 +71,8 @@ fn check_unique_versions(feed: &Feed<'_>, is_unusual: bool, findings: &mut Findi
     let polled = feed.sightings.iter().filter(|seen| seen.is_polled);
     let polled = polled.filter_map(|it| {
         let append = feed.append(it.event)?;
-        let required = append.expected.filter(|_| !is_unusual).map(|it| it.saturating_add(1));
+        let expected = append.expected.filter(|_| !is_unusual && append.version.is_none());
+        let required = expected.map(|it| it.saturating_add(1));
         Some((append, it.version.or(required)?, &it.op))
     });
     // The first event with each version, and whether a second one was reported.

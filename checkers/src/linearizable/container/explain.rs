@@ -26,11 +26,7 @@ pub(super) fn explain(
             ("phantom", vec![got], format!("{} returned an item that was never added.", words(got)))
         }
         Contradiction::Duplicate(first, second) => {
-            let [one, other] = [first, second].map(|call| op(call).invoke.index);
-            let text = format!(
-                "The takes at events {one} and {other} both got {}, which was added only once.",
-                item(first)
-            );
+            let text = format!("Two takes both got {}, which was added only once.", item(first));
             ("duplicated", vec![first, second], text)
         }
         Contradiction::Early { got, add } => (

@@ -61,7 +61,8 @@ impl<'a> Explainer<'a, '_, '_> {
         };
         calls.retain(|call| *call != NONE);
         let swaps = calls.iter().filter(|call| matches!(self.action(**call), Action::Cas(..)));
-        let seen = swaps.filter_map(|call| self.witness(*call)).filter(|it| !calls.contains(&it.0));
+        let witness = |call: &u32| self.witness(*call, true).or_else(|| self.witness(*call, false));
+        let seen = swaps.filter_map(witness).filter(|it| !calls.contains(&it.0));
         for (call, has_others) in seen.collect::<BTreeSet<_>>() {
             let words = self.words(call);
             if has_others {
@@ -70,11 +71,7 @@ impl<'a> Explainer<'a, '_, '_> {
                     "{words} began after {value} had been replaced, unless a cas of unknown \
                      outcome restored it; but then {explanation}"
                 );
-                // A value from another segment keeps its kind, by which its text is replaced.
-                let writes = |op: OpView<'_>| *op.written() == self.observed(calls[0]);
-                let changes = |op: &OpView<'_>| op.verb() != "read";
-                if kind == "thin-air-read" && !self.context.group.ops().filter(changes).any(writes)
-                {
+                if kind == "thin-air-read" || matches!(self.action(call), Action::Read(_)) {
                     kind = "stale-read";
                 }
             } else {
@@ -87,23 +84,25 @@ impl<'a> Explainer<'a, '_, '_> {
     }
 
     /// Returns a call that ended, and found a value which only this crashed one can have written,
-    /// and whether the register had that value before.
-    fn witness(&self, crashed: u32) -> Option<(u32, bool)> {
-        let calls = &self.register.calls;
+    /// and whether the register had that value before. Renamed values may count `as_equal`.
+    fn witness(&self, crashed: u32, as_equal: bool) -> Option<(u32, bool)> {
+        let RegisterCalls { calls, values } = self.register;
         let is_open = calls[crashed as usize].complete == OPEN;
         let value = installs(self.action(crashed)).filter(|_| is_open)?;
+        let is_same =
+            |id: ValueId| id == value || as_equal && values[id as usize] == values[value as usize];
         let others = || (0..).zip(calls).filter(|(at, _)| *at != crashed);
-        let writes = others().filter(|(_, call)| installs(call.action) == Some(value));
+        let writes = others().filter(|(_, call)| installs(call.action).is_some_and(is_same));
         let written = latest_before(writes.map(|(_, call)| (call.invoke, call.complete)));
         let changes = others().filter(|(at, call)| {
             let left = installs(call.action).or(observes(call.action));
-            self.op(*at).outcome == EventType::Ok && left.is_some_and(|left| left != value)
+            self.op(*at).outcome == EventType::Ok && left.is_some_and(|left| !is_same(left))
         });
         let replaced = latest_before(changes.map(|(_, call)| (call.complete, call.invoke)));
         let finders = others()
             .filter(|(_, call)| call.complete != OPEN && observes(call.action) == Some(value));
         let proofs = finders.filter_map(|(at, call)| {
-            let has_others = value == INITIAL || written(call.complete).is_some();
+            let has_others = is_same(INITIAL) || written(call.complete).is_some();
             let is_proof = !has_others || replaced(call.invoke) > written(call.complete);
             is_proof.then_some((call.complete, (at, has_others)))
         });
@@ -185,12 +184,16 @@ impl<'a> Explainer<'a, '_, '_> {
             }
             _ => format!("{} found {value}", describe(&self.op(call))),
         };
-        let failed = self.context.group.ops().find(|op| {
-            op.outcome == EventType::Fail
-                && matches!(op.verb(), "write" | "cas")
-                && *op.written() == value
-        });
-        if let Some(failed) = failed.as_ref().map(describe) {
+        let changes = self.context.group.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
+        let mut writes = changes.filter(|op| *op.written() == value).peekable();
+        let first = writes.peek().map(describe);
+        // The register may have had the value in another segment.
+        if writes.any(|op| op.outcome != EventType::Fail)
+            || *self.context.history.initial() == value
+        {
+            let needs = " must have taken effect, but cannot have found the value that it needs.";
+            ("nonlinearizable", vec![call], self.words(call) + needs)
+        } else if let Some(failed) = first {
             let text =
                 format!("{observed}, but every attempt to write it failed, such as {failed}.");
             ("aborted-read", vec![call], text)

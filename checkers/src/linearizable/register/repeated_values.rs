@@ -48,14 +48,6 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         let found = if cut { near_linear(context, &part) } else { None };
         match found {
             Some(Err(mut anomaly)) => {
-                // The value may have been written in another segment.
-                if matches!(anomaly.kind.as_str(), "thin-air-read" | "aborted-read")
-                    && let Some(op) = context.history.op_at(anomaly.ops[0])
-                {
-                    let text = describe(&op)
-                        + " must have taken effect, but cannot have found the value that it needs.";
-                    *anomaly = context.anomaly("nonlinearizable", &[op], &text);
-                }
                 mark(context, register, &segment, &mut anomaly);
                 return decided(Algorithm::Segments, Some(*anomaly));
             }

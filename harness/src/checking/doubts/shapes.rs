@@ -73,9 +73,14 @@ fn may_name_keys(history: &History) -> bool {
 /// collection. A constant one may if some of the items have a part of it, and reads return no
 /// others, or only pieces of items.
 fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
-    fn parts(value: &Value) -> impl Iterator<Item = &Value> {
-        let fields = value.as_map().unwrap_or_default().iter().map(|(_, field)| field);
-        value.as_list().unwrap_or_default().iter().chain(fields).chain([value])
+    /// Returns the texts and numbers in a value, and optionally the `names` of its fields.
+    fn parts(value: &Value, names: bool) -> Vec<&Value> {
+        let fields = value.as_map().unwrap_or_default().iter();
+        let fields =
+            fields.flat_map(|(name, field)| names.then_some(name).into_iter().chain([field]));
+        let inner = value.as_items().unwrap_or_default().iter().chain(fields);
+        let own = Some(value).filter(|it| it.as_str().is_some() || it.is_number());
+        inner.flat_map(|it| parts(it, names)).chain(own).collect()
     }
     let adds = history.ops().filter(|op| ADDS.contains(&op.verb()));
     let items: BTreeSet<&Value> = adds.map(|op| op.input()).collect();
@@ -86,11 +91,13 @@ fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
     });
     let has_pieces = returned.clone().any(|item| !items.contains(item));
     let selects = |key: &Value| {
-        let has_key = |item: &Value| parts(item).any(|part| part == key);
+        let has_key = |item: &Value| parts(item, true).contains(&key);
         let count = items.iter().filter(|item| has_key(item)).count();
-        has_pieces && count > 0 || count < items.len() && returned.clone().all(has_key)
+        // A text may also be a key that nobody wrote.
+        let divides = count < items.len() && (count > 0 || key.as_str().is_some());
+        has_pieces && count > 0 || divides && returned.clone().all(has_key)
     };
-    let mut keys = parts(asks[0].0).filter(|part| part.as_str().is_some() || part.is_number());
+    let mut keys = parts(asks[0].0, false).into_iter();
     !items.is_empty() && (asks.iter().any(|ask| ask.0 != asks[0].0) || keys.any(selects))
 }
 
