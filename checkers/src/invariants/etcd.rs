@@ -88,6 +88,7 @@ struct Answer<'a> {
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("etcd-replay").only(history, &OPERATIONS);
     findings.need_real_time(history);
+    let is_excerpt = history.lacks_beginning();
     let (mut requests, mut compactions, mut watches) = (Vec::new(), Vec::new(), BTreeMap::new());
     for op in history.ops() {
         let parsed = match (op.f().as_str(), op.outcome) {
@@ -96,12 +97,12 @@ pub fn check(history: &History) -> CheckerReport {
             ("watch", _) => watches::add(&mut watches, op),
             _ => Request::parse(op).map(|request| requests.push(request)),
         };
-        if parsed.is_none() && !history.lacks_beginning() {
+        if parsed.is_none() && !is_excerpt {
             super::watch::malformed(&op, &mut findings);
         }
     }
     let sees_start = |it: &Request<'_>| it.answer.is_some_and(|answer| answer.revision == 1);
-    if history.lacks_beginning() || !requests.iter().any(sees_start) {
+    if is_excerpt || !requests.iter().any(sees_start) {
         let why = "no answer has revision 1, or the history is an excerpt, so the store may have \
                    had keys before the history began";
         findings.give_up(why.into());

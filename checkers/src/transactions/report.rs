@@ -230,7 +230,7 @@ impl Report<'_, '_> {
     }
 
     /// Decides models by the anomalies found. If a search for the order of versions follows, the
-    /// absence of anomalies proves nothing yet.
+    /// absence of anomalies proves little yet.
     fn verdicts(&self, requested: &[Model], undecided: bool) -> ModelVerdicts {
         let unknown_order = match (self.workload, self.options.if_order_unknown) {
             (Workload::Register, IfOrderUnknown::Search) => UnknownOrder::Reads,
@@ -243,7 +243,11 @@ impl Report<'_, '_> {
                 && match unknown_order {
                     UnknownOrder::Nothing => true,
                     UnknownOrder::Writes => !needs_order(model),
-                    UnknownOrder::Reads => false,
+                    // Any order of the known dependencies satisfies models without others.
+                    UnknownOrder::Reads => {
+                        self.workload == Workload::Register
+                            && Model::StrongReadCommitted.implies(model)
+                    }
                 }
                 && !self.lacks_real_time(model.forbids())
         };
@@ -276,16 +280,15 @@ impl Report<'_, '_> {
         if wanted.is_empty() && others.is_empty() || self.stop.has_stopped() {
             return Vec::new();
         }
+        let mut by_registers = Vec::new();
+        if !wanted.is_empty() && self.workload == Workload::Register {
+            by_registers = holds.refute_weakly(self.table, &wanted, self.stop);
+        }
         let facts = (self.inference.facts)();
         let steps = self.options.steps.min(STEPS_OTHERS);
         let (table, stop, snapshots) = (self.table, self.stop, OnceCell::new());
         let mut possible = VersionOrderSearch { table, facts, snapshots, steps, stop };
         let mut against = holds.decide_open(&possible, wanted.iter().copied(), whole);
-        let is_undecided = wanted.iter().any(|model| holds.of(*model) == Valid::Unknown);
-        let mut by_registers = Vec::new();
-        if is_undecided && self.workload == Workload::Register {
-            by_registers = holds.refute_weakly(table, &wanted, stop);
-        }
         if !holds.open.is_empty() {
             if self.workload == Workload::ClosedPredicate {
                 let rows = closed_predicate::as_registers(table);

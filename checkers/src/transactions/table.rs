@@ -277,11 +277,16 @@ impl Table {
         self.begin(session, txn.outcome, txn.invoke, txn.complete);
     }
 
-    /// Forgets when a transaction began. Unless it `keeps_session`, it gets a session of its own.
+    /// Gives a transaction a session of its own.
+    pub(super) fn leave_session(&mut self, id: TxnId) {
+        let process = self.process(self.txn(id).session);
+        self.txns[id.0 as usize].session = self.add_session(process);
+    }
+
+    /// Forgets when a transaction began. Unless it `keeps_session`, it leaves its session.
     pub(super) fn backdate(&mut self, id: TxnId, keeps_session: bool) {
         if !keeps_session {
-            let process = self.process(self.txn(id).session);
-            self.txns[id.0 as usize].session = self.add_session(process);
+            self.leave_session(id);
         }
         self.txns[id.0 as usize].invoke = None;
     }

@@ -15,7 +15,7 @@ use super::registers::ReadsFrom;
 use super::serial;
 use super::stop::Stop;
 use super::table::Table;
-use super::version_order::{Answer, VersionOrderSearch, needs_order};
+use super::version_order::{Answer, VersionOrderSearch};
 use super::weak::{self, Level};
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{Anomaly, Valid};
@@ -156,7 +156,8 @@ impl ModelVerdicts {
         }
         // A hard model must not hold up an easy one that decides the request. Nor must it hold up
         // a request that an order of versions is likely to satisfy at once.
-        let is_hard = |model: &&Model| needs_order(**model) && **model != Model::CursorStability;
+        let easy = [Model::StrongReadCommitted, Model::CursorStability];
+        let is_hard = |model: &&Model| !easy.iter().any(|easy| easy.implies(**model));
         let mut undecided = isolation::MODELS.to_vec();
         for options in [brief, full] {
             undecided.retain(|&model| {
@@ -191,8 +192,8 @@ impl ModelVerdicts {
         stop: &Stop<'_>,
     ) -> Vec<Anomaly> {
         let mut apart = table.clone();
-        table.ids().for_each(|id| apart.backdate(id, false));
-        let (registers, mut against) = (ReadsFrom::new(&apart), Vec::new());
+        table.ids().for_each(|id| apart.leave_session(id));
+        let mut against = Vec::new();
         for (level, model) in
             [(Level::ReadAtomic, Model::ReadAtomic), (Level::Causal, Model::CausalCerone)]
         {
@@ -201,8 +202,11 @@ impl ModelVerdicts {
             let is_open = |it: &Model| {
                 self.of(*it) == Valid::Unknown && broken.iter().any(|weaker| it.implies(*weaker))
             };
-            if against.is_empty() && requested.iter().any(is_open) {
-                against = weak::check_until(&registers, level, &|| stop.now()).anomalies;
+            let check =
+                |table| weak::check_until(&ReadsFrom::new(table), level, &|| stop.now()).anomalies;
+            // The check with few sessions is much faster, and finds at least as much.
+            if against.is_empty() && requested.iter().any(is_open) && !check(table).is_empty() {
+                against = check(&apart);
                 for model in broken.into_iter().filter(|_| !against.is_empty()) {
                     self.note(model, Valid::False, Model::implies);
                 }

@@ -38,6 +38,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("duplicated", "duplicated items"),
     ("falling-token", "fencing tokens that do not rise"),
     ("feed-skip", "skipped events"),
+    ("fractured-read", "fractured reads"),
     ("future-read", "reads of later writes"),
     ("internal", "internal inconsistency"),
     ("lost", "lost items"),
