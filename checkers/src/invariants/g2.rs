@@ -33,6 +33,10 @@ pub fn check(history: &History) -> CheckerReport {
         }
         unexplained.extend(rows.iter().map(|row| (op.key(), row)));
     }
+    let read = unexplained.clone();
+    let is_sure = |op: &OpView<'_>| {
+        op.output().is_none_or(|it| it == op.input()) || read.contains(&(op.key(), op.input()))
+    };
     for op in inserts().filter(is_granted) {
         unexplained.remove(&(op.key(), op.input()));
     }
@@ -50,7 +54,10 @@ pub fn check(history: &History) -> CheckerReport {
         }
         inserted += 1;
         let earlier = *first.entry(group).or_insert(op);
-        if earlier.position != op.position {
+        if earlier.output() != op.output() && !(is_sure(&earlier) && is_sure(&op)) {
+            let (one, other) = (earlier.invoke.index, op.invoke.index);
+            findings.undecided(|| format!("event {one} or {other} may have inserted no row"));
+        } else if earlier.position != op.position {
             findings.add("G2", [earlier, op], || {
                 format!(
                     "{} and {} both found group {group} empty and inserted a row: whichever came \

@@ -167,7 +167,7 @@ fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
 }
 
 fn messages(value: &Value) -> Option<Vec<Message<'_>>> {
-    value.as_list()?.iter().map(message).collect()
+    value.as_list().or(value.is_null().then_some(&[]))?.iter().map(message).collect()
 }
 
 fn message(value: &Value) -> Option<Message<'_>> {
@@ -249,8 +249,8 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            if crashed.len() == 1 {
-                // Only this put can have made the change, so its other changes are known too.
+            if crashed.iter().all(|it| it.input() == put.input()) {
+                // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
                 for pair in pairs(put.input()).unwrap_or_default() {
                     let known = self.changes.insert((revision, pair.0), (pair.1, put));

@@ -14,7 +14,7 @@ use crate::history::{EventType, History, INITIAL, OpView};
 use crate::model::{Access, Registers};
 use crate::value::Value;
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 type Model = Registers<Value, Value>;
 
@@ -118,6 +118,13 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknow
         let Some(group) = tie(&mut ties, &accesses) else { continue };
         calls.push((group, at as u32, (accesses, output)));
     }
+    // A crashed transaction has no conditions, so it is needed only if a read saw one of its writes.
+    let seen: BTreeSet<_> =
+        context.group.ops().flat_map(|op| external_reads(&op)).map(|it| it.0).collect();
+    calls.retain(|(_, at, (accesses, _))| {
+        context.op(*at as usize).outcome == EventType::Ok
+            || accesses.iter().any(|it| seen.contains(it))
+    });
     let mut numbers: BTreeMap<u32, usize> = BTreeMap::new();
     let mut groups: Vec<ModelCalls<Model>> = Vec::new();
     for (group, op, call) in calls {

@@ -21,7 +21,7 @@ impl<K, V> Registers<K, V> {
 }
 
 /// A read or write within an operation on several registers.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Access<K, V> {
     /// Reads this register.
     Read(K),

@@ -2,7 +2,9 @@
 //! all.
 
 use super::Violation;
-use super::history::{CLOCK_TOLERANCE, COMPENSATIONS, FINAL_STEPS, Order, OrderHistory, Stage};
+use super::history::{
+    CLOCK_TOLERANCE, COMPENSATIONS, Effect, FINAL_STEPS, Order, OrderHistory, Stage,
+};
 use crate::value::Value;
 use std::cmp::Ordering::{Equal, Greater};
 use std::collections::BTreeMap;
@@ -26,10 +28,15 @@ pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
     Some(format!("order {} has the unknown step `{}`", effect.order, effect.step))
 }
 
-/// Counts how often each step took effect.
+/// Counts how often each step took effect. A compensation that found nothing to undo did not.
 fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
+    let done = || order.effects.iter().filter(|effect| effect.refused.is_none());
+    let is_idle = |effect: &Effect<'_>| {
+        let step = COMPENSATIONS.iter().find(|it| effect.is_void && it.1 == effect.step);
+        step.is_some_and(|(step, ..)| !done().any(|it| it.step == *step && it.is_void))
+    };
     let mut counts = BTreeMap::new();
-    for effect in order.effects.iter().filter(|effect| effect.refused.is_none()) {
+    for effect in done().filter(|effect| !is_idle(effect)) {
         *counts.entry(effect.step).or_default() += 1;
     }
     counts
@@ -81,19 +88,15 @@ fn partial(
             (_, Greater) => {
                 ("leftover-effect", format!("is {end}, but it was {did} and never {undid}"))
             }
-            // A service may record a compensation that found nothing to undo.
-            _ if order
-                .effects
-                .iter()
-                .all(|it| it.step != *undo || it.change == 0 && it.after != 0) =>
-            {
-                continue;
-            }
             _ => ("duplicate-effect", format!("was {undid}, although it had not been {did}")),
         };
         return Some(violation(kind, id, order, &what));
     }
-    None
+    let (item, stock) = (order.details?.get("item")?.as_str()?, facts.audits.get("inventory")?);
+    let mut parcels = order.effects.iter().filter(|it| it.step == "ship" && it.refused.is_none());
+    let other = parcels.find(|it| it.account != item && stock.accounts.contains_key(it.account))?;
+    let what = format!("is confirmed, but {} was shipped instead", other.account);
+    (last == Stage::Confirmed).then(|| violation("missing-effect", id, order, &what))
 }
 
 /// Returns the participle for a step.

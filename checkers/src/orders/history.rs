@@ -80,6 +80,8 @@ pub(super) struct Effect<'h> {
     pub(super) change: i64,
     pub(super) after: i64,
     pub(super) refused: Option<&'h str>,
+    /// Whether the entry says that it changed nothing. Some entries have no amounts.
+    pub(super) is_void: bool,
 }
 
 impl Effect<'_> {
@@ -287,7 +289,8 @@ impl<'h> OrderHistory<'h> {
         }
         for item in items(op, book, "moves")? {
             let id = text(item, "order").ok_or_else(|| malformed(op, "an order in each move"))?;
-            let at = int(op, item, "at")?.saturating_sub(offset);
+            let at = int(op, item, "at")?;
+            let at = if at == 0 { 0 } else { at.saturating_sub(offset) };
             let [to, why] = ["to", "why"].map(|name| text(item, name).unwrap_or_default());
             self.orders.entry(id).or_default().moves.push(StageChange { at, to, why });
         }
@@ -329,6 +332,7 @@ impl<'h> OrderHistory<'h> {
                 account,
                 change: int(op, item, "change")?,
                 after: int(op, item, "after")?,
+                is_void: item.get("change") == Some(&Value::Int(0)),
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
             audit.entries.entry(account).or_default().push(effect);

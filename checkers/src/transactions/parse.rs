@@ -394,7 +394,7 @@ fn repeats(input: &Value, items: &[Value]) -> bool {
         (Some([name, key, value]), Some([other, same_key, written])) => {
             name.as_str() == other.as_str()
                 && key == same_key
-                && (matches!(name.as_str(), Some("r" | "rp")) || value == written)
+                && (matches!(name.as_str(), Some("r" | "rp" | "read")) || value == written)
         }
         (Some([name, key, ..]), Some([other, same_key, ..])) => name == other && key == same_key,
         _ => true, // These are reported one by one.

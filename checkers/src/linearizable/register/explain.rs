@@ -185,7 +185,10 @@ impl<'a> Explainer<'a, '_, '_> {
             _ => format!("{} found {value}", describe(&self.op(call))),
         };
         let changes = self.context.group.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
-        let mut writes = changes.filter(|op| *op.written() == value).peekable();
+        let keeps = |op: &OpView<'_>| {
+            op.verb() == "cas" && matches!(op.input().as_list(), Some([old, new]) if old == new)
+        };
+        let mut writes = changes.filter(|op| *op.written() == value && !keeps(op)).peekable();
         let first = writes.peek().map(describe);
         // The register may have had the value in another segment.
         if writes.any(|op| op.outcome != EventType::Fail)

@@ -79,11 +79,15 @@ fn reads_before_writes(key: &Key<'_>) -> Vec<(u32, u32)> {
 
 /// The versions that a session found or left in one transaction precede those of its next one.
 fn sequential(key: &Key<'_>) -> Vec<(u32, u32)> {
-    let (mut last, mut pairs) = (BTreeMap::new(), Vec::new());
+    let (mut last, mut committed, mut pairs) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    let is_committed = |version: u32| version == 0 || key.versions[version as usize].writer != NONE;
     for visit in &key.visits {
         let session = key.table.txns()[visit.txn as usize].session;
-        let Some(before) = last.insert(session, visit) else { continue };
-        for first in before.versions() {
+        let before = last.insert(session, visit);
+        // A dirty read must not separate the committed versions that its session saw.
+        let earlier = visit.versions().any(is_committed).then(|| committed.insert(session, visit));
+        let earlier = earlier.flatten().filter(|it| before.is_some_and(|last| last.txn != it.txn));
+        for first in before.into_iter().chain(earlier).flat_map(|it| it.versions()) {
             let later = visit.versions().filter(|second| *second != first);
             pairs.extend(later.map(|second| (first, second)));
         }

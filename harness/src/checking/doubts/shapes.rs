@@ -64,41 +64,51 @@ fn may_name_keys(history: &History) -> bool {
     let asks: Vec<_> =
         reads.filter(|(input, result)| !input.is_null() && input != result).collect();
     !asks.is_empty()
-        && (history.ops().any(|op| op.verb() == "write") || may_select(history, &asks))
+        && may_select(history, &asks)
         && !is_transactional(history)
         && !feed::is_feed(history)
 }
 
-/// Checks whether the arguments of reads, given with their results, may select among the items of a
-/// collection. A constant one may if some of the items have a part of it, and reads return no
-/// others, or only pieces of items.
+/// Returns the texts and numbers in a value, and optionally the `names` of its fields.
+fn parts(value: &Value, names: bool) -> BTreeSet<&Value> {
+    let fields = value.as_map().unwrap_or_default().iter();
+    let fields = fields.flat_map(|(name, field)| names.then_some(name).into_iter().chain([field]));
+    let inner = value.as_items().unwrap_or_default().iter().chain(fields);
+    let own = Some(value).filter(|it| it.as_str().is_some() || it.is_number());
+    inner.flat_map(|it| parts(it, names)).chain(own).collect()
+}
+
+/// Checks whether the arguments of reads, given with their results, may select among the stored
+/// items. If other reads have none, they must share a part with an item. A constant argument in a
+/// collection must tell items apart, and the reads must have left out some item.
 fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
-    /// Returns the texts and numbers in a value, and optionally the `names` of its fields.
-    fn parts(value: &Value, names: bool) -> Vec<&Value> {
-        let fields = value.as_map().unwrap_or_default().iter();
-        let fields =
-            fields.flat_map(|(name, field)| names.then_some(name).into_iter().chain([field]));
-        let inner = value.as_items().unwrap_or_default().iter().chain(fields);
-        let own = Some(value).filter(|it| it.as_str().is_some() || it.is_number());
-        inner.flat_map(|it| parts(it, names)).chain(own).collect()
+    let stores = history.ops().filter(|op| ADDS.contains(&op.verb()) || op.verb() == "write");
+    let items: BTreeSet<&Value> = stores.map(|op| op.input()).collect();
+    let mut counts: BTreeMap<&Value, usize> = BTreeMap::new();
+    for part in items.iter().flat_map(|item| parts(item, true)) {
+        *counts.entry(part).or_default() += 1;
     }
-    let adds = history.ops().filter(|op| ADDS.contains(&op.verb()));
-    let items: BTreeSet<&Value> = adds.map(|op| op.input()).collect();
+    let is_shared =
+        |ask: &(&Value, _)| parts(ask.0, false).iter().any(|it| counts.contains_key(it));
+    let is_plain = |op: OpView<'_>| ASKS.contains(&op.verb()) && op.input().is_null();
+    if items.is_empty() || history.ops().any(is_plain) && !asks.iter().any(is_shared) {
+        return false;
+    }
     let results = asks.iter().map(|ask| ask.1).filter(|result| !result.is_null());
-    let returned = results.flat_map(|result| {
-        let list = result.as_items().filter(|_| !items.contains(result));
-        list.unwrap_or(std::slice::from_ref(result))
-    });
-    let has_pieces = returned.clone().any(|item| !items.contains(item));
-    let selects = |key: &Value| {
-        let has_key = |item: &Value| parts(item, true).contains(&key);
-        let count = items.iter().filter(|item| has_key(item)).count();
-        // A text may also be a key that nobody wrote.
-        let divides = count < items.len() && (count > 0 || key.as_str().is_some());
-        has_pieces && count > 0 || divides && returned.clone().all(has_key)
+    let returned: BTreeSet<&Value> = results
+        .flat_map(|result| {
+            let list = result.as_items().filter(|_| !items.contains(result));
+            list.unwrap_or(std::slice::from_ref(result))
+        })
+        .collect();
+    let has_pieces = !returned.is_subset(&items);
+    let selects = |key: &Value| match counts.get(key) {
+        Some(count) => has_pieces || *count < items.len(),
+        None => key.as_str().is_some(), // A pattern, or a key that nobody wrote.
     };
-    let mut keys = parts(asks[0].0, false).into_iter();
-    !items.is_empty() && (asks.iter().any(|ask| ask.0 != asks[0].0) || keys.any(selects))
+    history.ops().any(|op| op.verb() == "write")
+        || asks.iter().any(|ask| ask.0 != asks[0].0)
+        || !items.is_subset(&returned) && parts(asks[0].0, false).into_iter().any(selects)
 }
 
 /// Names an `init` of rows that did not precede all transactions of its database.
