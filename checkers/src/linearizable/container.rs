@@ -26,7 +26,6 @@ use super::options::Unknown;
 use super::{ModelKind, Outcome};
 use crate::history::OpView;
 use crate::model::{PriorityQueue, Queue, Stack, UnorderedQueue};
-use crate::verdict::Anomaly;
 use calls::{Action, ContainerCalls};
 use lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
 
@@ -70,9 +69,9 @@ fn by_algorithm(
     order: ModelKind,
 ) -> KeyReport {
     if !context.must_search
-        && let Some(anomaly) = by_intervals(context, container, kind, order)
+        && let Some(report) = by_intervals(context, container, kind, order)
     {
-        return decided(Algorithm::Intervals, anomaly);
+        return report;
     }
     match order {
         ModelKind::Stack => container.search(context, &Stack::new()),
@@ -82,13 +81,13 @@ fn by_algorithm(
     }
 }
 
-/// Returns the violation, if there is one, or `None` if only the search can tell.
+/// Decides without the search, if that is possible.
 fn by_intervals(
     context: &KeyContext<'_, '_>,
     container: &ContainerCalls<'_>,
     kind: ModelKind,
     order: ModelKind,
-) -> Option<Option<Anomaly>> {
+) -> Option<KeyReport> {
     let part = repeats::unique_part(container);
     let unique = part.as_ref().unwrap_or(container);
     let (found, is_example) = by_lifetimes(unique, order, &context.meter)?;
@@ -99,13 +98,13 @@ fn by_intervals(
                         one choice of these items: ";
             anomaly.explanation.insert_str(0, text);
         }
-        return Some(Some(anomaly));
+        return Some(decided(Algorithm::Intervals, Some(anomaly)));
     } else if let Some(anomaly) = part.as_ref().and_then(|_| repeats::excess(context, container)) {
-        return Some(Some(anomaly));
+        return Some(decided(Algorithm::Intervals, Some(anomaly)));
     }
     // The intervals cannot represent deadlines, but a violation without them is also one with them.
     let fits = || part.is_none() || repeats::fit(context, container, order);
-    (context.deadlines.is_none() && fits()).then_some(None)
+    (context.deadlines.is_none() && fits()).then(|| decided(Algorithm::Intervals, None))
 }
 
 /// Decides by the intervals of the items, if that is possible. Also returns whether a contradiction

@@ -118,7 +118,7 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknow
         let Some(group) = tie(&mut ties, &accesses) else { continue };
         calls.push((group, at as u32, (accesses, output)));
     }
-    // A crashed transaction has no conditions, so it is needed only if a read saw one of its writes.
+    // A crashed transaction has no conditions, so it matters only if one of its writes was read.
     let seen: BTreeSet<_> =
         context.group.ops().flat_map(|op| external_reads(&op)).map(|it| it.0).collect();
     calls.retain(|(_, at, (accesses, _))| {

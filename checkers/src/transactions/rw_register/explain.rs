@@ -6,6 +6,7 @@ use crate::transactions::graph::DependencyKind;
 use crate::transactions::reason::{A, B, Reason, pairs};
 use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, MicroOp, Table, TxnId, ValueId};
+use std::collections::BTreeSet;
 
 /// Returns the evidence for a data dependency from `a` to `b`.
 pub(in crate::transactions) fn explain(
@@ -113,13 +114,12 @@ fn in_session(
     u: ValueId,
     v: ValueId,
 ) -> Option<u64> {
-    let mut seen = visits.iter().enumerate().filter(|(_, (_, versions))| holds(versions, u));
-    seen.find_map(|(at, (txn, _))| {
+    let mut saw_first = BTreeSet::new();
+    visits.iter().find_map(|(txn, versions)| {
         let session = table.txns()[*txn as usize].session;
-        let next = visits[at + 1..]
-            .iter()
-            .find(|(other, _)| table.txns()[*other as usize].session == session)?;
-        holds(&next.1, v).then(|| table.process(session))
+        let saw_both = holds(versions, v) && saw_first.contains(&session);
+        saw_first.extend(holds(versions, u).then_some(session));
+        saw_both.then(|| table.process(session))
     })
 }
 

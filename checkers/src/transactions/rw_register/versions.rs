@@ -12,7 +12,7 @@
 //! strongly connected components reveal the cycles.
 
 use super::Registers;
-use super::key::{Key, Version};
+use super::key::{Key, Version, Visit};
 use crate::transactions::finding::{Finding, evidence};
 use crate::transactions::graph::{DependencyKind, Edges, RangeTree, Reasons, components};
 use crate::transactions::kind::AnomalyKind;
@@ -87,7 +87,7 @@ fn sequential(key: &Key<'_>) -> Vec<(u32, u32)> {
         // A dirty read must not separate the committed versions that its session saw.
         let earlier = visit.versions().any(is_committed).then(|| committed.insert(session, visit));
         let earlier = earlier.flatten().filter(|it| before.is_some_and(|last| last.txn != it.txn));
-        for first in before.into_iter().chain(earlier).flat_map(|it| it.versions()) {
+        for first in before.into_iter().chain(earlier).flat_map(Visit::versions) {
             let later = visit.versions().filter(|second| *second != first);
             pairs.extend(later.map(|second| (first, second)));
         }
