@@ -33,10 +33,9 @@ pub fn check(history: &History) -> CheckerReport {
         }
         unexplained.extend(rows.iter().map(|row| (op.key(), row)));
     }
-    let read = unexplained.clone();
-    let is_sure = |op: &OpView<'_>| {
-        op.output().is_none_or(|it| it == op.input()) || read.contains(&(op.key(), op.input()))
-    };
+    // If results vary, some may be refusals. A row that was read vouches for one insert.
+    let vary = inserts().filter_map(|op| op.output()).collect::<BTreeSet<_>>().len() > 1;
+    let mut read = unexplained.clone();
     for op in inserts().filter(is_granted) {
         unexplained.remove(&(op.key(), op.input()));
     }
@@ -48,16 +47,18 @@ pub fn check(history: &History) -> CheckerReport {
             findings.undecided(|| format!("event {} inserts into no group", op.invoke.index));
             continue;
         };
-        if has_counts && op.output() == Some(&Value::Int(0)) {
+        let is_unclear = match op.output() {
+            Some(Value::Int(0)) => has_counts,
+            None | Some(Value::Null | Value::Bool(_) | Value::Int(1..)) => false,
+            Some(result) => vary && result != op.input() && !read.remove(&(op.key(), op.input())),
+        };
+        if is_unclear {
             findings.undecided(|| format!("event {} may have inserted no row", op.invoke.index));
             continue;
         }
         inserted += 1;
         let earlier = *first.entry(group).or_insert(op);
-        if earlier.output() != op.output() && !(is_sure(&earlier) && is_sure(&op)) {
-            let (one, other) = (earlier.invoke.index, op.invoke.index);
-            findings.undecided(|| format!("event {one} or {other} may have inserted no row"));
-        } else if earlier.position != op.position {
+        if earlier.position != op.position {
             findings.add("G2", [earlier, op], || {
                 format!(
                     "{} and {} both found group {group} empty and inserted a row: whichever came \

@@ -83,8 +83,11 @@ fn mirrored(history: &History) -> Option<History> {
         items.iter().copied().zip(items.iter().copied().rev()).collect();
     let mut events = history.events().to_vec();
     for event in &mut events {
+        let is_item = opposite.contains_key(&event.value);
         let item = match &mut event.value {
-            Value::List(pair) if matches!(pair[..], [_, Value::Bool(_)]) => &mut pair[0],
+            Value::List(pair) if !is_item && matches!(pair[..], [_, Value::Bool(_)]) => {
+                &mut pair[0]
+            }
             item => item,
         };
         if let Some(other) = opposite.get(&*item).copied() {

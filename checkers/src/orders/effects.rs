@@ -2,9 +2,7 @@
 //! all.
 
 use super::Violation;
-use super::history::{
-    CLOCK_TOLERANCE, COMPENSATIONS, Effect, FINAL_STEPS, Order, OrderHistory, Stage,
-};
+use super::history::{CLOCK_TOLERANCE, COMPENSATIONS, FINAL_STEPS, Order, OrderHistory, Stage};
 use crate::value::Value;
 use std::cmp::Ordering::{Equal, Greater};
 use std::collections::BTreeMap;
@@ -30,14 +28,12 @@ pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
 
 /// Counts how often each step took effect. A compensation that found nothing to undo did not.
 fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
-    let done = || order.effects.iter().filter(|effect| effect.refused.is_none());
-    let is_idle = |effect: &Effect<'_>| {
-        let step = COMPENSATIONS.iter().find(|it| effect.is_void && it.1 == effect.step);
-        step.is_some_and(|(step, ..)| !done().any(|it| it.step == *step && it.is_void))
-    };
     let mut counts = BTreeMap::new();
-    for effect in done().filter(|effect| !is_idle(effect)) {
-        *counts.entry(effect.step).or_default() += 1;
+    for effect in order.effects.iter().filter(|effect| effect.refused.is_none()) {
+        let undone = COMPENSATIONS.iter().find(|it| effect.is_void && it.1 == effect.step);
+        if undone.is_none_or(|(step, undo, _)| counts.get(step) > counts.get(undo)) {
+            *counts.entry(effect.step).or_default() += 1;
+        }
     }
     counts
 }

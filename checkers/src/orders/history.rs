@@ -324,15 +324,17 @@ impl<'h> OrderHistory<'h> {
             if item.get("refused").is_some_and(|why| !why.is_null() && why.as_str().is_none()) {
                 return Err(malformed(op, "a text as the reason of each refusal"));
             }
+            let (change, after) = (int(op, item, "change")?, int(op, item, "after")?);
             let effect = Effect {
                 service,
                 at: int(op, item, "at")?.saturating_sub(offset),
                 order,
                 step,
                 account,
-                change: int(op, item, "change")?,
-                after: int(op, item, "after")?,
-                is_void: item.get("change") == Some(&Value::Int(0)),
+                change,
+                after,
+                is_void: change == 0
+                    && (after != 0 || item.get("change").is_some_and(Value::is_number)),
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
             audit.entries.entry(account).or_default().push(effect);

@@ -19,7 +19,7 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
         {
             return None;
         }
-        let state = match order.moves.iter().rfind(|it| it.to == stage.name()) {
+        let state = match order.moves.iter().rfind(|it| it.to == stage.name() && it.at != 0) {
             Some(last) => format!("has been {} since {:.3} s", stage.name(), last.at as f64 / 1e9),
             None => format!("is still {}", stage.name()),
         };

@@ -13,7 +13,6 @@ use super::options::{CHECKER, IfOrderUnknown, Options, Workload};
 use super::order::{self, Intervals};
 use super::reason::{A, B, Reason};
 use super::registers::ReadsFrom;
-use super::serial;
 use super::stop::{LATE, Stop};
 use super::table::{Action, Table};
 use super::verdicts::{self, ModelVerdicts};
@@ -342,8 +341,7 @@ impl Report<'_, '_> {
             AnomalyKind::of(flaw).is_some_and(is_certain)
                 && anomalies.iter().all(|known| known.kind != flaw.kind)
         };
-        let lost = registers.as_ref().and_then(serial::lost_update);
-        let new = registers.iter().flat_map(|it| it.flaws(true)).chain(&lost).filter(is_new);
+        let new = registers.iter().flat_map(|it| it.flaws(true)).filter(is_new);
         anomalies.extend(new.cloned().collect::<Vec<_>>());
     }
 

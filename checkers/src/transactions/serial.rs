@@ -348,7 +348,7 @@ fn decide(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> (Deci
 }
 
 /// Finds two transactions that read the same version of a key and both overwrite it.
-pub(super) fn lost_update(registers: &ReadsFrom<'_>) -> Option<Anomaly> {
+fn lost_update(registers: &ReadsFrom<'_>) -> Option<Anomaly> {
     let mut first: Vec<Node> = vec![INITIAL; registers.slots()];
     for node in 1..registers.len() as Node {
         for read in registers.reads(node) {

@@ -146,20 +146,13 @@ impl ModelVerdicts {
         let full = serial::Options { stop: Some(&stopped), ..serial::Options::default() };
         let brief = serial::Options { steps: STEPS_BRIEF + 4 * table.len() as u64, ..full };
         let mut against = Vec::new();
-        let lost = whole.then(|| serial::lost_update(&registers)).flatten();
-        for flaw in registers.flaws(true).chain(&lost) {
-            let broken: &[Model] = match AnomalyKind::of(flaw) {
-                Some(AnomalyKind::GarbageRead) => &[Model::ReadUncommitted],
-                Some(AnomalyKind::LostUpdate) => &[Model::CursorStability, Model::UpdateAtomic],
-                _ => &[Model::ReadCommitted],
-            };
-            let is_new = |it: &Model| {
-                self.of(*it) == Valid::Unknown && broken.iter().any(|weaker| it.implies(*weaker))
-            };
+        for flaw in registers.flaws(true) {
+            let is_garbage = AnomalyKind::of(flaw) == Some(AnomalyKind::GarbageRead);
+            let row = if is_garbage { Model::ReadUncommitted } else { Model::ReadCommitted };
+            let is_new =
+                |requested: &Model| requested.implies(row) && self.of(*requested) == Valid::Unknown;
             against.extend(requested.iter().any(is_new).then(|| flaw.clone()));
-            for model in broken {
-                self.note(*model, Valid::False, implies);
-            }
+            self.note(row, Valid::False, implies);
         }
         // A hard model must not hold up an easy one that decides the request. Nor must it hold up
         // a request that an order of versions is likely to satisfy at once.

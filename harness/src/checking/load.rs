@@ -500,7 +500,8 @@ fn parse(
 /// key, with their indices in the whole history.
 fn is_whole_key(path: &Path) -> bool {
     let is_of_key = |path: PathBuf| path.iter().nth_back(2).is_some_and(|it| it == "independent");
-    path.ends_with("history.edn") && path.canonicalize().is_ok_and(is_of_key)
+    (path.ends_with("history.edn") || path.ends_with("history.edn.gz"))
+        && path.canonicalize().is_ok_and(is_of_key)
 }
 
 /// Reads a file that lacks indices, times or invocations, as other tools write them, or as `grep`

@@ -43,9 +43,14 @@ pub(super) fn split(drafts: &mut [Draft], notes: &mut Notes) {
 
 fn detected(drafts: &[Draft]) -> bool {
     let mut open: BTreeMap<Option<Process>, &Value> = BTreeMap::new();
-    for draft in drafts.iter().filter(|draft| draft.process != Some(Process::Nemesis)) {
+    for (at, draft) in drafts.iter().enumerate() {
+        // After a gap, a completion may belong to another invocation.
+        if drafts[..at].last().and_then(|it| draft.index?.checked_sub(it.index?)) > Some(1) {
+            open.clear();
+        }
         let invoked = open.remove(&draft.process);
         match (draft.kind, pair(&draft.value)) {
+            _ if draft.process == Some(Process::Nemesis) => {}
             _ if draft.key.is_some() => return false,
             _ if &*draft.f == "init" && draft.value.is_null() => {}
             (EventType::Invoke, Some((key, value))) if &*draft.f != "cas" || is_pair(value) => {

@@ -3,12 +3,13 @@
 use crate::history::OpView;
 use crate::linearizable::Outcome;
 use crate::linearizable::by_model::{ModelCalls, malformed_output};
-use crate::linearizable::key::{KeyContext, KeyReport};
+use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided};
 use crate::linearizable::objects::{INTEGER, counter_by_search, hides_number};
 use crate::linearizable::options::Unknown;
 use crate::linearizable::returns::{Returns, returns};
 use crate::model::{Counter, CounterInput};
 use crate::value::Value;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 /// Checks the calls with the results of their additions. Returns `None` if no result may be a sum,
@@ -88,6 +89,22 @@ fn returns_other_number(op: &OpView<'_>) -> bool {
     })
 }
 
+/// Returns two of these additions with their common result, if all steps have the same sign.
+fn equal_sums(
+    calls: &ModelCalls<Counter>,
+    adds: &[(usize, i64, i64, Returns)],
+) -> Option<([usize; 2], i64)> {
+    let has = |sign: i64| {
+        calls
+            .calls
+            .iter()
+            .any(|it| matches!(it.input, CounterInput::Add(by) if by.signum() == sign))
+    };
+    let (is_monotonic, mut seen) = (!(has(1) && has(-1)), BTreeMap::new());
+    let mut steps = adds.iter().filter(|add| is_monotonic && add.1 != 0);
+    steps.find_map(|(at, _, result, _)| Some(([seen.insert(*result, *at)?, *at], *result)))
+}
+
 /// Checks that the results of these additions, each with its position and amount, are either all
 /// the sums after them or all the sums before them.
 fn with_sums(
@@ -95,6 +112,11 @@ fn with_sums(
     calls: &mut ModelCalls<Counter>,
     adds: &[(usize, i64, i64, Returns)],
 ) -> KeyReport {
+    if let Some((pair, sum)) = equal_sums(calls, adds) {
+        let ops = pair.map(|at| context.op(calls.ops[at] as usize));
+        let text = format!("Two steps in the same direction returned the same sum, {sum}.");
+        return decided(Algorithm::Levels, Some(context.anomaly("lost-update", &ops, &text)));
+    }
     let mut check = |is_before: bool| {
         for (at, delta, result, _) in adds {
             calls.calls[*at].output = Some(result.checked_add(if is_before { *delta } else { 0 }));

@@ -79,8 +79,8 @@ fn parts(value: &Value, names: bool) -> BTreeSet<&Value> {
 }
 
 /// Checks whether the arguments of reads, given with their results, may select among the stored
-/// items. If other reads have none, they must share a part with an item. A constant argument in a
-/// collection must tell items apart, and the reads must have left out some item.
+/// items. If other reads of a register have none, they must share a part with a value. A constant
+/// argument in a collection must tell items apart, and the reads must have left out some item.
 fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
     let stores = history.ops().filter(|op| ADDS.contains(&op.verb()) || op.verb() == "write");
     let items: BTreeSet<&Value> = stores.map(|op| op.input()).collect();
@@ -91,8 +91,10 @@ fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
     let is_shared =
         |ask: &(&Value, _)| parts(ask.0, false).iter().any(|it| counts.contains_key(it));
     let is_plain = |op: OpView<'_>| ASKS.contains(&op.verb()) && op.input().is_null();
-    if items.is_empty() || history.ops().any(is_plain) && !asks.iter().any(is_shared) {
-        return false;
+    if history.ops().any(|op| op.verb() == "write") {
+        return !history.ops().any(is_plain) || asks.iter().any(is_shared);
+    } else if items.is_empty() || asks.iter().any(|ask| ask.0 != asks[0].0) {
+        return !items.is_empty();
     }
     let results = asks.iter().map(|ask| ask.1).filter(|result| !result.is_null());
     let returned: BTreeSet<&Value> = results
@@ -106,9 +108,7 @@ fn may_select(history: &History, asks: &[(&Value, &Value)]) -> bool {
         Some(count) => has_pieces || *count < items.len(),
         None => key.as_str().is_some(), // A pattern, or a key that nobody wrote.
     };
-    history.ops().any(|op| op.verb() == "write")
-        || asks.iter().any(|ask| ask.0 != asks[0].0)
-        || !items.is_subset(&returned) && parts(asks[0].0, false).into_iter().any(selects)
+    !items.is_subset(&returned) && parts(asks[0].0, false).into_iter().any(selects)
 }
 
 /// Names an `init` of rows that did not precede all transactions of its database.
