@@ -112,7 +112,9 @@ fn with_sums(
     calls: &mut ModelCalls<Counter>,
     adds: &[(usize, i64, i64, Returns)],
 ) -> KeyReport {
-    if let Some((pair, sum)) = equal_sums(calls, adds) {
+    // Crashed calls can overwhelm the search, which otherwise explains more.
+    let has_crashes = calls.calls.iter().any(|call| call.complete.is_none());
+    if has_crashes && let Some((pair, sum)) = equal_sums(calls, adds) {
         let ops = pair.map(|at| context.op(calls.ops[at] as usize));
         let text = format!("Two steps in the same direction returned the same sum, {sum}.");
         return decided(Algorithm::Levels, Some(context.anomaly("lost-update", &ops, &text)));
