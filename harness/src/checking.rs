@@ -144,6 +144,11 @@ fn check_until(
             doubts::undeclared(history, &request.claims.objects, &options)
         };
         if let Some(why) = siblings.or_else(doubt).or_else(undeclared) {
+            let why = if stop() {
+                format!("{} before it ruled out this: {why}", deadline::LATE)
+            } else {
+                why
+            };
             return (None, undecided(why));
         }
         if let Some((assumed, verdict)) = with_likely_initial(history, request, stop) {

@@ -176,7 +176,7 @@ pub(super) fn assemble(
 ) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
-    tuples::split(&mut drafts, &mut notes);
+    tuples::split(&mut drafts, options.has_gaps, &mut notes);
     let mut declared = order::put_in_order(&mut drafts, &mut notes);
     detach_unfinished(&mut drafts, options.has_gaps, &mut notes);
     if options.synthesise {

@@ -5,6 +5,7 @@ use super::{Findings, is_granted, results};
 use crate::history::EventType::Fail;
 use crate::history::{History, OpView};
 use crate::linearizable::describe::describe;
+use crate::linearizable::success;
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,11 +20,10 @@ pub fn check(history: &History) -> CheckerReport {
     }
     let mut first: BTreeMap<&Value, OpView<'_>> = BTreeMap::new();
     let mut inserted = 0;
-    let has_counts =
-        results(history.ops(), "insert").any(|(op, it)| it.as_int().is_some() && it != op.input());
     let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
-    let mut unexplained = BTreeSet::new();
+    let (mut unexplained, mut last_reads) = (BTreeSet::new(), BTreeMap::new());
     for (op, rows) in results(history.ops(), "read") {
+        last_reads.insert(op.key(), op);
         if rows.as_items().is_none() && !rows.is_null() {
             findings.undecided(|| format!("event {} read no list of rows", op.invoke.index));
         }
@@ -33,8 +33,7 @@ pub fn check(history: &History) -> CheckerReport {
         }
         unexplained.extend(rows.iter().map(|row| (op.key(), row)));
     }
-    // If results vary, some may be refusals. A row that was read vouches for one insert.
-    let vary = inserts().filter_map(|op| op.output()).collect::<BTreeSet<_>>().len() > 1;
+    let is_clear = clear_results(inserts().filter(is_granted));
     let mut read = unexplained.clone();
     for op in inserts().filter(is_granted) {
         unexplained.remove(&(op.key(), op.input()));
@@ -47,12 +46,9 @@ pub fn check(history: &History) -> CheckerReport {
             findings.undecided(|| format!("event {} inserts into no group", op.invoke.index));
             continue;
         };
-        let is_unclear = match op.output() {
-            Some(Value::Int(0)) => has_counts,
-            None | Some(Value::Null | Value::Bool(_) | Value::Int(1..)) => false,
-            Some(result) => vary && result != op.input() && !read.remove(&(op.key(), op.input())),
-        };
-        if is_unclear {
+        let is_missed = last_reads.get(&op.key()).is_some_and(|read| op.precedes(read));
+        // A row that was read vouches for one insert.
+        if !read.remove(&(op.key(), op.input())) && !is_clear(&op, is_missed) {
             findings.undecided(|| format!("event {} may have inserted no row", op.invoke.index));
             continue;
         }
@@ -74,6 +70,22 @@ pub fn check(history: &History) -> CheckerReport {
     }
     findings.detail("groups", first.len());
     findings.report(inserted, "no insertion succeeded")
+}
+
+/// Returns a test whether the result of one of these inserts shows that it added a row. Other
+/// results may be refusals if they vary, unless they are generated ids, or if a later read missed
+/// the row.
+fn clear_results<'a>(
+    inserts: impl Iterator<Item = OpView<'a>>,
+) -> impl Fn(&OpView<'_>, bool) -> bool {
+    let all: Vec<_> = inserts.filter_map(|op| op.output()).collect();
+    let distinct = BTreeSet::from_iter(&all).len();
+    let are_ids = distinct == all.len() && all.iter().all(|it| it.as_int() > Some(0));
+    move |op, is_missed| match op.output() {
+        None | Some(Value::Bool(true) | Value::Int(1)) => true,
+        Some(result) if result == op.input() || success(op) == Some(true) => true,
+        Some(result) => *result != Value::Int(0) && !is_missed && (distinct == 1 || are_ids),
+    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,8 @@ const STATUS: &str = "These results fit only a lock. If this is a semaphore, rec
 const LEAST: &str = "The history may be right if the priority queue returns the least item first. \
                      Then negate the items. If it must return the greatest first, use \
                      --model priority-queue";
+const OLDEST: &str = "The history may be right if `pop` takes the oldest item. Then use --model \
+                      queue. If it must take the newest, use --model stack";
 const AMOUNTS: &str = "The history only adds numbers, so it may be about a counter. If it is about \
                        a set, use --model set";
 
@@ -36,7 +38,9 @@ pub fn undeclared(
     let initial = history.events().first()?.field(INITIAL);
     let is_amount = |op: OpView<'_>| {
         let fits = op.input().is_null() || op.input().is_number();
-        op.verb() == "add" && fits && op.output().is_none_or(|it| *it == Value::Bool(true))
+        op.verb() == "add"
+            && fits
+            && op.output().is_none_or(|it| matches!(it, Value::Null | Value::Bool(true)))
     };
     if kinds == [ModelKind::Set]
         && initial.is_none_or(Value::is_number)
@@ -62,8 +66,13 @@ pub fn undeclared(
         let has_permits = partition.groups().any(|group| begins_with_acquire(&group));
         return has_permits.then_some(PERMITS).or((!is_checked).then_some(STATUS));
     }
+    let is_take =
+        |op: &OpView<'_>| !matches!(op.verb(), "insert" | "push") && op.output().is_some();
+    history.ops().filter(is_take).nth(TAKES_MIN - 1)?;
+    if kinds.contains(&ModelKind::Stack) {
+        return (check(history, ModelKind::Queue, options).valid == Valid::True).then_some(OLDEST);
+    }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
-    history.ops().filter(|op| op.verb() != "insert" && op.output().is_some()).nth(TAKES_MIN - 1)?;
     (check(&mirrored(history)?, kind, options).valid != Valid::False).then_some(LEAST)
 }
 

@@ -26,10 +26,18 @@ pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
     Some(format!("order {} has the unknown step `{}`", effect.order, effect.step))
 }
 
-/// Counts how often each step took effect. A compensation that found nothing to undo did not.
+/// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
+/// did a step that left money or goods unchanged although the order has some.
 fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
+    let has = |name| order.details.and_then(|it| it.get(name)?.as_int()).is_some_and(|it| it != 0);
+    let has_amount = |step| match step {
+        "charge" | "refund" => has("amount"),
+        "reserve" | "release" => has("quantity"),
+        _ => false,
+    };
     let mut counts = BTreeMap::new();
-    for effect in order.effects.iter().filter(|effect| effect.refused.is_none()) {
+    let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
+    for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect.step))) {
         let undone = COMPENSATIONS.iter().find(|it| effect.is_void && it.1 == effect.step);
         if undone.is_none_or(|(step, undo, _)| counts.get(step) > counts.get(undo)) {
             *counts.entry(effect.step).or_default() += 1;

@@ -103,7 +103,7 @@ fn check_key(
     let intermediate = match Accesses::find_writers(table, accesses, scratch) {
         Ok(intermediate) => intermediate,
         Err(twice) => {
-            reads::garbage(table, id, accesses, registers);
+            reads::among_repeats(table, id, accesses, registers);
             return registers.findings.record_twice(table, id, twice, "written");
         }
     };

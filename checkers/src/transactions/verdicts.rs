@@ -159,9 +159,9 @@ impl ModelVerdicts {
         let easy = [Model::StrongReadCommitted, Model::CursorStability];
         let is_hard = |model: &&Model| !easy.iter().any(|easy| easy.implies(**model));
         let mut undecided = isolation::MODELS.to_vec();
-        for options in [brief, full] {
+        for (options, is_brief) in [(brief, true), (full, false)] {
             undecided.retain(|&model| {
-                let is_needed = options.steps == brief.steps
+                let is_needed = is_brief
                     || requested.is_empty()
                     || requested.iter().filter(is_hard).any(|it| self.of(*it) == Valid::Unknown);
                 let is_requested = requested.iter().any(|requested| implies(*requested, model));
@@ -191,21 +191,23 @@ impl ModelVerdicts {
         requested: &[Model],
         stop: &Stop<'_>,
     ) -> Vec<Anomaly> {
-        let mut apart = table.clone();
-        table.ids().for_each(|id| apart.leave_session(id));
         let mut against = Vec::new();
         for (level, model) in
             [(Level::ReadAtomic, Model::ReadAtomic), (Level::Causal, Model::CausalCerone)]
         {
-            // Each order of versions closes such a cycle with at most one anti-dependency.
+            // A transaction missed a write of one in its past. Whichever of the two versions came
+            // first, there is a cycle with at most one anti-dependency, which Adya's PL-2+ forbids.
             let broken = [model, Model::ConsistentView];
             let is_open = |it: &Model| {
                 self.of(*it) == Valid::Unknown && broken.iter().any(|weaker| it.implies(*weaker))
             };
-            let check =
-                |table| weak::check_until(&ReadsFrom::new(table), level, &|| stop.now()).anomalies;
+            let check = |table: &Table| {
+                weak::check_until(&ReadsFrom::new(table), level, &|| stop.now()).anomalies
+            };
             // The check with few sessions is much faster, and finds at least as much.
             if against.is_empty() && requested.iter().any(is_open) && !check(table).is_empty() {
+                let mut apart = table.clone();
+                table.ids().for_each(|id| apart.leave_session(id));
                 against = check(&apart);
                 for model in broken.into_iter().filter(|_| !against.is_empty()) {
                     self.note(model, Valid::False, Model::implies);

@@ -31,6 +31,9 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("G2", "phantoms"),
     ("G2-item", "write skew"),
     ("aborted-read", "aborted reads"),
+    ("below-zero", "amounts below zero"),
+    ("counter-out-of-bounds", "impossible values of a counter"),
+    ("counter-wrong", "a wrong sum of increments"),
     ("different-answers", "different answers to one request"),
     ("diverged", "diverged replicas"),
     ("duplicate", "duplicate messages"),
@@ -49,6 +52,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("missing-element", "missing elements"),
     ("nonlinearizable", "answers that no order explains"),
     ("not-causal", "reads that contradict their causal past"),
+    ("not-conserved", "amounts that do not add up"),
     ("reordered", "reordered items"),
     ("resurrected-element", "resurrected elements"),
     ("stale-read", "stale reads"),
@@ -56,6 +60,8 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("unavailable-after-heal", "nodes that did not recover"),
     ("unexpected", "unexpected items"),
     ("unseen", "unseen messages"),
+    ("version-gap", "gaps between versions"),
+    ("version-twice", "duplicate versions"),
 ];
 
 /// Returns the sentence, such as `raft-kv violated serializability: write skew (135 times).`

@@ -23,14 +23,15 @@ use crate::history::{EventType, History, Process};
 use crate::value::{Name, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Splits tuples into key and value, if there are any.
-pub(super) fn split(drafts: &mut [Draft], notes: &mut Notes) {
+/// Splits tuples into key and value, if there are any. `has_gaps` is whether lines without indices
+/// are missing.
+pub(super) fn split(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
     let is_mark = |(name, _): &(Name, Value)| name.as_str() == TUPLES;
     let marked = drafts.first_mut().and_then(|draft| {
         let at = draft.extra.iter().position(is_mark)?;
         Some(draft.extra.remove(at).1)
     });
-    if marked == Some(Value::Bool(false)) || !detected(drafts) || names_holders(drafts) {
+    if marked == Some(Value::Bool(false)) || !detected(drafts, has_gaps) || names_holders(drafts) {
         return;
     }
     for draft in drafts.iter_mut().filter(|draft| draft.process != Some(Process::Nemesis)) {
@@ -41,12 +42,13 @@ pub(super) fn split(drafts: &mut [Draft], notes: &mut Notes) {
     }
 }
 
-fn detected(drafts: &[Draft]) -> bool {
+fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
     let mut open: BTreeMap<Option<Process>, &Value> = BTreeMap::new();
     for (at, draft) in drafts.iter().enumerate() {
-        // After a gap, a completion may belong to another invocation.
-        if drafts[..at].last().and_then(|it| draft.index?.checked_sub(it.index?)) > Some(1) {
-            open.clear();
+        // After a gap, a completion may belong to another invocation. But `nil` is no key.
+        let step = drafts[..at].last().and_then(|it| draft.index?.checked_sub(it.index?));
+        if step.map_or(has_gaps, |step| step > 1) {
+            open.retain(|_, key| key.is_null());
         }
         let invoked = open.remove(&draft.process);
         match (draft.kind, pair(&draft.value)) {

@@ -110,8 +110,8 @@ fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findin
         findings.add("version-gap", previous.into_iter().chain(append).chain([seen.op]), || {
             let name = if stream.is_null() { String::new() } else { format!(" {stream}") };
             format!(
-                "Before the position of event {}, the feed has {before} of its stream{name}, but \
-                 its append or a poll implies version {version}.",
+                "Before the position of event {}, the feed has {before} of the events of its \
+                 stream{name}, but its append or a poll implies version {version}.",
                 seen.event,
             )
         });

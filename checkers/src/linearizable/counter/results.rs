@@ -3,12 +3,14 @@
 use crate::history::OpView;
 use crate::linearizable::Outcome;
 use crate::linearizable::by_model::{ModelCalls, malformed_output};
+use crate::linearizable::describe::describe;
 use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided};
 use crate::linearizable::objects::{INTEGER, counter_by_search, hides_number};
 use crate::linearizable::options::Unknown;
 use crate::linearizable::returns::{Returns, returns};
 use crate::model::{Counter, CounterInput};
 use crate::value::Value;
+use crate::verdict::Anomaly;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -89,20 +91,59 @@ fn returns_other_number(op: &OpView<'_>) -> bool {
     })
 }
 
-/// Returns two of these additions with their common result, if all steps have the same sign.
-fn equal_sums(
+/// Finds a sum that goes back or repeats, if all steps have the same sign. It does not matter
+/// whether the results of these additions are the sums before or after them.
+fn backward_sum(
+    context: &KeyContext<'_, '_>,
     calls: &ModelCalls<Counter>,
     adds: &[(usize, i64, i64, Returns)],
-) -> Option<([usize; 2], i64)> {
-    let has = |sign: i64| {
-        calls
-            .calls
-            .iter()
-            .any(|it| matches!(it.input, CounterInput::Add(by) if by.signum() == sign))
-    };
-    let (is_monotonic, mut seen) = (!(has(1) && has(-1)), BTreeMap::new());
-    let mut steps = adds.iter().filter(|add| is_monotonic && add.1 != 0);
-    steps.find_map(|(at, _, result, _)| Some(([seen.insert(*result, *at)?, *at], *result)))
+) -> Option<Anomaly> {
+    let op = |at: usize| context.op(calls.ops[at] as usize);
+    let calls = &calls.calls;
+    // The first call may set the initial value, with either sign.
+    let next = calls.get(1)?.invoke;
+    let is_alone = calls[0].complete.is_some_and(|end| end < next);
+    let first = usize::from(is_alone && calls[0].input != CounterInput::Read);
+    let mut signs = calls[first..].iter().filter_map(|call| match call.input {
+        CounterInput::Add(delta) if delta != 0 => Some(i128::from(delta.signum())),
+        _ => None,
+    });
+    let sign = signs.next().filter(|sign| signs.all(|other| other == *sign))?;
+    let steps = adds.iter().filter(|add| i128::from(add.1.signum()) == sign);
+    let steps = steps.map(|add| (add.0, add.2));
+    let mut seen = BTreeMap::new();
+    let repeat = |(at, sum)| Some(([seen.insert(sum, at)?, at].map(op), sum));
+    if let Some((ops, sum)) = steps.clone().find_map(repeat) {
+        let text = format!("Two steps in the same direction returned the same sum, {sum}.");
+        return Some(context.anomaly("lost-update", &ops, &text));
+    }
+    let reads = (0..calls.len()).filter(|at| calls[*at].input == CounterInput::Read);
+    let sums = steps.chain(reads.filter_map(|at| Some((at, calls[at].output??))));
+    let mut events: Vec<_> = sums
+        .flat_map(|(at, sum)| {
+            let end = calls[at].complete.unwrap_or(u64::MAX);
+            [(calls[at].invoke, false, at, sum), (end, true, at, sum)]
+        })
+        .collect();
+    events.sort_unstable();
+    let mut furthest = None;
+    for (_, is_end, at, sum) in events {
+        let progress = sign * i128::from(sum);
+        if is_end {
+            furthest = furthest.max(Some((progress, at)));
+        } else if let Some((_, earlier)) = furthest.filter(|it| it.0 > progress) {
+            let (ops, way) = ([earlier, at].map(op), if sign > 0 { "rises" } else { "falls" });
+            let text = format!(
+                "The counter only {way}, but {} began after {} had ended.",
+                describe(&ops[1]),
+                describe(&ops[0])
+            );
+            let is_read = calls[at].input == CounterInput::Read;
+            let kind = if is_read { "stale-read" } else { "lost-update" };
+            return Some(context.anomaly(kind, &ops, &text));
+        }
+    }
+    None
 }
 
 /// Checks that the results of these additions, each with its position and amount, are either all
@@ -114,10 +155,8 @@ fn with_sums(
 ) -> KeyReport {
     // Crashed calls can overwhelm the search, which otherwise explains more.
     let has_crashes = calls.calls.iter().any(|call| call.complete.is_none());
-    if has_crashes && let Some((pair, sum)) = equal_sums(calls, adds) {
-        let ops = pair.map(|at| context.op(calls.ops[at] as usize));
-        let text = format!("Two steps in the same direction returned the same sum, {sum}.");
-        return decided(Algorithm::Levels, Some(context.anomaly("lost-update", &ops, &text)));
+    if has_crashes && let Some(anomaly) = backward_sum(context, calls, adds) {
+        return decided(Algorithm::Levels, Some(anomaly));
     }
     let mut check = |is_before: bool| {
         for (at, delta, result, _) in adds {

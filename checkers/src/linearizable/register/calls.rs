@@ -175,20 +175,20 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
         Some([old, new]) => (old.is_null() || fits(old)) && !new.is_null() && fits(new),
         _ => false,
     };
+    let may_write_true =
+        matches!(op.input(), Value::Null | Value::Bool(_)) && op.f().as_str() != "delete";
+    let is_status =
+        |it: &Value| it.is_null() || it.is_ok() || *it == Value::Bool(true) && !may_write_true;
     match op.complete.filter(|end| end.kind() == EventType::Ok || is_pair(end.value())) {
-        Some(end)
-            if !end.value().is_null() && !end.value().is_ok() && end.value() != op.input() =>
-        {
-            Err(format!(
-                "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
+        Some(end) if !is_status(end.value()) && end.value() != op.input() => Err(format!(
+            "the {} at index {} was invoked with {}, but event {} completes it with {}: it is \
              unclear which of the two happened; record the argument or null as its result",
-                op.f(),
-                op.invoke.index,
-                op.input(),
-                end.index,
-                end.value()
-            ))
-        }
+            op.f(),
+            op.invoke.index,
+            op.input(),
+            end.index,
+            end.value()
+        )),
         _ => Ok(()),
     }
 }

@@ -25,7 +25,14 @@ impl Universe {
         for ((key, writer), txns) in updates.iter().filter(|(_, txns)| txns.len() > 1) {
             let left = self.last_write(*key, *writer).map(|written| written.state);
             let value = left.unwrap_or(self.row(*key).initial).unwrap_or(ValueId::NIL);
-            let same = txns.iter().map(|txn| (0, *txn)).collect();
+            // An update is not based on a read between the first and the last.
+            let is_based = |txn: &&u32| {
+                let mut reads = self.observations(table, **txn).into_iter().filter(|it| {
+                    it.key == *key && it.kind == ObservationKind::Read && !it.is_after_write
+                });
+                [reads.next(), reads.next_back()].iter().flatten().any(|it| it.value() == value)
+            };
+            let same = txns.iter().filter(is_based).map(|txn| (0, *txn)).collect();
             self.findings.lost_updates(table, *key, same, |_| {
                 (table.value_text(value), table.value_json(value))
             });

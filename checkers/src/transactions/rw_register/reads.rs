@@ -2,12 +2,12 @@
 
 use super::Registers;
 use super::key::Key;
-use crate::transactions::access::Access;
+use crate::transactions::access::{Access, Accesses};
 use crate::transactions::finding::{Findings, WrongRead};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::scratch::{NONE, Scratch};
 use crate::transactions::table::{Action, KeyId, Outcome, Table, ValueId};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// Checks the accesses of one transaction to one key, in their order.
 pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scratch: &mut Scratch) {
@@ -76,21 +76,36 @@ pub(super) fn lost_updates(key: &Key<'_>, findings: &mut Findings) {
     });
 }
 
-/// Reports the reads of values that nobody wrote, which are wrong even if other values repeat.
-pub(super) fn garbage(table: &Table, key: KeyId, accesses: &[Access], registers: &mut Registers) {
-    let written = accesses.iter().filter_map(|access| match access.action {
-        Action::Write(value) => Some(value),
-        _ => None,
-    });
-    let known: BTreeSet<_> = written.chain([ValueId::NIL]).collect();
+/// Reports what is wrong even though some values of a key repeat: reads of values that nobody
+/// wrote, and lost updates of a value that the key had only once.
+pub(super) fn among_repeats(
+    table: &Table,
+    key: KeyId,
+    accesses: &[Access],
+    registers: &mut Registers,
+) {
+    let mut writes = BTreeMap::from([(ValueId::NIL, 1)]);
+    for access in accesses {
+        if let Action::Write(value) = access.action {
+            *writes.entry(value).or_insert(0_usize) += 1;
+        }
+    }
     for Access { txn, action, .. } in accesses {
         if let Action::Read(value) = *action
-            && !known.contains(&value)
+            && !writes.contains_key(&value)
             && registers.committed.contains(*txn)
         {
             add_garbage(WrongRead { table, key, value, reader: *txn }, &mut registers.findings);
         }
     }
+    let updates = Accesses::runs(accesses).filter_map(|run| {
+        let (Some(found), Some(_)) = Accesses::found_and_left(run) else { return None };
+        let is_committed = table.txns()[run[0].txn as usize].outcome == Outcome::Ok;
+        (is_committed && writes.get(&found) == Some(&1)).then_some((found.0, run[0].txn))
+    });
+    registers.findings.lost_updates(table, key, updates.collect(), |value| {
+        (table.value_text(ValueId(value)), table.value_json(ValueId(value)))
+    });
 }
 
 fn add_garbage(shown: WrongRead<'_>, findings: &mut Findings) {
