@@ -124,7 +124,8 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
     if let Some(why) = effects::unknown(&facts) {
         findings.give_up(why);
     }
-    if let Some(why) = facts.missing().or(unfinished).or_else(|| money::unexplained_read(&facts)) {
+    let unclear = || money::unexplained_read(&facts).or_else(|| effects::undated(&facts));
+    if let Some(why) = facts.missing().or(unfinished).or_else(unclear) {
         findings.undecided(|| why);
     }
     findings.report(1, "")

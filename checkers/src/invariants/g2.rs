@@ -23,7 +23,6 @@ pub fn check(history: &History) -> CheckerReport {
     let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
     let (mut unexplained, mut last_reads) = (BTreeSet::new(), BTreeMap::new());
     for (op, rows) in results(history.ops(), "read") {
-        last_reads.insert(op.key(), op);
         if rows.as_items().is_none() && !rows.is_null() {
             findings.undecided(|| format!("event {} read no list of rows", op.invoke.index));
         }
@@ -31,12 +30,17 @@ pub fn check(history: &History) -> CheckerReport {
         if BTreeSet::from_iter(rows).len() < rows.len() {
             findings.undecided(|| format!("event {} read a row twice", op.invoke.index));
         }
+        last_reads.insert(op.key(), (op, rows.len()));
         unexplained.extend(rows.iter().map(|row| (op.key(), row)));
     }
-    let is_clear = clear_results(inserts().filter(is_granted));
+    let is_clear = clear_results(inserts().filter(is_granted).collect(), last_reads);
+    // Each of these rows vouches for one insert whose result is unclear.
     let mut read = unexplained.clone();
     for op in inserts().filter(is_granted) {
         unexplained.remove(&(op.key(), op.input()));
+        if is_clear(&op) {
+            read.remove(&(op.key(), op.input()));
+        }
     }
     // A row that was read shows that one of its crashed inserts took effect.
     for op in inserts().filter(|op| {
@@ -46,9 +50,7 @@ pub fn check(history: &History) -> CheckerReport {
             findings.undecided(|| format!("event {} inserts into no group", op.invoke.index));
             continue;
         };
-        let is_missed = last_reads.get(&op.key()).is_some_and(|read| op.precedes(read));
-        // A row that was read vouches for one insert.
-        if !read.remove(&(op.key(), op.input())) && !is_clear(&op, is_missed) {
+        if !is_clear(&op) && !read.remove(&(op.key(), op.input())) {
             findings.undecided(|| format!("event {} may have inserted no row", op.invoke.index));
             continue;
         }
@@ -72,19 +74,29 @@ pub fn check(history: &History) -> CheckerReport {
     findings.report(inserted, "no insertion succeeded")
 }
 
-/// Returns a test whether the result of one of these inserts shows that it added a row. Other
-/// results may be refusals if they vary, unless they are generated ids, or if a later read missed
-/// the row.
+/// Returns a test whether the result of one of these inserts shows that it added a row. A status
+/// does not if the last read of its group, given with its number of rows, has too few. Nor does it
+/// if the statuses vary, unless they are counts or generated ids.
 fn clear_results<'a>(
-    inserts: impl Iterator<Item = OpView<'a>>,
-) -> impl Fn(&OpView<'_>, bool) -> bool {
-    let all: Vec<_> = inserts.filter_map(|op| op.output()).collect();
-    let distinct = BTreeSet::from_iter(&all).len();
-    let are_ids = distinct == all.len() && all.iter().all(|it| it.as_int() > Some(0));
-    move |op, is_missed| match op.output() {
-        None | Some(Value::Bool(true) | Value::Int(1)) => true,
+    inserts: Vec<OpView<'a>>,
+    mut last_reads: BTreeMap<Option<&'a Value>, (OpView<'a>, usize)>,
+) -> impl Fn(&OpView<'a>) -> bool {
+    let mut short = BTreeSet::new();
+    for op in &inserts {
+        if let Some((_, rows)) = last_reads.get_mut(&op.key()).filter(|it| op.precedes(&it.0)) {
+            short.extend((*rows == 0).then(|| op.key()));
+            *rows = rows.saturating_sub(1);
+        }
+    }
+    let distinct: BTreeSet<_> = inserts.iter().filter_map(|op| op.output()).collect();
+    let are_ids =
+        distinct.len() == inserts.len() && distinct.iter().all(|it| it.as_int() > Some(0));
+    move |op| match op.output() {
+        None | Some(Value::Bool(true)) => true,
         Some(result) if result == op.input() || success(op) == Some(true) => true,
-        Some(result) => *result != Value::Int(0) && !is_missed && (distinct == 1 || are_ids),
+        Some(Value::Int(0)) => false,
+        Some(_) if short.contains(&op.key()) => false,
+        Some(result) => *result == Value::Int(1) || distinct.len() == 1 || are_ids,
     }
 }
 

@@ -36,7 +36,10 @@ use std::collections::BinaryHeap;
 /// Checks one counter.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let mut calls = counter_calls(context)?;
-    let steps = Steps::of(&calls).filter(|_| context.deadlines.is_none() && !context.must_search);
+    let plain = Steps::of(&calls, None);
+    let is_plain = plain.is_some();
+    let steps = plain.or_else(|| Steps::of(&calls, Some(start(&calls)?)));
+    let steps = steps.filter(|_| context.deadlines.is_none() && !context.must_search);
     let shape = steps.as_ref().map(|it| (it.unit.signum(), it.sizes.iter().any(|size| *size > 1)));
     if let Some(steps) = steps
         && let unit = steps.unit
@@ -52,11 +55,19 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         undecided => undecided,
     };
     let report = match shape {
-        None => counter_by_search(context, &calls),
-        Some((sign, true)) => rising::check(context, &calls, sign),
+        Some((sign, true)) if is_plain => rising::check(context, &calls, sign),
         Some((_, false)) => decided(Algorithm::Levels, None),
+        _ => counter_by_search(context, &calls),
     };
     Ok(if report.outcome == Outcome::Violation { report } else { by_results?.unwrap_or(report) })
+}
+
+/// Returns the amount of the first call, if it is an addition that ended before the next call
+/// began. It may set the initial value, so it need not have the sign of the steps.
+fn start(calls: &ModelCalls<Counter>) -> Option<i64> {
+    let [first, next, ..] = &calls.calls[..] else { return None };
+    let CounterInput::Add(delta) = first.input else { return None };
+    (first.complete? < next.invoke).then_some(delta)
 }
 
 /// The reason why there is no linearization. Calls are given by index.
@@ -111,13 +122,14 @@ struct Steps {
 }
 
 impl Steps {
-    /// Collects them from the calls; returns `None` if steps differ in sign.
-    fn of(calls: &ModelCalls<Counter>) -> Option<Steps> {
+    /// Collects them from the calls, or from those after the first one if that sets the `start`.
+    /// Returns `None` if steps differ in sign.
+    fn of(calls: &ModelCalls<Counter>, start: Option<i64>) -> Option<Steps> {
         let (mut sign, mut divisor) = (None, 0);
         let (reads, moments, sizes) = (Vec::new(), Vec::new(), Vec::new());
         let mut this = Steps { reads, moments, unit: 1, sizes, impossible: None };
         let mut saw: Vec<(i128, Moment)> = Vec::new();
-        for (index, call) in calls.calls.iter().enumerate() {
+        for (index, call) in calls.calls.iter().enumerate().skip(start.iter().len()) {
             let end = call.complete.unwrap_or(u64::MAX);
             let moment = Moment { call: index, begin: call.invoke, end };
             match (&call.input, call.output.flatten()) {
@@ -132,7 +144,9 @@ impl Steps {
                     this.sizes.push(delta.unsigned_abs());
                     this.moments.push(moment);
                 }
-                (CounterInput::Read, Some(value)) => saw.push((i128::from(value), moment)),
+                (CounterInput::Read, Some(value)) => {
+                    saw.push((i128::from(value) - i128::from(start.unwrap_or(0)), moment))
+                }
                 (CounterInput::Add(_) | CounterInput::Read, _) => {}
             }
         }

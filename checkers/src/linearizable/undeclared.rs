@@ -70,7 +70,9 @@ pub fn undeclared(
         |op: &OpView<'_>| !matches!(op.verb(), "insert" | "push") && op.output().is_some();
     history.ops().filter(is_take).nth(TAKES_MIN - 1)?;
     if kinds.contains(&ModelKind::Stack) {
-        return (check(history, ModelKind::Queue, options).valid == Valid::True).then_some(OLDEST);
+        let has_item = |op: &OpView<'_>| op.output().is_some_and(|it| !it.is_null());
+        history.ops().filter(is_take).filter(has_item).nth(TAKES_MIN - 1)?;
+        return (check(history, ModelKind::Queue, options).valid != Valid::False).then_some(OLDEST);
     }
     let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
     (check(&mirrored(history)?, kind, options).valid != Valid::False).then_some(LEAST)

@@ -26,6 +26,25 @@ pub(super) fn unknown(facts: &OrderHistory<'_>) -> Option<String> {
     Some(format!("order {} has the unknown step `{}`", effect.order, effect.step))
 }
 
+/// Names an order with a lasting effect that may or may not have come after the book.
+pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
+    let (id, _) = facts.orders.iter().find(|(_, order)| {
+        order.last.is_none()
+            && order.effects.iter().any(|effect| !effect.is_dated)
+            && unbalanced(&counts(order)).is_some()
+    })?;
+    Some(format!(
+        "order {id} has effects, but is not in the book; record `now` and `at` in the audits to \
+         show whether it came later"
+    ))
+}
+
+/// Returns a step or a compensation that took effect more often than its counterpart.
+fn unbalanced(counts: &BTreeMap<&str, usize>) -> Option<&'static str> {
+    let (step, undo, _) = COMPENSATIONS.iter().find(|it| counts.get(it.0) != counts.get(it.1))?;
+    Some(if counts.get(step) > counts.get(undo) { step } else { undo })
+}
+
 /// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
 /// did a step that left money or goods unchanged although the order has some.
 fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
@@ -71,10 +90,7 @@ fn partial(
         {
             return None;
         }
-        let (step, undo, _) =
-            COMPENSATIONS.iter().find(|(did, undo, _)| count(did) != count(undo))?;
-        let did = done(if count(step) > count(undo) { step } else { undo });
-        let what = format!("was {did}, but there is no such order");
+        let what = format!("was {}, but there is no such order", done(unbalanced(counts)?));
         return Some(violation("orphan-effect", id, order, &what));
     }
     if !facts.is_settled(order) {

@@ -75,6 +75,7 @@ pub(super) fn of_order(facts: &OrderHistory<'_>, id: &str) -> Vec<OrderEvent> {
                 effect.step, effect.account, effect.change, effect.after
             ),
         };
+        let what = if effect.is_dated { what } else { format!("reports an earlier step: {what}") };
         service_line(facts, effect.at, effect.service, what)
     }));
     lines.sort_by_key(|line| line.at);

@@ -74,6 +74,8 @@ pub(super) struct Effect<'h> {
     pub(super) service: &'h str,
     /// The time on the clock of the history, approximately.
     pub(super) at: i64,
+    /// Whether the audit has this time. Otherwise it is the time of the audit itself.
+    pub(super) is_dated: bool,
     pub(super) order: &'h str,
     pub(super) step: &'h str,
     pub(super) account: &'h str,
@@ -271,6 +273,9 @@ impl<'h> OrderHistory<'h> {
             for name in ["amount", "quantity"] {
                 int(op, details, name)?;
             }
+            if ["customer", "item"].iter().any(|it| details.get(it).is_some_and(Value::is_number)) {
+                return Err(malformed(op, "texts as the names of customers and items"));
+            }
             let order = self.orders.entry(id).or_default();
             let differs = |op: &OpView<'_>| {
                 let pairs = op.input().as_map().unwrap_or_default().iter();
@@ -325,16 +330,19 @@ impl<'h> OrderHistory<'h> {
                 return Err(malformed(op, "a text as the reason of each refusal"));
             }
             let (change, after) = (int(op, item, "change")?, int(op, item, "after")?);
+            let (now, at) = (int(op, value, "now")?, int(op, item, "at")?);
+            let has = |map: &Value, name| map.get(name).is_some_and(Value::is_number);
+            let is_dated = has(value, "now") && has(item, "at");
             let effect = Effect {
                 service,
-                at: int(op, item, "at")?.saturating_sub(offset),
+                at: if is_dated { at } else { now }.saturating_sub(offset),
+                is_dated,
                 order,
                 step,
                 account,
                 change,
                 after,
-                is_void: change == 0
-                    && (after != 0 || item.get("change").is_some_and(Value::is_number)),
+                is_void: change == 0 && (after != 0 || has(item, "change")),
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
             audit.entries.entry(account).or_default().push(effect);

@@ -146,7 +146,14 @@ fn field<'h>(order: &Order<'h>, name: &str) -> Option<&'h Value> {
 
 fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> Vec<Violation> {
     let mut found = Vec::new();
-    for (account, taken) in taken(facts, kind) {
+    let mut taken = taken(facts, kind);
+    let is_named = |order: &Order<'_>| {
+        order.last.is_none() || field(order, kind.account).and_then(Value::as_str).is_some()
+    };
+    if facts.orders.values().all(is_named) {
+        taken = audit.entries.keys().map(|account| (*account, Some(0))).chain(taken).collect();
+    }
+    for (account, taken) in taken {
         let Some(taken) = taken else { continue };
         let left = audit.accounts.get(account).copied().unwrap_or(audit.initial);
         let entries = audit.entries.get(account).into_iter().flatten();

@@ -16,6 +16,7 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     let mut ended: Vec<&SeenStage<'_>> = order.seen.iter().collect();
     ended.sort_by_key(|seen| seen.end);
     let placed = order.placed().min();
+    let tried = order.ops.iter().find(|op| op.f().as_str() == "place").map(|op| op.invoke.index);
     // For each stage, the first operation to end that showed it, among those that ended before the
     // current operation began.
     let mut shown = [None; Stage::ALL.len()];
@@ -26,6 +27,8 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
                 shown[stage as usize].get_or_insert((stage, before));
             }
         }
+        // A client may record the refusal of an order as `fail`.
+        let placed = if seen.stage == Some(Stage::Refused) { tried } else { placed };
         if seen.stage.is_some() && placed.is_none_or(|placed| placed > seen.end) {
             let explanation = format!(
                 "Order {id} was {} before it was placed. This is the result of {}.",

@@ -44,10 +44,11 @@ pub(super) fn split(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
 
 fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
     let mut open: BTreeMap<Option<Process>, &Value> = BTreeMap::new();
+    // For each name, the completions that repeat their keys, minus those that do not.
+    let mut repeats: BTreeMap<&str, i64> = BTreeMap::new();
     for (at, draft) in drafts.iter().enumerate() {
         // After a gap, a completion may belong to another invocation. But `nil` is no key.
-        let step = drafts[..at].last().and_then(|it| draft.index?.checked_sub(it.index?));
-        if step.map_or(has_gaps, |step| step > 1) {
+        if drafts[..at].last().and_then(|it| draft.index?.checked_sub(it.index?)) > Some(1) {
             open.retain(|_, key| key.is_null());
         }
         let invoked = open.remove(&draft.process);
@@ -59,12 +60,20 @@ fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
                 open.insert(draft.process, key);
             }
             (EventType::Invoke, _) => return false,
-            (_, Some((key, _))) if invoked.is_some_and(|invoked| invoked != key) => return false,
+            (_, Some((key, _))) if invoked == Some(key) => {
+                *repeats.entry(&draft.f).or_default() += 1
+            }
+            // Without indices, it is unknown where the gaps are.
+            (_, Some(_)) if invoked.is_some() && has_gaps && draft.index.is_none() => {
+                *repeats.entry(&draft.f).or_default() -= 1;
+            }
+            (_, Some(_)) if invoked.is_some() => return false,
             (EventType::Ok, None) if !draft.value.is_null() => return false,
             _ => {}
         }
     }
-    drafts.iter().any(|draft| draft.kind == EventType::Invoke && !draft.value.is_null())
+    repeats.values().all(|surplus| *surplus > 0)
+        && drafts.iter().any(|draft| draft.kind == EventType::Invoke && !draft.value.is_null())
 }
 
 /// Returns key and value if this can be a tuple.

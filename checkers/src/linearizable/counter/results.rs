@@ -99,11 +99,7 @@ fn backward_sum(
     adds: &[(usize, i64, i64, Returns)],
 ) -> Option<Anomaly> {
     let op = |at: usize| context.op(calls.ops[at] as usize);
-    let calls = &calls.calls;
-    // The first call may set the initial value, with either sign.
-    let next = calls.get(1)?.invoke;
-    let is_alone = calls[0].complete.is_some_and(|end| end < next);
-    let first = usize::from(is_alone && calls[0].input != CounterInput::Read);
+    let (first, calls) = (super::start(calls).iter().len(), &calls.calls);
     let mut signs = calls[first..].iter().filter_map(|call| match call.input {
         CounterInput::Add(delta) if delta != 0 => Some(i128::from(delta.signum())),
         _ => None,

@@ -175,8 +175,9 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
         Some([old, new]) => (old.is_null() || fits(old)) && !new.is_null() && fits(new),
         _ => false,
     };
-    let may_write_true =
-        matches!(op.input(), Value::Null | Value::Bool(_)) && op.f().as_str() != "delete";
+    let may_write_true = matches!(op.input(), Value::Null | Value::Bool(_))
+        && op.f().as_str() != "delete"
+        || op.verb() == "cas" && arguments().any(|it| matches!(it, Value::Bool(_)));
     let is_status =
         |it: &Value| it.is_null() || it.is_ok() || *it == Value::Bool(true) && !may_write_true;
     match op.complete.filter(|end| end.kind() == EventType::Ok || is_pair(end.value())) {

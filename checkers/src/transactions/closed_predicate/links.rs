@@ -22,15 +22,13 @@ impl Universe {
                 txns.extend((txns.last() != Some(&reader)).then_some(reader));
             }
         }
+        let mut bases = BTreeMap::new();
         for ((key, writer), txns) in updates.iter().filter(|(_, txns)| txns.len() > 1) {
             let left = self.last_write(*key, *writer).map(|written| written.state);
             let value = left.unwrap_or(self.row(*key).initial).unwrap_or(ValueId::NIL);
-            // An update is not based on a read between the first and the last.
             let is_based = |txn: &&u32| {
-                let mut reads = self.observations(table, **txn).into_iter().filter(|it| {
-                    it.key == *key && it.kind == ObservationKind::Read && !it.is_after_write
-                });
-                [reads.next(), reads.next_back()].iter().flatten().any(|it| it.value() == value)
+                let bases = bases.entry(**txn).or_insert_with(|| self.bases(table, **txn));
+                bases.get(key).is_some_and(|ends| ends.contains(&value))
             };
             let same = txns.iter().filter(is_based).map(|txn| (0, *txn)).collect();
             self.findings.lost_updates(table, *key, same, |_| {
@@ -40,6 +38,18 @@ impl Universe {
         if in_order {
             self.updates = updates;
         }
+    }
+
+    /// Returns the first and the last value that a transaction read from each row before it wrote
+    /// the row. An update is not based on a read between them.
+    fn bases(&self, table: &Table, txn: u32) -> BTreeMap<KeyId, [ValueId; 2]> {
+        let mut bases = BTreeMap::new();
+        for read in self.observations(table, txn) {
+            if read.kind == ObservationKind::Read && !read.is_after_write {
+                bases.entry(read.key).or_insert([read.value(); 2])[1] = read.value();
+            }
+        }
+        bases
     }
 
     /// Forgets the updates whose read may have been a dirty one: an aborted or intermediate write

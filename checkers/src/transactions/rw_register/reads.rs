@@ -84,10 +84,11 @@ pub(super) fn among_repeats(
     accesses: &[Access],
     registers: &mut Registers,
 ) {
+    let outcome = |txn: u32| table.txns()[txn as usize].outcome;
     let mut writes = BTreeMap::from([(ValueId::NIL, 1)]);
     for access in accesses {
         if let Action::Write(value) = access.action {
-            *writes.entry(value).or_insert(0_usize) += 1;
+            *writes.entry(value).or_default() += usize::from(outcome(access.txn) != Outcome::Fail);
         }
     }
     for Access { txn, action, .. } in accesses {
@@ -100,7 +101,7 @@ pub(super) fn among_repeats(
     }
     let updates = Accesses::runs(accesses).filter_map(|run| {
         let (Some(found), Some(_)) = Accesses::found_and_left(run) else { return None };
-        let is_committed = table.txns()[run[0].txn as usize].outcome == Outcome::Ok;
+        let is_committed = outcome(run[0].txn) == Outcome::Ok;
         (is_committed && writes.get(&found) == Some(&1)).then_some((found.0, run[0].txn))
     });
     registers.findings.lost_updates(table, key, updates.collect(), |value| {
