@@ -144,7 +144,7 @@ impl Value {
     }
 
     /// Returns whether the value is the word `ok`, in any case.
-    pub fn is_ok(&self) -> bool {
+    pub(crate) fn is_ok(&self) -> bool {
         self.as_str().is_some_and(|word| word.eq_ignore_ascii_case("ok"))
     }
 

@@ -11,6 +11,30 @@ use std::collections::{BTreeMap, BTreeSet};
 const STATUSES_MAX: usize = 3;
 
 impl History {
+    /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
+    /// of them. Returns `None` unless others returned a status, as after a `SET NX` of Redis.
+    pub fn with_nulls_open(&self) -> Option<(History, OpView<'_>)> {
+        let updates = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
+        let has_status = |op: &OpView<'_>| {
+            let is_status = |it: &Value| it.is_ok() || *it == Value::Bool(true);
+            op.output().is_some_and(|it| it != op.input() && is_status(it))
+        };
+        let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
+        let open = updates().filter(|op| {
+            (names.contains(op.f()) || op.verb() == "cas" && !names.is_empty())
+                && !op.input().is_null()
+                && op.output().is_some_and(Value::is_null)
+        });
+        let open: Vec<_> = open.collect();
+        let (first, mut events) = (*open.first()?, self.events().to_vec());
+        for (op, unused) in open.iter().zip(self.unused_processes()) {
+            let (begin, end) = (op.invoke.index.0 as usize, op.end()?.0 as usize);
+            events[end].kind = EventType::Info;
+            (events[begin].process, events[end].process) = (unused, unused);
+        }
+        Some((self.with_events(events.into_iter()), first))
+    }
+
     /// Returns a history for each choice of statuses that may be refusals. In it, the adds with
     /// these statuses have failed; one of them comes with it. All events keep their indices.
     pub fn with_refused_adds(&self) -> Vec<(History, OpView<'_>)> {

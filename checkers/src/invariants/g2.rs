@@ -18,8 +18,6 @@ pub fn check(history: &History) -> CheckerReport {
     if initial.as_map().map_or(has_rows(initial), |all| all.iter().any(|(_, it)| has_rows(it))) {
         findings.undecided(|| "the groups must be empty at first".to_owned());
     }
-    let mut first: BTreeMap<&Value, OpView<'_>> = BTreeMap::new();
-    let mut inserted = 0;
     let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
     let (mut unexplained, mut last_reads) = (BTreeSet::new(), BTreeMap::new());
     for (op, rows) in results(history.ops(), "read") {
@@ -33,36 +31,43 @@ pub fn check(history: &History) -> CheckerReport {
         last_reads.insert(op.key(), (op, rows.len()));
         unexplained.extend(rows.iter().map(|row| (op.key(), row)));
     }
-    let is_clear = clear_results(inserts().filter(is_granted).collect(), last_reads);
-    // Each of these rows vouches for one insert whose result is unclear.
-    let mut read = unexplained.clone();
+    let read = unexplained.clone();
+    let mut groups: BTreeMap<Option<&Value>, Vec<OpView<'_>>> = BTreeMap::new();
     for op in inserts().filter(is_granted) {
         unexplained.remove(&(op.key(), op.input()));
-        if is_clear(&op) {
-            read.remove(&(op.key(), op.input()));
+    }
+    for op in inserts() {
+        // A row that was read shows that one of its crashed inserts took effect.
+        if is_granted(&op) || op.output().is_none() && unexplained.remove(&(op.key(), op.input())) {
+            groups.entry(op.key()).or_default().push(op);
         }
     }
-    // A row that was read shows that one of its crashed inserts took effect.
-    for op in inserts().filter(|op| {
-        is_granted(op) || op.output().is_none() && unexplained.remove(&(op.key(), op.input()))
-    }) {
-        let Some(group) = op.key() else {
-            findings.undecided(|| format!("event {} inserts into no group", op.invoke.index));
+    let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
+    let statuses = BTreeSet::from_iter(&granted);
+    let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
+    for (key, ops) in &groups {
+        let Some(group) = key else {
+            findings.undecided(|| format!("event {} inserts into no group", ops[0].invoke.index));
             continue;
         };
-        if !is_clear(&op) && !read.remove(&(op.key(), op.input())) {
+        // A status may be a refusal if the last read has too few rows, or if the statuses vary and
+        // are neither counts nor generated ids.
+        let is_short = last_reads.get(key).is_some_and(|(read, rows)| {
+            ops.iter().filter(|op| op.output().is_none() || op.precedes(read)).count() > *rows
+        });
+        let is_success =
+            |it: &Value| !is_short && (*it == Value::Int(1) || statuses.len() == 1 || are_ids);
+        let (certain, unclear) = by_certainty(ops, is_success, |row| read.contains(&(*key, row)));
+        if let Some(op) = unclear.first().filter(|_| ops.len() > 1) {
             findings.undecided(|| format!("event {} may have inserted no row", op.invoke.index));
-            continue;
         }
-        inserted += 1;
-        let earlier = *first.entry(group).or_insert(op);
-        if earlier.position != op.position {
-            findings.add("G2", [earlier, op], || {
+        for op in certain.iter().skip(1) {
+            findings.add("G2", [certain[0], *op], || {
                 format!(
                     "{} and {} both found group {group} empty and inserted a row: whichever came \
                      second should have seen the other row.",
-                    describe(&earlier),
-                    describe(&op)
+                    describe(&certain[0]),
+                    describe(op)
                 )
             });
         }
@@ -70,34 +75,26 @@ pub fn check(history: &History) -> CheckerReport {
     if let Some((_, row)) = unexplained.first() {
         findings.undecided(|| format!("row {row} was read, but no insert into its group added it"));
     }
-    findings.detail("groups", first.len());
-    findings.report(inserted, "no insertion succeeded")
+    findings.detail("groups", groups.len());
+    findings.report(groups.values().map(Vec::len).sum(), "no insertion succeeded")
 }
 
-/// Returns a test whether the result of one of these inserts shows that it added a row. A status
-/// does not if the last read of its group, given with its number of rows, has too few. Nor does it
-/// if the statuses vary, unless they are counts or generated ids.
-fn clear_results<'a>(
-    inserts: Vec<OpView<'a>>,
-    mut last_reads: BTreeMap<Option<&'a Value>, (OpView<'a>, usize)>,
-) -> impl Fn(&OpView<'a>) -> bool {
-    let mut short = BTreeSet::new();
-    for op in &inserts {
-        if let Some((_, rows)) = last_reads.get_mut(&op.key()).filter(|it| op.precedes(&it.0)) {
-            short.extend((*rows == 0).then(|| op.key()));
-            *rows = rows.saturating_sub(1);
-        }
-    }
-    let distinct: BTreeSet<_> = inserts.iter().filter_map(|op| op.output()).collect();
-    let are_ids =
-        distinct.len() == inserts.len() && distinct.iter().all(|it| it.as_int() > Some(0));
-    move |op| match op.output() {
+/// Splits the inserts of a group into those that certainly added a row, and the others. Each row
+/// that was read vouches for one insert.
+fn by_certainty<'a>(
+    ops: &[OpView<'a>],
+    is_success: impl Fn(&Value) -> bool,
+    was_read: impl Fn(&'a Value) -> bool,
+) -> (Vec<OpView<'a>>, Vec<OpView<'a>>) {
+    let is_clear = |op: &OpView<'_>| match op.output() {
         None | Some(Value::Bool(true)) => true,
         Some(result) if result == op.input() || success(op) == Some(true) => true,
-        Some(Value::Int(0)) => false,
-        Some(_) if short.contains(&op.key()) => false,
-        Some(result) => *result == Value::Int(1) || distinct.len() == 1 || are_ids,
-    }
+        Some(status) => *status != Value::Int(0) && is_success(status),
+    };
+    let mut rows: BTreeSet<_> = ops.iter().filter(|op| is_clear(op)).map(|op| op.input()).collect();
+    let is_certain =
+        |op: &OpView<'a>| is_clear(op) || was_read(op.input()) && rows.insert(op.input());
+    ops.iter().copied().partition(is_certain)
 }
 
 #[cfg(test)]

@@ -36,9 +36,8 @@ use std::collections::BinaryHeap;
 /// Checks one counter.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let mut calls = counter_calls(context)?;
-    let plain = Steps::of(&calls, None);
-    let is_plain = plain.is_some();
-    let steps = plain.or_else(|| Steps::of(&calls, Some(start(&calls)?)));
+    let steps = Steps::of(&calls, None).or_else(|| Steps::of(&calls, Some(start(&calls)?)));
+    let start = steps.as_ref().and_then(|steps| steps.start);
     let steps = steps.filter(|_| context.deadlines.is_none() && !context.must_search);
     let shape = steps.as_ref().map(|it| (it.unit.signum(), it.sizes.iter().any(|size| *size > 1)));
     if let Some(steps) = steps
@@ -46,8 +45,10 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         && let Err(why) = steps.decide()
     {
         let note = format!(" Each step adds {unit}, so a larger addition counts as several steps.");
-        let note = if matches!(shape, Some((_, true))) { &note } else { "" };
-        return Ok(decided(Algorithm::Levels, Some(explain(context, &calls, &why, note))));
+        let note = if matches!(shape, Some((_, true))) { note } else { String::new() };
+        let from = start.map(|it| format!(" The steps count from {it}, the first addition."));
+        let anomaly = explain(context, &calls, &why, &(note + &from.unwrap_or_default()));
+        return Ok(decided(Algorithm::Levels, Some(anomaly)));
     }
     // Sums show the order of the steps, so the search with them is much shorter than without.
     let by_results = match results::check(context, &mut calls) {
@@ -55,9 +56,9 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         undecided => undecided,
     };
     let report = match shape {
-        Some((sign, true)) if is_plain => rising::check(context, &calls, sign),
+        None => counter_by_search(context, &calls),
+        Some((sign, true)) => rising::check(context, &calls, sign, start),
         Some((_, false)) => decided(Algorithm::Levels, None),
-        _ => counter_by_search(context, &calls),
     };
     Ok(if report.outcome == Outcome::Violation { report } else { by_results?.unwrap_or(report) })
 }
@@ -116,6 +117,8 @@ struct Steps {
     moments: Vec<Moment>,
     /// The greatest common divisor of the steps, with their sign.
     unit: i128,
+    /// The amount of the first call, if that is no step.
+    start: Option<i64>,
     /// The size of each step, in this unit.
     sizes: Vec<u64>,
     impossible: Option<usize>,
@@ -127,7 +130,7 @@ impl Steps {
     fn of(calls: &ModelCalls<Counter>, start: Option<i64>) -> Option<Steps> {
         let (mut sign, mut divisor) = (None, 0);
         let (reads, moments, sizes) = (Vec::new(), Vec::new(), Vec::new());
-        let mut this = Steps { reads, moments, unit: 1, sizes, impossible: None };
+        let mut this = Steps { reads, moments, unit: 1, start, sizes, impossible: None };
         let mut saw: Vec<(i128, Moment)> = Vec::new();
         for (index, call) in calls.calls.iter().enumerate().skip(start.iter().len()) {
             let end = call.complete.unwrap_or(u64::MAX);

@@ -62,7 +62,12 @@ pub(crate) fn describe(op: &OpView<'_>) -> String {
         None => ", never completed".to_owned(),
     };
     let argument = op.short_result().map_or_else(String::new, |_| format!("{} → ", op.input()));
-    format!("{} {argument}{} (client {}{when})", op.f(), main_value(op), op.process())
+    // An append may return the whole list.
+    let is_whole = |it: &Value| it.as_list().is_some_and(|all| all.last() == Some(op.input()));
+    let is_whole =
+        op.verb() == "append" && argument.is_empty() && op.output().is_some_and(is_whole);
+    let value = if is_whole { op.input() } else { main_value(op) };
+    format!("{} {argument}{value} (client {}{when})", op.f(), op.process())
 }
 
 /// Describes the end of an operation that took effect: with this verb, or by its deadline if it

@@ -2,7 +2,9 @@
 //! all.
 
 use super::Violation;
-use super::history::{CLOCK_TOLERANCE, COMPENSATIONS, FINAL_STEPS, Order, OrderHistory, Stage};
+use super::history::{
+    CLOCK_TOLERANCE, COMPENSATIONS, Effect, FINAL_STEPS, Order, OrderHistory, Stage,
+};
 use crate::value::Value;
 use std::cmp::Ordering::{Equal, Greater};
 use std::collections::BTreeMap;
@@ -45,15 +47,20 @@ fn unbalanced(counts: &BTreeMap<&str, usize>) -> Option<&'static str> {
     Some(if counts.get(step) > counts.get(undo) { step } else { undo })
 }
 
+/// Returns how much money or how many goods a step or its compensation must move.
+fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
+    let name = match step {
+        "charge" | "refund" => "amount",
+        "reserve" | "release" => "quantity",
+        _ => return None,
+    };
+    order.details?.get(name)?.as_int()
+}
+
 /// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
 /// did a step that left money or goods unchanged although the order has some.
 fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
-    let has = |name| order.details.and_then(|it| it.get(name)?.as_int()).is_some_and(|it| it != 0);
-    let has_amount = |step| match step {
-        "charge" | "refund" => has("amount"),
-        "reserve" | "release" => has("quantity"),
-        _ => false,
-    };
+    let has_amount = |step| amount(order, step).is_some_and(|it| it != 0);
     let mut counts = BTreeMap::new();
     let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
     for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect.step))) {
@@ -85,8 +92,14 @@ fn partial(
     {
         // A delayed message may have created the order after the book was read.
         let read = i64::try_from(book.invoke.time().0).unwrap_or(i64::MAX) - CLOCK_TOLERANCE;
+        // The service read its clock at any time during the audit.
+        let is_late = |effect: &Effect<'_>| {
+            let audit = facts.audits[effect.service].op;
+            let took = audit.complete.map_or(0, |end| end.time().0 - audit.invoke.time().0);
+            effect.at.saturating_add_unsigned(took / 2) > read
+        };
         if (facts.is_excerpt || order.placed().next().is_some())
-            && order.effects.iter().all(|effect| effect.at > read)
+            && order.effects.iter().all(is_late)
         {
             return None;
         }
@@ -101,6 +114,7 @@ fn partial(
         let (end, did, undid) = (last.name(), done(step), done(undo));
         let (kind, what) = match (last == Stage::Confirmed, count(step).cmp(&count(undo))) {
             (true, Greater) | (false, Equal) => continue,
+            (true, Equal) if amount(order, step) == Some(0) => continue,
             (true, _) if count(step) > 0 => {
                 ("missing-effect", format!("is {end}, but it was {undid}"))
             }

@@ -15,8 +15,11 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     begun.sort_by_key(|seen| seen.op.invoke.index);
     let mut ended: Vec<&SeenStage<'_>> = order.seen.iter().collect();
     ended.sort_by_key(|seen| seen.end);
-    let placed = order.placed().min();
-    let tried = order.ops.iter().find(|op| op.f().as_str() == "place").map(|op| op.invoke.index);
+    let first = |f| order.ops.iter().find(|op| op.f().as_str() == f).map(|op| op.invoke.index);
+    // A client may record the refusal of an order as `fail`.
+    let is_refused = order.seen.iter().any(|seen| seen.stage == Some(Stage::Refused));
+    let placed = if is_refused { first("place") } else { order.placed().min() };
+    let cancelled = placed.into_iter().chain(first("cancel")).min();
     // For each stage, the first operation to end that showed it, among those that ended before the
     // current operation began.
     let mut shown = [None; Stage::ALL.len()];
@@ -27,8 +30,8 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
                 shown[stage as usize].get_or_insert((stage, before));
             }
         }
-        // A client may record the refusal of an order as `fail`.
-        let placed = if seen.stage == Some(Stage::Refused) { tried } else { placed };
+        // A cancel that overtakes its order may leave a tombstone.
+        let placed = if seen.stage == Some(Stage::Cancelled) { cancelled } else { placed };
         if seen.stage.is_some() && placed.is_none_or(|placed| placed > seen.end) {
             let explanation = format!(
                 "Order {id} was {} before it was placed. This is the result of {}.",

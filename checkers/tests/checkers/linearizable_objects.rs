@@ -2,17 +2,21 @@
 
 use crate::linearizable_support::objects::{
     GrowOnly, counter, element, first, greatest, growing, last, lists, locks, middle, pool,
-    record_counter, record_element, record_list, record_lock,
+    record_counter, record_element, record_list, record_lock, shape,
 };
-use crate::linearizable_support::{oracle, record, record_pool, rng, rounds, show};
+use crate::linearizable_support::{
+    RecordedCall, oracle, record, record_pool, rng, rounds, show, simulate,
+};
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::{Call, ModelKind, Options, check};
 use quorate_checkers::model::{
-    AppendList, ContainerInput, ContainerOutput, Counter, Membership, Model, OwnedLock,
-    PriorityQueue, Queue, Stack, UnorderedQueue,
+    AppendList, ContainerInput, ContainerOutput, Counter, CounterInput, Membership, Model,
+    OwnedLock, PriorityQueue, Queue, Stack, UnorderedQueue,
 };
+use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
-use std::collections::BTreeMap;
+use rand::{Rng, RngExt};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The verdicts and algorithms in one test.
 #[derive(Default, Debug)]
@@ -143,6 +147,58 @@ fn counters() {
     }
     equal.balanced(0.0);
     mixed.balanced(1.0);
+}
+
+#[test]
+fn counters_whose_steps_return_sums() {
+    let mut tally = Tally::default();
+    for seed in 0..rounds(50_000) {
+        let rng = &mut rng(seed);
+        // Sums of these steps never look like a status, and the first one may set a stock.
+        let sign = if seed % 2 == 0 { 10 } else { -10 };
+        let draw = |rng: &mut dyn Rng, at| match rng.random_range(0..4) {
+            _ if at == 0 && seed % 3 == 0 => CounterInput::Add(1000),
+            0 => CounterInput::Read,
+            size => CounterInput::Add(sign * size),
+        };
+        let shape = shape(rng, 8, true);
+        let mut calls = simulate(rng, shape, 0, draw, |sum: &mut i64, input| {
+            *sum += if let CounterInput::Add(delta) = input { *delta } else { 0 };
+            Some(*sum)
+        });
+        for sum in calls.iter_mut().filter_map(|call| call.output.as_mut()?.as_mut()) {
+            *sum += if rng.random_bool(0.2) { 10 * rng.random_range(-3..=3) } else { 0 };
+        }
+        let history = record(
+            &calls,
+            |_| None,
+            |input, sum| {
+                let sum = sum.copied().flatten().map_or(Value::Null, Value::Int);
+                match input {
+                    CounterInput::Add(delta) => RecordedCall::ok("add", Value::Int(*delta), sum),
+                    CounterInput::Read => RecordedCall::ok("read", Value::Null, sum),
+                }
+            },
+        );
+        // The results may also be the sums before the steps.
+        let mut shifted = calls.clone();
+        for call in &mut shifted {
+            if let (CounterInput::Add(delta), Some(Some(sum))) = (call.input, &mut call.output) {
+                *sum += delta;
+            }
+        }
+        // Results that repeat the arguments, or each other, need not be sums.
+        let steps = calls.iter().filter_map(|call| match call.input {
+            CounterInput::Add(delta) => Some((delta, call.output??)),
+            CounterInput::Read => None,
+        });
+        let sums: BTreeSet<_> = steps.filter(|(delta, sum)| delta != sum).map(|it| it.1).collect();
+        if sums.len() > 1 {
+            let calls = if oracle(&Counter, &shifted) { &shifted } else { &calls };
+            tally.compare(&Counter, calls, ModelKind::Counter, &history);
+        }
+    }
+    tally.balanced(1.0);
 }
 
 #[test]

@@ -269,11 +269,13 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
-    let refused = history.with_refused_adds().into_iter().map(|(reading, op)| {
+    let refused = history.with_refused_adds().into_iter().chain(history.with_nulls_open());
+    let refused = refused.map(|(reading, op)| {
         let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
         let why = format!(
             "The {f} at index {index} returned {result}, and the history may be right if such \
-             results mean a refusal. Record a refusal as `fail`, or with the result false"
+             results mean a refusal. Record a refusal as `fail`{}",
+            if result.is_null() { "" } else { ", or with the result false" }
         );
         (reading, why)
     });

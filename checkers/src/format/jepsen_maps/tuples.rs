@@ -43,25 +43,25 @@ pub(super) fn split(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
 }
 
 fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
-    let mut open: BTreeMap<Option<Process>, &Value> = BTreeMap::new();
+    let mut open: BTreeMap<Option<Process>, (&str, &Value)> = BTreeMap::new();
     // For each name, the completions that repeat their keys, minus those that do not.
     let mut repeats: BTreeMap<&str, i64> = BTreeMap::new();
     for (at, draft) in drafts.iter().enumerate() {
         // After a gap, a completion may belong to another invocation. But `nil` is no key.
         if drafts[..at].last().and_then(|it| draft.index?.checked_sub(it.index?)) > Some(1) {
-            open.retain(|_, key| key.is_null());
+            open.retain(|_, (_, key)| key.is_null());
         }
-        let invoked = open.remove(&draft.process);
+        let invoked = open.remove(&draft.process).filter(|it| it.0 == &*draft.f).map(|it| it.1);
         match (draft.kind, pair(&draft.value)) {
             _ if draft.process == Some(Process::Nemesis) => {}
             _ if draft.key.is_some() => return false,
             _ if &*draft.f == "init" && draft.value.is_null() => {}
             (EventType::Invoke, Some((key, value))) if &*draft.f != "cas" || is_pair(value) => {
-                open.insert(draft.process, key);
+                open.insert(draft.process, (&draft.f, key));
             }
             (EventType::Invoke, _) => return false,
             (_, Some((key, _))) if invoked == Some(key) => {
-                *repeats.entry(&draft.f).or_default() += 1
+                *repeats.entry(&draft.f).or_default() += 1;
             }
             // Without indices, it is unknown where the gaps are.
             (_, Some(_)) if invoked.is_some() && has_gaps && draft.index.is_none() => {
@@ -72,7 +72,7 @@ fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
             _ => {}
         }
     }
-    repeats.values().all(|surplus| *surplus > 0)
+    repeats.values().all(|surplus| *surplus >= 0)
         && drafts.iter().any(|draft| draft.kind == EventType::Invoke && !draft.value.is_null())
 }
 

@@ -63,19 +63,22 @@ impl Model for Rising {
     }
 }
 
-/// Checks calls whose steps have this sign and return nothing.
+/// Checks calls whose steps have this sign and return nothing. The first call may set the `start`.
 pub(super) fn check(
     context: &mut KeyContext<'_, '_>,
     calls: &ModelCalls<Counter>,
     sign: i128,
+    start: Option<i64>,
 ) -> KeyReport {
     let signed = |number: i64| sign * i128::from(number);
+    let progress = |seen: i64| signed(seen) - signed(start.unwrap_or(0));
     // Calls are in the order of their invocations, so the last read of each value remains.
-    let seen = calls.calls.iter().map(|call| call.output.flatten().map(signed)).zip(0..);
+    let seen = calls.calls.iter().map(|call| call.output.flatten().map(progress)).zip(0..);
     let mut last: BTreeMap<i128, usize> = BTreeMap::new();
     last.extend(seen.filter_map(|(seen, at)| Some((seen?, at))));
     let convert = |(at, call): (usize, &Call<CounterInput, Option<i64>>)| {
-        let input = match (call.input, call.output.flatten().map(signed)) {
+        let input = match (call.input, call.output.flatten().map(progress)) {
+            _ if at == 0 && start.is_some() => RisingInput::Add(0),
             (CounterInput::Add(delta), _) => RisingInput::Add(signed(delta)),
             (CounterInput::Read, Some(seen)) if last[&seen] == at => RisingInput::LastRead(seen),
             (CounterInput::Read, Some(seen)) => RisingInput::Read(seen),

@@ -176,7 +176,7 @@ pub(crate) fn no_other_value(op: &OpView<'_>) -> Result<(), String> {
         _ => false,
     };
     let may_write_true = matches!(op.input(), Value::Null | Value::Bool(_))
-        && op.f().as_str() != "delete"
+        && !matches!(op.f().as_str(), "delete" | "del")
         || op.verb() == "cas" && arguments().any(|it| matches!(it, Value::Bool(_)));
     let is_status =
         |it: &Value| it.is_null() || it.is_ok() || *it == Value::Bool(true) && !may_write_true;

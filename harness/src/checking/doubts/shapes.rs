@@ -19,7 +19,6 @@ pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<Stri
     missing_argument(history)
         .filter(|_| !need_no_arguments)
         .or_else(|| late_init(history))
-        .or_else(|| missing_status(history))
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
@@ -128,25 +127,6 @@ fn late_init(history: &History) -> Option<String> {
     Some(format!(
         "The init at index {} ended after a transaction had begun, so its rows may not have \
          existed at the start. Let all transactions wait for it",
-        op.invoke.index
-    ))
-}
-
-/// Names an update that returned `null` although others with its name returned a status, as after
-/// a `SET NX` of Redis.
-fn missing_status(history: &History) -> Option<String> {
-    let updates = || history.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
-    let has_status = |op: &OpView<'_>| {
-        op.output().is_some_and(|it| it != op.input() && (it.is_ok() || *it == Value::Bool(true)))
-    };
-    let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
-    let op = updates().find(|op| {
-        names.contains(op.f()) && !op.input().is_null() && op.output().is_some_and(Value::is_null)
-    })?;
-    Some(format!(
-        "The {} at index {} returned null instead of a status, and the history may be right if \
-         this means a refusal. Record a refusal as `fail`",
-        op.f(),
         op.invoke.index
     ))
 }
