@@ -390,6 +390,8 @@ mod tests {
         for (target, options, is_valid) in [
             ("queue", "lease-beats=200 heartbeat-ms=100", true),
             ("queue", "lease-beats=200 heartbeat-ms=250", false),
+            ("queue", "lease-beats=20000 heartbeat-ms=1", false),
+            ("eventual", "anti-entropy-ms=600000", false),
             ("events", "gap-beats=400 positions=begin", true),
             ("events", "gap-beats=1000 positions=begin", false),
             ("raft-kv", "election-timeout-ms=60000", false),

@@ -183,12 +183,13 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
             reads_begun: 0,
         };
         options.finish()?;
+        // Real timers are late, so short heartbeats take much longer than they should.
         if let Some((option, beats)) = M::timeout_beats(&node.rules)
-            && timing.heartbeat.as_millis() * u128::from(beats) > TIMEOUT_MAX_MS
+            && timing.heartbeat.as_millis().max(10) * u128::from(beats) > TIMEOUT_MAX_MS
         {
             return Err(format!(
-                "option `{option}` times `heartbeat-ms` must be at most {TIMEOUT_MAX_MS}, so that \
-                 a run can wait for the timeout"
+                "option `{option}` times `heartbeat-ms` (or times 10, if that is less) must be at \
+                 most {TIMEOUT_MAX_MS}, so that a run can wait for the timeout"
             ));
         }
         for (number, record) in journal.into_iter().enumerate() {

@@ -91,7 +91,7 @@ fn by_certainty<'a>(
         Some(result) if result == op.input() || success(op) == Some(true) => true,
         Some(status) => *status != Value::Int(0) && is_success(status),
     };
-    let mut rows: BTreeSet<_> = ops.iter().filter(|op| is_clear(op)).map(|op| op.input()).collect();
+    let mut rows: BTreeSet<_> = ops.iter().filter(|op| is_clear(op)).map(OpView::input).collect();
     let is_certain =
         |op: &OpView<'a>| is_clear(op) || was_read(op.input()) && rows.insert(op.input());
     ops.iter().copied().partition(is_certain)

@@ -148,7 +148,7 @@ impl Steps {
                     this.moments.push(moment);
                 }
                 (CounterInput::Read, Some(value)) => {
-                    saw.push((i128::from(value) - i128::from(start.unwrap_or(0)), moment))
+                    saw.push((i128::from(value) - i128::from(start.unwrap_or(0)), moment));
                 }
                 (CounterInput::Add(_) | CounterInput::Read, _) => {}
             }

@@ -66,7 +66,10 @@ impl Options {
         let quorum = 2.min(replicas);
         let mut ms = |name, default| Duration::from_millis(reader.positive(name, default));
         let patience = ms("patience-ms", 150);
-        let (anti_entropy, sweep) = (ms("anti-entropy-ms", 1000), ms("sweep-ms", 1000));
+        let sweep = ms("sweep-ms", 1000);
+        // A replica that missed an update may get it in no other way before a run ends.
+        let anti_entropy =
+            Duration::from_millis(reader.number("anti-entropy-ms", 1000, 1..=10_000));
         // A node with too many open operations refuses all others until these have timed out.
         let timeout = Duration::from_millis(reader.number("timeout-ms", 500, 1..=10_000));
         // An update that is only in a hint when the final phase of a run ends would count as lost.

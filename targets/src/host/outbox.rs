@@ -4,6 +4,7 @@
 //! unreachable, only a few messages are kept: enough to deliver those sent while the connection
 //! is being established, and few enough not to flood a returning peer with outdated ones.
 
+use super::peers::FRAME_BYTES_MAX;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,6 +14,8 @@ use tokio::sync::Notify;
 const FRAMES_MAX: usize = 4096;
 /// The maximum number of frames for an unreachable peer.
 const FRAMES_DISCONNECTED_MAX: usize = 64;
+/// The maximum size of all frames for one peer, of which each may be a whole snapshot.
+const BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
 
 /// The queue, with one side that pushes and one that takes.
 #[derive(Debug, Default)]
@@ -24,20 +27,28 @@ pub(super) struct Outbox {
 #[derive(Debug, Default)]
 struct Queue {
     frames: VecDeque<Bytes>,
+    bytes: usize,
     connected: bool,
 }
 
 impl Queue {
     fn trim(&mut self) {
         let limit = if self.connected { FRAMES_MAX } else { FRAMES_DISCONNECTED_MAX };
-        let excess = self.frames.len().saturating_sub(limit);
-        self.frames.drain(..excess);
+        while self.frames.len() > limit || self.bytes > BYTES_MAX {
+            self.bytes -= self.frames.pop_front().map_or(0, |frame| frame.len());
+        }
+    }
+
+    fn take(&mut self) -> VecDeque<Bytes> {
+        self.bytes = 0;
+        std::mem::take(&mut self.frames)
     }
 }
 
 impl Outbox {
     pub(super) fn push(&self, frame: Bytes) {
         let mut queue = self.lock();
+        queue.bytes += frame.len();
         queue.frames.push_back(frame);
         queue.trim();
         self.filled.notify_one();
@@ -46,7 +57,7 @@ impl Outbox {
     /// Waits until there are frames, and takes all of them.
     pub(super) async fn take(&self) -> VecDeque<Bytes> {
         loop {
-            let frames = std::mem::take(&mut self.lock().frames);
+            let frames = self.lock().take();
             if !frames.is_empty() {
                 return frames;
             }
@@ -93,5 +104,8 @@ mod tests {
         let frames = outbox.take().await;
         let first = (FRAMES_MAX + 7 - FRAMES_DISCONNECTED_MAX).to_string();
         assert_eq!((frames.len(), &frames[0][..]), (FRAMES_DISCONNECTED_MAX, first.as_bytes()));
+        let snapshot = Bytes::from(vec![0; FRAME_BYTES_MAX]);
+        (0..3).for_each(|_| outbox.push(snapshot.clone()));
+        assert_eq!(outbox.take().await.len(), 2);
     }
 }

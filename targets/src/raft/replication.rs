@@ -27,8 +27,6 @@ const MAX_ENTRIES: usize = 256;
 /// The maximum number of unacknowledged messages with entries per follower. Further entries wait
 /// for an acknowledgement and are then sent together.
 const MAX_IN_FLIGHT: u32 = 8;
-/// The number of heartbeats without an answer after which a snapshot is sent again.
-const INSTALL_HEARTBEATS: u32 = 10;
 
 /// The state of a leader.
 #[derive(Clone, Debug)]
@@ -107,7 +105,13 @@ impl<V: Data> Raft<V> {
     }
 
     pub(super) fn on_heartbeat(&mut self) {
-        if self.is_leader() {
+        if let Role::Leader(leader) = &mut self.role {
+            // Reads begin rounds too, which must not count here.
+            for progress in leader.peers.values_mut() {
+                if let Flow::Install { heartbeats_left } = &mut progress.flow {
+                    *heartbeats_left = heartbeats_left.saturating_sub(1);
+                }
+            }
             let interval = self.timing.heartbeat;
             self.out.push(Action::SetTimer(Timer::Heartbeat, interval..=interval));
             self.begin_round();
@@ -149,14 +153,11 @@ impl<V: Data> Raft<V> {
         let mut prev = progress.next.prev();
         match &mut progress.flow {
             Flow::Install { heartbeats_left: 0 } => {
-                progress.flow = Flow::Install { heartbeats_left: INSTALL_HEARTBEATS };
+                progress.flow = Flow::Install { heartbeats_left: self.timing.state_beats() + 1 };
                 let header = self.message_after(self.commit, Vec::new());
                 return self.out.extend(header.map(|header| Action::SendState(to, header)));
             }
-            Flow::Install { heartbeats_left } => {
-                *heartbeats_left -= 1;
-                prev = base;
-            }
+            Flow::Install { .. } => prev = base,
             // Messages that are still unacknowledged at the next heartbeat may be lost.
             Flow::Stream { in_flight } => *in_flight = 0,
             Flow::Probe => {}

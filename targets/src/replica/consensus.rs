@@ -120,6 +120,12 @@ impl Timing {
         }
         Ok(Timing { election_timeout, heartbeat })
     }
+
+    /// Returns the number of heartbeats for which a leader waits before it sends its whole state to
+    /// a follower again: ten, or those of one second.
+    pub(crate) fn state_beats(self) -> u32 {
+        (1000 / self.heartbeat.as_millis()).min(10) as u32
+    }
 }
 
 /// An index in the log, counted from 1; 0 is the position before the first entry.

@@ -20,7 +20,9 @@ impl<V: Data> Group<V> {
     /// Sends a heartbeat, or resigns if too many heartbeats were not answered.
     pub(super) fn on_heartbeat(&mut self) {
         let (quorum, interval) = (self.accept_quorum, self.timing.heartbeat);
-        let Role::Leader(leader) = &self.role else { return };
+        let Role::Leader(leader) = &mut self.role else { return };
+        leader.states_sent.retain(|_, (_, left)| *left > 0);
+        leader.states_sent.values_mut().for_each(|(_, left)| *left -= 1);
         let patience = UNANSWERED_MAX.max(PATIENCE_MIN_MS / interval.as_millis() as u64);
         if leader.rounds.latest > leader.rounds.confirmed(quorum) + patience {
             return self.step_down();

@@ -48,6 +48,9 @@ pub(super) struct LeaderState {
     /// The nodes that have accepted each proposal not yet reported to the replica.
     pub(super) votes: BTreeMap<Slot, BTreeSet<NodeId>>,
     pub(super) rounds: Rounds,
+    /// The followers that were sent the whole state, each with the first slot that it lacked, and
+    /// the heartbeats until it may get the state for that slot again.
+    pub(super) states_sent: BTreeMap<NodeId, (Slot, u32)>,
 }
 
 impl<V> Candidate<V> {
@@ -122,8 +125,8 @@ impl<V: Data> Group<V> {
         let (last, votes) = (self.chosen, BTreeMap::new());
         let floor = found.last_key_value().map_or(last, |(slot, _)| last.max(*slot));
         self.leader = Some(self.config.id);
-        self.role =
-            Role::Leader(LeaderState { ballot, floor, last, votes, rounds: Rounds::default() });
+        let (rounds, states_sent) = Default::default();
+        self.role = Role::Leader(LeaderState { ballot, floor, last, votes, rounds, states_sent });
         let open = (last.0 + 1..=floor.0).map(Slot);
         self.propose_all(open.map(|slot| found.remove(&slot)?.value).collect());
         self.on_heartbeat();
@@ -193,9 +196,15 @@ impl<V: Data> Group<V> {
     /// Resends the proposals that a follower lacks. Proposing a chosen value again in a later
     /// ballot is safe, so followers learn only from the leader's proposals.
     pub(super) fn resend(&mut self, to: NodeId, first: Slot, last: Slot) {
-        let Role::Leader(leader) = &self.role else { return };
-        if first <= self.base() {
-            return self.out.push(Action::SendState(to, ()));
+        let base = self.base();
+        let Role::Leader(leader) = &mut self.role else { return };
+        if first <= base {
+            // A follower that returns answers many old heartbeats at once.
+            if leader.states_sent.get(&to).is_none_or(|(lacked, _)| *lacked < first) {
+                leader.states_sent.insert(to, (first, self.timing.state_beats()));
+                self.out.push(Action::SendState(to, ()));
+            }
+            return;
         }
         let ballot = leader.ballot;
         let values = self.acceptor.accepted_from(first).take_while(|(slot, _)| *slot <= last);
