@@ -17,7 +17,7 @@ impl History {
         let updates = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
         let has_status = |op: &OpView<'_>| {
             let is_status = |it: &Value| it.is_ok() || *it == Value::Bool(true);
-            op.output().is_some_and(|it| it != op.input() && is_status(it))
+            !op.input().is_null() && op.output().is_some_and(|it| it != op.input() && is_status(it))
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
         let open = updates().filter(|op| {

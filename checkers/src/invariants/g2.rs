@@ -19,21 +19,13 @@ pub fn check(history: &History) -> CheckerReport {
         findings.undecided(|| "the groups must be empty at first".to_owned());
     }
     let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
-    let (mut unexplained, mut last_reads) = (BTreeSet::new(), BTreeMap::new());
-    for (op, rows) in results(history.ops(), "read") {
-        if rows.as_items().is_none() && !rows.is_null() {
-            findings.undecided(|| format!("event {} read no list of rows", op.invoke.index));
-        }
-        let rows = rows.as_items().unwrap_or_default();
-        if BTreeSet::from_iter(rows).len() < rows.len() {
-            findings.undecided(|| format!("event {} read a row twice", op.invoke.index));
-        }
-        last_reads.insert(op.key(), (op, rows.len()));
-        unexplained.extend(rows.iter().map(|row| (op.key(), row)));
-    }
-    let read = unexplained.clone();
-    let mut groups: BTreeMap<Option<&Value>, Vec<OpView<'_>>> = BTreeMap::new();
-    for op in inserts().filter(is_granted) {
+    let (read, last_reads) = reads(history, &mut findings);
+    let mut unexplained = read.clone();
+    let mut groups: BTreeMap<Group<'_>, Vec<OpView<'_>>> = BTreeMap::new();
+    let has_counts =
+        results(history.ops(), "insert").any(|(op, it)| it.as_int().is_some() && it != op.input());
+    let is_zero = |op: &OpView<'_>| has_counts && op.output() == Some(&Value::Int(0));
+    for op in inserts().filter(|op| is_granted(op) && !is_zero(op)) {
         unexplained.remove(&(op.key(), op.input()));
     }
     for op in inserts() {
@@ -41,6 +33,9 @@ pub fn check(history: &History) -> CheckerReport {
         if is_granted(&op) || op.output().is_none() && unexplained.remove(&(op.key(), op.input())) {
             groups.entry(op.key()).or_default().push(op);
         }
+    }
+    for op in inserts().filter(is_zero) {
+        unexplained.remove(&(op.key(), op.input()));
     }
     let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
@@ -55,9 +50,13 @@ pub fn check(history: &History) -> CheckerReport {
         let is_short = last_reads.get(key).is_some_and(|(read, rows)| {
             ops.iter().filter(|op| op.output().is_none() || op.precedes(read)).count() > *rows
         });
-        let is_success =
-            |it: &Value| !is_short && (*it == Value::Int(1) || statuses.len() == 1 || are_ids);
-        let (certain, unclear) = by_certainty(ops, is_success, |row| read.contains(&(*key, row)));
+        let is_clear = |op: &OpView<'_>| match op.output() {
+            None | Some(Value::Bool(true)) => true,
+            _ if is_zero(op) => false,
+            Some(result) if result == op.input() || success(op) == Some(true) => true,
+            Some(it) => !is_short && (*it == Value::Int(1) || statuses.len() == 1 || are_ids),
+        };
+        let (certain, unclear) = by_certainty(ops, is_clear, |row| read.contains(&(*key, row)));
         if let Some(op) = unclear.first().filter(|_| ops.len() > 1) {
             findings.undecided(|| format!("event {} may have inserted no row", op.invoke.index));
         }
@@ -79,18 +78,39 @@ pub fn check(history: &History) -> CheckerReport {
     findings.report(groups.values().map(Vec::len).sum(), "no insertion succeeded")
 }
 
+/// The key of a group.
+type Group<'a> = Option<&'a Value>;
+
+/// The last read of each group, with its number of rows.
+type LastReads<'a> = BTreeMap<Group<'a>, (OpView<'a>, usize)>;
+
+/// Returns all rows that were read, and the last reads.
+fn reads<'a>(
+    history: &'a History,
+    findings: &mut Findings,
+) -> (BTreeSet<(Group<'a>, &'a Value)>, LastReads<'a>) {
+    let (mut read, mut last_reads) = (BTreeSet::new(), BTreeMap::new());
+    for (op, rows) in results(history.ops(), "read") {
+        if rows.as_items().is_none() && !rows.is_null() {
+            findings.undecided(|| format!("event {} read no list of rows", op.invoke.index));
+        }
+        let rows = rows.as_items().unwrap_or_default();
+        if BTreeSet::from_iter(rows).len() < rows.len() {
+            findings.undecided(|| format!("event {} read a row twice", op.invoke.index));
+        }
+        last_reads.insert(op.key(), (op, rows.len()));
+        read.extend(rows.iter().map(|row| (op.key(), row)));
+    }
+    (read, last_reads)
+}
+
 /// Splits the inserts of a group into those that certainly added a row, and the others. Each row
 /// that was read vouches for one insert.
 fn by_certainty<'a>(
     ops: &[OpView<'a>],
-    is_success: impl Fn(&Value) -> bool,
+    is_clear: impl Fn(&OpView<'a>) -> bool,
     was_read: impl Fn(&'a Value) -> bool,
 ) -> (Vec<OpView<'a>>, Vec<OpView<'a>>) {
-    let is_clear = |op: &OpView<'_>| match op.output() {
-        None | Some(Value::Bool(true)) => true,
-        Some(result) if result == op.input() || success(op) == Some(true) => true,
-        Some(status) => *status != Value::Int(0) && is_success(status),
-    };
     let mut rows: BTreeSet<_> = ops.iter().filter(|op| is_clear(op)).map(OpView::input).collect();
     let is_certain =
         |op: &OpView<'a>| is_clear(op) || was_read(op.input()) && rows.insert(op.input());

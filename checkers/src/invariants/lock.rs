@@ -218,7 +218,7 @@ fn check_strays<'s, 'a: 's>(
             findings.undecided(|| {
                 format!(
                     "the {} at event {} may be that of a holder that crashed, and another client \
-                     got the lock in between; give each client its own value",
+                     got the lock in between; give each client its own value, also in its writes",
                     op.f(),
                     op.invoke.index
                 )

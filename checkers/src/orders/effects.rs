@@ -33,12 +33,17 @@ pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
     let (id, _) = facts.orders.iter().find(|(_, order)| {
         order.last.is_none()
             && order.effects.iter().any(|effect| !effect.is_dated)
-            && unbalanced(&counts(order)).is_some()
+            && !is_undone(order)
     })?;
     Some(format!(
         "order {id} has effects, but is not in the book; record `now` and `at` in the audits to \
          show whether it came later"
     ))
+}
+
+/// Returns whether each step of an order that took effect was undone.
+pub(super) fn is_undone(order: &Order<'_>) -> bool {
+    unbalanced(&counts(order)).is_none()
 }
 
 /// Returns a step or a compensation that took effect more often than its counterpart.
@@ -114,7 +119,7 @@ fn partial(
         let (end, did, undid) = (last.name(), done(step), done(undo));
         let (kind, what) = match (last == Stage::Confirmed, count(step).cmp(&count(undo))) {
             (true, Greater) | (false, Equal) => continue,
-            (true, Equal) if amount(order, step) == Some(0) => continue,
+            _ if amount(order, step) == Some(0) => continue,
             (true, _) if count(step) > 0 => {
                 ("missing-effect", format!("is {end}, but it was {undid}"))
             }

@@ -281,7 +281,7 @@ impl<'h> OrderHistory<'h> {
                 let pairs = op.input().as_map().unwrap_or_default().iter();
                 pairs
                     .filter_map(|(name, it)| Some((details.get(name.as_str()?)?, it)))
-                    .any(|(a, b)| a != b)
+                    .any(|(a, b)| !a.is_null() && a != b)
             };
             let mut placed = order.ops.iter().filter(|op| op.f().as_str() == "place").peekable();
             if placed.peek().is_some() && placed.all(differs) {

@@ -4,8 +4,8 @@
 //! with the book, the amount missing from an account must equal what its confirmed orders took.
 
 use super::Violation;
-use super::effects::done;
-use super::history::{Audit, COMPENSATIONS, Effect, Order, OrderHistory, Stage};
+use super::effects::{done, is_undone};
+use super::history::{Audit, Effect, Order, OrderHistory, Stage};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,15 +129,10 @@ fn taken<'h>(facts: &OrderHistory<'h>, kind: &AccountKind) -> BTreeMap<&'h str, 
     taken
 }
 
-/// Returns whether an effect belongs to an order that may hold any amount. One that is not in the
-/// book holds nothing once its step is undone.
-fn is_open(facts: &OrderHistory<'_>, effect: &Effect<'_>) -> bool {
-    let order = &facts.orders[effect.order];
-    let undoes = |it: &Effect<'_>| {
-        it.refused.is_none()
-            && COMPENSATIONS.iter().any(|of| (of.1, of.2) == (it.step, effect.service))
-    };
-    !facts.is_settled(order) && (order.last.is_some() || !order.effects.iter().any(undoes))
+/// Returns whether an order may hold any amount. One that is not in the book holds nothing once its
+/// steps are undone.
+fn is_open(facts: &OrderHistory<'_>, order: &Order<'_>) -> bool {
+    !facts.is_settled(order) && (order.last.is_some() || !is_undone(order))
 }
 
 fn field<'h>(order: &Order<'h>, name: &str) -> Option<&'h Value> {
@@ -157,8 +152,10 @@ fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> V
         let Some(taken) = taken else { continue };
         let left = audit.accounts.get(account).copied().unwrap_or(audit.initial);
         let entries = audit.entries.get(account).into_iter().flatten();
-        let held: i128 =
-            entries.filter(|it| is_open(facts, it)).map(|it| -i128::from(it.change)).sum();
+        let held: i128 = entries
+            .filter(|it| is_open(facts, &facts.orders[it.order]))
+            .map(|it| -i128::from(it.change))
+            .sum();
         if i128::from(audit.initial) != i128::from(left) + taken + held {
             let open = if held == 0 { String::new() } else { format!(" and others {held}") };
             let explanation = format!(
@@ -184,7 +181,7 @@ fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
         return Vec::new(); // They are carriers, for example.
     }
     let orders = facts.orders.values();
-    let open = orders.filter(|order| !order.effects.is_empty() && !facts.is_settled(order));
+    let open = orders.filter(|order| !order.effects.is_empty() && is_open(facts, order));
     let items = open.clone().filter_map(|order| field(order, "item").and_then(Value::as_str));
     let effects = open.flat_map(|order| &order.effects).filter(|it| it.service != "payments");
     let open: BTreeSet<&str> = items.chain(effects.map(|it| it.account)).collect();

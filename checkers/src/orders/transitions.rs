@@ -4,6 +4,7 @@
 
 use super::Violation;
 use super::history::{Order, OrderHistory, SeenStage, Stage};
+use crate::history::{EventType, OpView};
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     facts.orders.iter().filter_map(|(id, order)| of_order(id, order)).collect()
@@ -15,11 +16,16 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     begun.sort_by_key(|seen| seen.op.invoke.index);
     let mut ended: Vec<&SeenStage<'_>> = order.seen.iter().collect();
     ended.sort_by_key(|seen| seen.end);
-    let first = |f| order.ops.iter().find(|op| op.f().as_str() == f).map(|op| op.invoke.index);
     // A client may record the refusal of an order as `fail`.
     let is_refused = order.seen.iter().any(|seen| seen.stage == Some(Stage::Refused));
-    let placed = if is_refused { first("place") } else { order.placed().min() };
-    let cancelled = placed.into_iter().chain(first("cancel")).min();
+    let first = |f| {
+        let counts = |op: &&OpView<'_>| is_refused || op.outcome != EventType::Fail;
+        order.ops.iter().filter(counts).find(|op| op.f().as_str() == f).map(|op| op.invoke.index)
+    };
+    let placed = first("place");
+    // A cancel that overtakes its order may leave a tombstone, which moves nothing.
+    let may_be_tombstone = placed.is_some() || order.effects.iter().all(|it| it.change == 0);
+    let cancelled = placed.into_iter().chain(first("cancel").filter(|_| may_be_tombstone)).min();
     // For each stage, the first operation to end that showed it, among those that ended before the
     // current operation began.
     let mut shown = [None; Stage::ALL.len()];
@@ -30,7 +36,6 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
                 shown[stage as usize].get_or_insert((stage, before));
             }
         }
-        // A cancel that overtakes its order may leave a tombstone.
         let placed = if seen.stage == Some(Stage::Cancelled) { cancelled } else { placed };
         if seen.stage.is_some() && placed.is_none_or(|placed| placed > seen.end) {
             let explanation = format!(

@@ -103,6 +103,15 @@ impl<'a> Remaining<'a> {
     }
 }
 
+/// Checks whether an operation that succeeded has another outcome in a reading.
+fn is_undone(reading: &History, op: &OpView<'_>) -> bool {
+    let is_same = |it: &OpView<'_>| {
+        (it.f(), it.input(), it.invoke.time()) == (op.f(), op.input(), op.invoke.time())
+    };
+    let other = reading.op_at(op.invoke.index).filter(is_same);
+    op.outcome == EventType::Ok && other.is_some_and(|it| it.outcome != EventType::Ok)
+}
+
 /// Checks whether the reading with this reason says nothing about a model. The weaker models of
 /// registers need only the order of each client, which ties do not change.
 pub(super) fn is_unaffected(model: Model, why: &str) -> bool {
@@ -145,7 +154,8 @@ pub(super) fn doubt(
         remains = without_positions(&reading, &certain);
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in &mut verdict.anomalies {
-            anomaly.evidence.doubted |= !remaining.has(history, anomaly);
+            let has_refusal = history.ops_at(&anomaly.ops).iter().any(|op| is_undone(&reading, op));
+            anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);
         verdict.anomalies.sort_by_cached_key(is_unrelated);
@@ -279,9 +289,13 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         );
         (reading, why)
     });
-    let deleted = history.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
+    let deleted =
+        |it: &History| it.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
+    let mut results: Vec<_> = refused.collect();
+    let all_deleted = [history].into_iter().chain(results.iter().map(|it| &it.0));
+    results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
     let mut reordered_results = Vec::new();
-    for (reading, why) in refused.chain(deleted) {
+    for (reading, why) in results {
         reordered_results.extend(and_earlier(reorder(&reading).map(|it| it.0), &why));
         all.extend(and_earlier(Some(reading), &why));
     }
