@@ -19,7 +19,7 @@
 use super::{Append, AppendReply, AppendResult, Entry, Message, Raft, Role, Timer};
 use crate::bugs::Bug;
 use crate::node::NodeId;
-use crate::replica::{Action, Consensus, Data, Index, Rounds};
+use crate::replica::{Action, Data, Index, Rounds};
 use std::collections::BTreeMap;
 
 /// The maximum number of entries in one message.
