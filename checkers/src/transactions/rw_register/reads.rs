@@ -76,7 +76,7 @@ pub(super) fn lost_updates(key: &Key<'_>, findings: &mut Findings) {
     });
 }
 
-/// Reports what is wrong even though some values of a key repeat: reads of values that nobody
+/// Reports what is wrong although some values of a key repeat: reads of values that nobody
 /// wrote, and lost updates of a value that the key had only once.
 pub(super) fn among_repeats(
     table: &Table,
