@@ -220,7 +220,11 @@ fn likely_beginnings(
     history: &History,
     needs_reads: bool,
 ) -> Option<(History, Vec<(History, String)>)> {
-    if let Some((assumed, default)) = history.with_default_as_null() {
+    // Afterwards, a refused write of a default value would look like a delete.
+    let open = history.with_nulls_open();
+    if let Some((assumed, default)) =
+        open.as_ref().map_or(history, |it| &it.0).with_default_as_null()
+    {
         let note = format!("assumed that {default} means a missing key, and called it null");
         let earlier = assumed.with_earlier_writes().map_or_else(|| assumed.clone(), |it| it.0);
         return Some((earlier, vec![(assumed, note)]));

@@ -12,17 +12,21 @@ const STATUSES_MAX: usize = 3;
 
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
-    /// of them. Returns `None` unless others returned a status, as after a `SET NX` of Redis.
+    /// of them. Returns `None` unless others returned a status or a sum, as after a `SET NX` of
+    /// Redis.
     pub fn with_nulls_open(&self) -> Option<(History, OpView<'_>)> {
-        let updates = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));
+        let adds = |op: &OpView<'_>| ADDS.contains(&op.verb());
+        // A delete has no argument, and nothing to refuse.
+        let sets = |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && !op.input().is_null();
+        let updates = || self.ops().filter(|op| adds(op) || sets(op));
         let has_status = |op: &OpView<'_>| {
-            let is_status = |it: &Value| it.is_ok() || *it == Value::Bool(true);
-            !op.input().is_null() && op.output().is_some_and(|it| it != op.input() && is_status(it))
+            let is_status =
+                |it: &Value| it.is_ok() || *it == Value::Bool(true) || adds(op) && it.is_number();
+            op.output().is_some_and(|it| it != op.input() && is_status(it))
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
         let open = updates().filter(|op| {
             (names.contains(op.f()) || op.verb() == "cas" && !names.is_empty())
-                && !op.input().is_null()
                 && op.output().is_some_and(Value::is_null)
         });
         let open: Vec<_> = open.collect();
@@ -136,6 +140,10 @@ impl History {
                     *f = "write".into();
                 }
                 match op.verb() {
+                    // A write of `null` cannot return `true`.
+                    "write" if *value == Value::Bool(true) && defaults.contains(op.input()) => {
+                        *value = Value::str("OK");
+                    }
                     "read" | "write" => clear(value),
                     "cas" => {
                         let found = error.as_mut().filter(|_| refusal(&op).flatten().is_some());

@@ -13,9 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Checks whether at most one insert per group succeeds, if each requires the group to be empty.
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("g2").only(history, &["insert", "read"]);
-    let has_rows = |it: &Value| !it.is_null() && it.as_items().is_none_or(|it| !it.is_empty());
-    let initial = history.initial();
-    if initial.as_map().map_or(has_rows(initial), |all| all.iter().any(|(_, it)| has_rows(it))) {
+    if has_rows(history.initial()) {
         findings.undecided(|| "the groups must be empty at first".to_owned());
     }
     let inserts = || history.ops().filter(|op| op.f().as_str() == "insert" && op.outcome != Fail);
@@ -40,26 +38,28 @@ pub fn check(history: &History) -> CheckerReport {
     let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
     let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
+    let (refusals, mut inserted) = (missed_results(&groups, &read, &last_reads), 0);
     for (key, ops) in &groups {
         let Some(group) = key else {
             findings.undecided(|| format!("event {} inserts into no group", ops[0].invoke.index));
             continue;
         };
-        // A status may be a refusal if the last read has too few rows, or if the statuses vary and
-        // are neither counts nor generated ids.
-        let is_short = last_reads.get(key).is_some_and(|(read, rows)| {
-            ops.iter().filter(|op| op.output().is_none() || op.precedes(read)).count() > *rows
-        });
+        // Statuses that vary may be refusals, unless they are counts or generated ids.
         let is_clear = |op: &OpView<'_>| match op.output() {
             None | Some(Value::Bool(true)) => true,
             _ if is_zero(op) => false,
             Some(result) if result == op.input() || success(op) == Some(true) => true,
-            Some(it) => !is_short && (*it == Value::Int(1) || statuses.len() == 1 || are_ids),
+            Some(it) => {
+                !refusals.contains(it) && (*it == Value::Int(1) || statuses.len() == 1 || are_ids)
+            }
         };
         let (certain, unclear) = by_certainty(ops, is_clear, |row| read.contains(&(*key, row)));
         if let Some(op) = unclear.first().filter(|_| ops.len() > 1) {
             findings.undecided(|| format!("event {} may have inserted no row", op.invoke.index));
         }
+        let may_count =
+            |op: &&OpView<'_>| !is_zero(op) && op.output().is_none_or(|it| !refusals.contains(it));
+        inserted += certain.len() + unclear.iter().filter(may_count).count();
         for op in certain.iter().skip(1) {
             findings.add("G2", [certain[0], *op], || {
                 format!(
@@ -75,7 +75,13 @@ pub fn check(history: &History) -> CheckerReport {
         findings.undecided(|| format!("row {row} was read, but no insert into its group added it"));
     }
     findings.detail("groups", groups.len());
-    findings.report(groups.values().map(Vec::len).sum(), "no insertion succeeded")
+    findings.report(inserted, "no insertion succeeded")
+}
+
+/// Returns whether an initial value has rows, for all groups or as a map for each.
+fn has_rows(initial: &Value) -> bool {
+    let has = |it: &Value| !it.is_null() && it.as_items().is_none_or(|it| !it.is_empty());
+    initial.as_map().map_or(has(initial), |all| all.iter().any(|(_, it)| has(it)))
 }
 
 /// The key of a group.
@@ -102,6 +108,26 @@ fn reads<'a>(
         read.extend(rows.iter().map(|row| (op.key(), row)));
     }
     (read, last_reads)
+}
+
+/// Returns the results of the inserts whose rows nobody read, in groups whose last read has too few
+/// rows. They may mean a refusal in any group.
+fn missed_results<'a>(
+    groups: &BTreeMap<Group<'a>, Vec<OpView<'a>>>,
+    read: &BTreeSet<(Group<'a>, &'a Value)>,
+    last_reads: &LastReads<'a>,
+) -> BTreeSet<&'a Value> {
+    let short = groups.iter().filter(|(key, ops)| {
+        last_reads.get(*key).is_some_and(|(read, rows)| {
+            ops.iter().filter(|op| op.output().is_none() || op.precedes(read)).count() > *rows
+        })
+    });
+    let missed = short.flat_map(|(key, ops)| {
+        let mut vouched = BTreeSet::new();
+        ops.iter()
+            .filter(move |op| !(read.contains(&(*key, op.input())) && vouched.insert(op.input())))
+    });
+    missed.filter_map(OpView::output).collect()
 }
 
 /// Splits the inserts of a group into those that certainly added a row, and the others. Each row

@@ -287,7 +287,12 @@ impl<'h> OrderHistory<'h> {
             if placed.peek().is_some() && placed.all(differs) {
                 return Err(malformed(op, "each order as it was placed"));
             }
-            order.details = Some(details);
+            // A tombstone may lack the details with which its order was placed.
+            let is_whole = ["customer", "amount", "item", "quantity"]
+                .iter()
+                .all(|name| details.get(name).is_some_and(|it| !it.is_null()));
+            let placed = order.details.filter(|it| !is_whole && it.as_map().is_some());
+            order.details = placed.or(Some(details));
             if order.last.replace(stage).is_some_and(|other| other != stage) {
                 return Err(malformed(op, "one stage for each order"));
             }

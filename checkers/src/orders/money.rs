@@ -143,7 +143,8 @@ fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> V
     let mut found = Vec::new();
     let mut taken = taken(facts, kind);
     let is_named = |order: &Order<'_>| {
-        order.last.is_none() || field(order, kind.account).and_then(Value::as_str).is_some()
+        order.last != Some(Stage::Confirmed)
+            || field(order, kind.account).and_then(Value::as_str).is_some()
     };
     if facts.orders.values().all(is_named) {
         taken = audit.entries.keys().map(|account| (*account, Some(0))).chain(taken).collect();

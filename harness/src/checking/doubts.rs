@@ -103,10 +103,12 @@ impl<'a> Remaining<'a> {
     }
 }
 
-/// Checks whether an operation that succeeded has another outcome in a reading.
+/// Checks whether an operation that succeeded has another outcome in a reading that keeps its
+/// index.
 fn is_undone(reading: &History, op: &OpView<'_>) -> bool {
     let is_same = |it: &OpView<'_>| {
-        (it.f(), it.input(), it.invoke.time()) == (op.f(), op.input(), op.invoke.time())
+        (it.f(), it.key(), it.input(), it.invoke.time())
+            == (op.f(), op.key(), op.input(), op.invoke.time())
     };
     let other = reading.op_at(op.invoke.index).filter(is_same);
     op.outcome == EventType::Ok && other.is_some_and(|it| it.outcome != EventType::Ok)
@@ -154,7 +156,8 @@ pub(super) fn doubt(
         remains = without_positions(&reading, &certain);
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in &mut verdict.anomalies {
-            let has_refusal = history.ops_at(&anomaly.ops).iter().any(|op| is_undone(&reading, op));
+            let has_refusal = reading.events().len() == history.events().len()
+                && history.ops_at(&anomaly.ops).iter().any(|op| is_undone(&reading, op));
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);

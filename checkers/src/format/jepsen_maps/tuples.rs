@@ -64,7 +64,9 @@ fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
                 *repeats.entry(&draft.f).or_default() += 1;
             }
             // Without indices, it is unknown where the gaps are.
-            (_, Some(_)) if invoked.is_some() && has_gaps && draft.index.is_none() => {
+            (_, Some(_))
+                if invoked.is_some_and(|it| !it.is_null()) && has_gaps && draft.index.is_none() =>
+            {
                 *repeats.entry(&draft.f).or_default() -= 1;
             }
             (_, Some(_)) if invoked.is_some() => return false,
@@ -72,7 +74,7 @@ fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
             _ => {}
         }
     }
-    repeats.values().all(|surplus| *surplus >= 0)
+    repeats.iter().all(|(f, surplus)| *surplus >= 0 || matches!(*f, "write" | "cas"))
         && drafts.iter().any(|draft| draft.kind == EventType::Invoke && !draft.value.is_null())
 }
 
