@@ -10,6 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// adds with the last ones get an unknown outcome.
 const STATUSES_MAX: usize = 3;
 
+/// Returns whether a result is a status that means success.
+fn is_success(result: &Value) -> bool {
+    result.is_ok() || *result == Value::Bool(true)
+}
+
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
     /// of them. Returns `None` unless others returned a status or a sum, as after a `SET NX` of
@@ -20,8 +25,7 @@ impl History {
         let sets = |op: &OpView<'_>| matches!(op.verb(), "write" | "cas") && !op.input().is_null();
         let updates = || self.ops().filter(|op| adds(op) || sets(op));
         let has_status = |op: &OpView<'_>| {
-            let is_status =
-                |it: &Value| it.is_ok() || *it == Value::Bool(true) || adds(op) && it.is_number();
+            let is_status = |it: &Value| is_success(it) || adds(op) && it.is_number();
             op.output().is_some_and(|it| it != op.input() && is_status(it))
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
@@ -140,9 +144,9 @@ impl History {
                     *f = "write".into();
                 }
                 match op.verb() {
-                    // A write of `null` cannot return `true`.
-                    "write" if *value == Value::Bool(true) && defaults.contains(op.input()) => {
-                        *value = Value::str("OK");
+                    // Beside the argument `null`, a status would look like the written value.
+                    "write" if defaults.contains(op.input()) && is_success(value) => {
+                        *value = Value::Null;
                     }
                     "read" | "write" => clear(value),
                     "cas" => {

@@ -38,7 +38,7 @@ pub fn check(history: &History) -> CheckerReport {
     let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
     let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
-    let (refusals, mut inserted) = (missed_results(&groups, &read, &last_reads), 0);
+    let ((short, refusals), mut inserted) = (missed(&groups, &read, &last_reads), 0);
     for (key, ops) in &groups {
         let Some(group) = key else {
             findings.undecided(|| format!("event {} inserts into no group", ops[0].invoke.index));
@@ -49,9 +49,8 @@ pub fn check(history: &History) -> CheckerReport {
             None | Some(Value::Bool(true)) => true,
             _ if is_zero(op) => false,
             Some(result) if result == op.input() || success(op) == Some(true) => true,
-            Some(it) => {
-                !refusals.contains(it) && (*it == Value::Int(1) || statuses.len() == 1 || are_ids)
-            }
+            Some(it) if short.contains(key) || refusals.contains(it) => false,
+            Some(it) => *it == Value::Int(1) || statuses.len() == 1 || are_ids,
         };
         let (certain, unclear) = by_certainty(ops, is_clear, |row| read.contains(&(*key, row)));
         if let Some(op) = unclear.first().filter(|_| ops.len() > 1) {
@@ -110,24 +109,24 @@ fn reads<'a>(
     (read, last_reads)
 }
 
-/// Returns the results of the inserts whose rows nobody read, in groups whose last read has too few
-/// rows. They may mean a refusal in any group.
-fn missed_results<'a>(
+/// Returns the groups whose last read has too few rows, and the results of the inserts whose rows
+/// it missed. These may mean a refusal in any group.
+fn missed<'a>(
     groups: &BTreeMap<Group<'a>, Vec<OpView<'a>>>,
     read: &BTreeSet<(Group<'a>, &'a Value)>,
     last_reads: &LastReads<'a>,
-) -> BTreeSet<&'a Value> {
-    let short = groups.iter().filter(|(key, ops)| {
-        last_reads.get(*key).is_some_and(|(read, rows)| {
-            ops.iter().filter(|op| op.output().is_none() || op.precedes(read)).count() > *rows
-        })
-    });
-    let missed = short.flat_map(|(key, ops)| {
-        let mut vouched = BTreeSet::new();
-        ops.iter()
-            .filter(move |op| !(read.contains(&(*key, op.input())) && vouched.insert(op.input())))
-    });
-    missed.filter_map(OpView::output).collect()
+) -> (BTreeSet<Group<'a>>, BTreeSet<&'a Value>) {
+    let (mut short, mut results) = (BTreeSet::new(), BTreeSet::new());
+    for (key, ops) in groups {
+        let Some((last, rows)) = last_reads.get(key) else { continue };
+        let due = ops.iter().filter(|op| op.output().is_none() || op.precedes(last));
+        if due.clone().count() > *rows {
+            short.insert(*key);
+            let unread = due.filter(|op| !read.contains(&(*key, op.input())));
+            results.extend(unread.filter_map(OpView::output));
+        }
+    }
+    (short, results)
 }
 
 /// Splits the inserts of a group into those that certainly added a row, and the others. Each row

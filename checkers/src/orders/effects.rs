@@ -59,7 +59,7 @@ fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
         "reserve" | "release" => "quantity",
         _ => return None,
     };
-    order.details?.get(name)?.as_int()
+    order.field(name)?.as_int()
 }
 
 /// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
@@ -103,7 +103,7 @@ fn partial(
             let took = audit.complete.map_or(0, |end| end.time().0 - audit.invoke.time().0);
             effect.at.saturating_add_unsigned(took / 2) > read
         };
-        if (facts.is_excerpt || order.placed().next().is_some())
+        if (facts.is_excerpt || order.places().next().is_some())
             && order.effects.iter().all(is_late)
         {
             return None;
@@ -131,7 +131,7 @@ fn partial(
         };
         return Some(violation(kind, id, order, &what));
     }
-    let (item, stock) = (order.details?.get("item")?.as_str()?, facts.audits.get("inventory")?);
+    let (item, stock) = (order.field("item")?.as_str()?, facts.audits.get("inventory")?);
     let mut parcels = order.effects.iter().filter(|it| it.step == "ship" && it.refused.is_none());
     let other = parcels.find(|it| it.account != item && stock.accounts.contains_key(it.account))?;
     let what = format!("is confirmed, but {} was shipped instead", other.account);

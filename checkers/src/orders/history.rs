@@ -120,7 +120,16 @@ pub(super) struct Order<'h> {
     pub(super) last: Option<Stage>,
 }
 
-impl Order<'_> {
+impl<'h> Order<'h> {
+    /// Returns a detail. If the book lacks it, as for a tombstone, all requests that may have
+    /// placed the order must agree on it.
+    pub(super) fn field(&self, name: &str) -> Option<&'h Value> {
+        self.details?.get(name).filter(|it| !it.is_null()).or_else(|| {
+            let mut given = self.places().map(|op| op.input().get(name));
+            given.next()?.filter(|first| given.all(|other| other == Some(first)))
+        })
+    }
+
     /// Returns how the order ended, according to the book.
     pub(super) fn end(&self) -> &'static str {
         match self.last {
@@ -136,10 +145,9 @@ impl Order<'_> {
         done.any(|effect| COMPENSATIONS.iter().any(|(_, undo, _)| *undo == effect.step))
     }
 
-    /// Returns the invocations that may have placed the order.
-    pub(super) fn placed(&self) -> impl Iterator<Item = OpIndex> {
-        let sent = self.ops.iter().filter(|op| op.outcome != EventType::Fail);
-        sent.filter(|op| op.f().as_str() == "place").map(|op| op.invoke.index)
+    /// Returns the operations that may have placed the order.
+    pub(super) fn places(&self) -> impl Iterator<Item = &OpView<'h>> {
+        self.ops.iter().filter(|op| op.outcome != EventType::Fail && op.f().as_str() == "place")
     }
 
     /// Returns the invocations that a violation shows.
@@ -287,12 +295,7 @@ impl<'h> OrderHistory<'h> {
             if placed.peek().is_some() && placed.all(differs) {
                 return Err(malformed(op, "each order as it was placed"));
             }
-            // A tombstone may lack the details with which its order was placed.
-            let is_whole = ["customer", "amount", "item", "quantity"]
-                .iter()
-                .all(|name| details.get(name).is_some_and(|it| !it.is_null()));
-            let placed = order.details.filter(|it| !is_whole && it.as_map().is_some());
-            order.details = placed.or(Some(details));
+            order.details = Some(details);
             if order.last.replace(stage).is_some_and(|other| other != stage) {
                 return Err(malformed(op, "one stage for each order"));
             }

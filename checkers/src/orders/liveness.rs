@@ -14,7 +14,8 @@ pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let open = facts.orders.iter().filter_map(|(id, order)| {
         let stage = order.last.filter(|stage| !stage.is_end())?;
         // Only a drain after its last request says anything about this order.
-        if let Some(drain) = facts.drained.filter(|it| Some(it.invoke.index) > order.placed().max())
+        if let Some(drain) =
+            facts.drained.filter(|it| order.places().all(|op| op.position < it.position))
             && !is_older(order, &drain, &facts.book?)
         {
             return None;

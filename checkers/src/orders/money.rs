@@ -119,10 +119,10 @@ fn not_conserved(audit: &Audit<'_>, order: Option<&str>, explanation: String) ->
 fn taken<'h>(facts: &OrderHistory<'h>, kind: &AccountKind) -> BTreeMap<&'h str, Option<i128>> {
     let mut taken: BTreeMap<&str, Option<i128>> = BTreeMap::new();
     for order in facts.orders.values() {
-        let Some(account) = field(order, kind.account).and_then(Value::as_str) else { continue };
+        let Some(account) = order.field(kind.account).and_then(Value::as_str) else { continue };
         let sum = taken.entry(account).or_insert(Some(0));
         if order.last == Some(Stage::Confirmed) && facts.is_settled(order) {
-            let amount = field(order, kind.amount).and_then(Value::as_int);
+            let amount = order.field(kind.amount).and_then(Value::as_int);
             *sum = sum.zip(amount).map(|(sum, amount)| sum + i128::from(amount));
         }
     }
@@ -135,16 +135,12 @@ fn is_open(facts: &OrderHistory<'_>, order: &Order<'_>) -> bool {
     !facts.is_settled(order) && (order.last.is_some() || !is_undone(order))
 }
 
-fn field<'h>(order: &Order<'h>, name: &str) -> Option<&'h Value> {
-    order.details?.get(name)
-}
-
 fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut taken = taken(facts, kind);
     let is_named = |order: &Order<'_>| {
         order.last != Some(Stage::Confirmed)
-            || field(order, kind.account).and_then(Value::as_str).is_some()
+            || order.field(kind.account).and_then(Value::as_str).is_some()
     };
     if facts.orders.values().all(is_named) {
         taken = audit.entries.keys().map(|account| (*account, Some(0))).chain(taken).collect();
@@ -183,7 +179,7 @@ fn parcels(facts: &OrderHistory<'_>) -> Vec<Violation> {
     }
     let orders = facts.orders.values();
     let open = orders.filter(|order| !order.effects.is_empty() && is_open(facts, order));
-    let items = open.clone().filter_map(|order| field(order, "item").and_then(Value::as_str));
+    let items = open.clone().filter_map(|order| order.field("item").and_then(Value::as_str));
     let effects = open.flat_map(|order| &order.effects).filter(|it| it.service != "payments");
     let open: BTreeSet<&str> = items.chain(effects.map(|it| it.account)).collect();
     let names_items = shipping.entries.keys().all(|it| shipping.accounts.contains_key(it));

@@ -295,6 +295,8 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let deleted =
         |it: &History| it.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
     let mut results: Vec<_> = refused.collect();
+    let open = |(it, why): &(History, String)| Some((it.with_nulls_open()?.0, why.clone()));
+    results.extend(results.iter().filter_map(open).collect::<Vec<_>>());
     let all_deleted = [history].into_iter().chain(results.iter().map(|it| &it.0));
     results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
     let mut reordered_results = Vec::new();
