@@ -4,7 +4,6 @@
 //! unreachable, only a few messages are kept: enough to deliver those sent while the connection
 //! is being established, and few enough not to flood a returning peer with outdated ones.
 
-use super::peers::FRAME_BYTES_MAX;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -14,6 +13,8 @@ use tokio::sync::Notify;
 const FRAMES_MAX: usize = 4096;
 /// The maximum number of frames for an unreachable peer.
 const FRAMES_DISCONNECTED_MAX: usize = 64;
+/// The maximum size of a frame, without its length field.
+pub(super) const FRAME_BYTES_MAX: usize = 64 << 20;
 /// The maximum size of all frames for one peer, of which each may be a whole snapshot.
 const BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
 

@@ -11,7 +11,7 @@
 
 use super::database::Parser;
 use super::inbox::InboxItem;
-use super::outbox::Outbox;
+use super::outbox::{FRAME_BYTES_MAX, Outbox};
 use crate::erased::{Data, Payload};
 use crate::node::NodeId;
 use bytes::Bytes;
@@ -28,8 +28,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::codec::{FramedRead, FramedWrite, LengthDelimitedCodec};
 
-/// The maximum size of a frame, without its length field.
-pub(super) const FRAME_BYTES_MAX: usize = 64 << 20;
 /// The maximum number of connections from peers.
 const CONNECTIONS_MAX: usize = 256;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
