@@ -74,7 +74,7 @@ pub(super) struct Effect<'h> {
     pub(super) service: &'h str,
     /// The time on the clock of the history, approximately.
     pub(super) at: i64,
-    /// Whether the audit has this time. Otherwise it is the time of the audit itself.
+    /// Whether the audit has this time and that of its own clock.
     pub(super) is_dated: bool,
     pub(super) order: &'h str,
     pub(super) step: &'h str,
@@ -121,8 +121,8 @@ pub(super) struct Order<'h> {
 }
 
 impl<'h> Order<'h> {
-    /// Returns a detail. If the book lacks it, as for a tombstone, all requests that may have
-    /// placed the order must agree on it.
+    /// Returns a detail. If the book lacks it, all requests that may have placed the order must
+    /// agree on it.
     pub(super) fn field(&self, name: &str) -> Option<&'h Value> {
         self.details?.get(name).filter(|it| !it.is_null()).or_else(|| {
             let mut given = self.places().map(|op| op.input().get(name));
@@ -343,7 +343,7 @@ impl<'h> OrderHistory<'h> {
             let is_dated = has(value, "now") && has(item, "at");
             let effect = Effect {
                 service,
-                at: if is_dated { at } else { now }.saturating_sub(offset),
+                at: if has(item, "at") { at } else { now }.saturating_sub(offset),
                 is_dated,
                 order,
                 step,

@@ -4,7 +4,7 @@
 
 use super::Violation;
 use super::history::{Order, OrderHistory, SeenStage, Stage};
-use crate::history::{EventType, OpView};
+use crate::history::EventType;
 
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     facts.orders.iter().filter_map(|(id, order)| of_order(id, order)).collect()
@@ -18,14 +18,9 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
     ended.sort_by_key(|seen| seen.end);
     // A client may record the refusal of an order as `fail`.
     let is_refused = order.seen.iter().any(|seen| seen.stage == Some(Stage::Refused));
-    let first = |f| {
-        let counts = |op: &&OpView<'_>| is_refused || op.outcome != EventType::Fail;
-        order.ops.iter().filter(counts).find(|op| op.f().as_str() == f).map(|op| op.invoke.index)
-    };
-    let placed = first("place");
-    // A cancel that overtakes its order may leave a tombstone, which moves nothing.
-    let may_be_tombstone = placed.is_some() || order.effects.iter().all(|it| it.change == 0);
-    let cancelled = placed.into_iter().chain(first("cancel").filter(|_| may_be_tombstone)).min();
+    let mut places = order.ops.iter().filter(|op| op.f().as_str() == "place");
+    let placed = places.find(|op| is_refused || op.outcome != EventType::Fail);
+    let placed = placed.map(|op| op.invoke.index);
     // For each stage, the first operation to end that showed it, among those that ended before the
     // current operation began.
     let mut shown = [None; Stage::ALL.len()];
@@ -36,7 +31,6 @@ fn of_order(id: &str, order: &Order<'_>) -> Option<Violation> {
                 shown[stage as usize].get_or_insert((stage, before));
             }
         }
-        let placed = if seen.stage == Some(Stage::Cancelled) { cancelled } else { placed };
         if seen.stage.is_some() && placed.is_none_or(|placed| placed > seen.end) {
             let explanation = format!(
                 "Order {id} was {} before it was placed. This is the result of {}.",
