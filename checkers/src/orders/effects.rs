@@ -65,7 +65,7 @@ fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
 /// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
 /// did a step that left money or goods unchanged although the order has some.
 fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
-    let has_amount = |step| amount(order, step).is_some_and(|it| it != 0);
+    let has_amount = |step| !order.has_locks && amount(order, step).is_some_and(|it| it != 0);
     let mut counts = BTreeMap::new();
     let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
     for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect.step))) {

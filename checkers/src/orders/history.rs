@@ -118,6 +118,8 @@ pub(super) struct Order<'h> {
     pub(super) repeats: Vec<(&'h str, &'h str, i64)>,
     /// Its last stage, according to the book.
     pub(super) last: Option<Stage>,
+    /// Whether the services have semantic locks, so that only the final steps change amounts.
+    pub(super) has_locks: bool,
 }
 
 impl<'h> Order<'h> {
@@ -249,6 +251,9 @@ impl<'h> OrderHistory<'h> {
         if let Some(op) = facts.book {
             facts.read_book(op)?;
         }
+        let mut effects = facts.orders.values().flat_map(|order| &order.effects);
+        let has_locks = effects.any(|effect| FINAL_STEPS.contains(&effect.step));
+        facts.orders.values_mut().for_each(|order| order.has_locks = has_locks);
         Ok(facts)
     }
 
