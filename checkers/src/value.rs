@@ -191,14 +191,15 @@ impl Value {
         matches!(self, Int(_) | BigInt(_) | Float(_) | Decimal(_) | Ratio(_))
     }
 
-    /// Returns whether the value contains a Java object, as Clojure prints it: `#object[...]`, or
-    /// `#<...>` before version 1.7.
-    pub fn has_java_object(&self) -> bool {
+    /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]` (or
+    /// `#<...>` before version 1.7), or the rest of a long list as `...`.
+    pub fn is_opaque(&self) -> bool {
         match self {
             Value::Str(text) => text.starts_with("#<") && text.ends_with('>'),
-            Value::Tagged(it) => it.0.as_str() == "object" || it.1.has_java_object(),
-            Value::Map(it) => it.iter().any(|(a, b)| a.has_java_object() || b.has_java_object()),
-            _ => self.as_items().unwrap_or_default().iter().any(Value::has_java_object),
+            Value::Symbol(name) => name.as_str() == "...",
+            Value::Tagged(it) => it.0.as_str() == "object" || it.1.is_opaque(),
+            Value::Map(it) => it.iter().any(|(a, b)| a.is_opaque() || b.is_opaque()),
+            _ => self.as_items().unwrap_or_default().iter().any(Value::is_opaque),
         }
     }
 

@@ -188,8 +188,8 @@ impl<M: StateMachine, C: Consensus<Value = LogValue<M>>> Replica<M, C> {
             && timing.heartbeat.as_millis().max(10) * u128::from(beats) > TIMEOUT_MAX_MS
         {
             return Err(format!(
-                "option `{option}` times `heartbeat-ms` (or times 10, if that is less) must be at \
-                 most {TIMEOUT_MAX_MS}, so that a run can wait for the timeout"
+                "option `{option}` times `heartbeat-ms` must be at most {TIMEOUT_MAX_MS}, so that a \
+                 run can wait for the timeout; a heartbeat counts as at least 10 ms"
             ));
         }
         for (number, record) in journal.into_iter().enumerate() {

@@ -239,7 +239,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
 fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolation) -> ModelResult {
     let part = reduce::smallest(registers, &broken.causes, |part| breaks(part, model));
     let part = part.as_ref().map(ReadsFrom::new);
-    let small = part.as_ref().filter(|part| part.len() <= reduce::OPERATIONS_MAX);
+    let small = part.as_ref().filter(|part| part.len() <= explain::OPERATIONS_MAX);
     let explanation =
         small.and_then(|part| explain::explain(part, model, first_broken(part, model)));
     let ops = match &part {

@@ -8,6 +8,9 @@ use crate::models::Model;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
 use crate::transactions::{Action, MicroOp};
 
+/// Larger histories are not explained step by step, which takes at least cubic time.
+pub(super) const OPERATIONS_MAX: usize = 64;
+
 /// The reason why one operation comes before another.
 #[derive(Clone)]
 enum Reason {

@@ -181,7 +181,8 @@ pub(crate) fn rewrite(history: &History, events: &[OpIndex]) -> Option<String> {
     let may_be_seen = |cas: &OpView<'_>| {
         let Some([old, new]) = cas.input().as_list() else { return false };
         let sees = |op: &OpView<'_>| {
-            op.position != cas.position && op.key() == cas.key() && found(op, new)
+            let is_earlier = op.process() == cas.process() && op.position <= cas.position;
+            !is_earlier && op.key() == cas.key() && found(op, new)
         };
         old == new && readers.iter().any(sees)
     };

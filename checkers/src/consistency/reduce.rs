@@ -10,8 +10,8 @@ use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
 use crate::transactions::{Action, Outcome, Table, TxnId, ValueId};
 use std::collections::BTreeSet;
 
-/// Larger parts than this are not reduced, and not explained step by step.
-pub(super) const OPERATIONS_MAX: usize = 400;
+/// Larger parts than this are not reduced.
+const OPERATIONS_MAX: usize = 400;
 
 /// The operations that are kept.
 #[derive(Clone)]

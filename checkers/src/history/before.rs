@@ -75,7 +75,8 @@ impl History {
 
     /// Returns whether the first reads of all registers found the same value that nobody wrote.
     pub fn has_one_earlier_value(&self) -> bool {
-        self.earlier_values().is_some_and(|all| all.windows(2).all(|it| it[0].1 == it[1].1))
+        self.earlier_values()
+            .is_some_and(|all| all.iter().all(|(_, value)| value.is_null() || *value == all[0].1))
     }
 
     /// Returns this history as if the reads had failed that found what a register may have had at
@@ -84,7 +85,7 @@ impl History {
         let earlier = BTreeSet::from_iter(self.earlier_values()?);
         let is_first = |op: &OpView<'_>| {
             let is_old = |seen: &Value| earlier.contains(&((op.key(), None), seen.clone()));
-            op.verb() == "read" && op.output().is_some_and(is_old)
+            op.verb() == "read" && op.output().is_some_and(|it| !it.is_null() && is_old(it))
         };
         self.ops().find(is_first)?;
         let mut events = self.events().to_vec();
@@ -204,7 +205,7 @@ impl History {
         accesses.sort_by_key(|access| access.object);
         let registers = || accesses.chunk_by(|a, b| a.object == b.object);
         let first = registers().flat_map(|accesses| old_values(accesses, &BTreeSet::new(), &scans));
-        let known: BTreeSet<_> = first.cloned().collect();
+        let known: BTreeSet<_> = first.filter(|it| !it.is_null()).cloned().collect();
         let values = registers().flat_map(|accesses| {
             let old = old_values(accesses, &known, &scans);
             old.into_iter().map(|value| (accesses[0].object, value.clone()))
@@ -286,7 +287,8 @@ fn old_values<'a>(
     let was_empty =
         |read: &&Access<'_>| read.value.is_null() && deleted.is_none_or(|at| read.end < Some(at));
     if !reads.iter().any(was_empty) {
-        if values.is_empty() {
+        let is_guess = values.is_empty();
+        if is_guess {
             // A row did not have a value at first if a scan missed it, and no write explains that.
             let is_missed = |value: &Value| {
                 let mut early =
@@ -306,6 +308,12 @@ fn old_values<'a>(
         };
         let all = tries.iter().map(|read| read.value);
         values.extend(all.filter(|value| is_usual(value) && !begun.contains_key(*value)));
+        // A `cas` may show that the guess is wrong, without naming the value that it found.
+        if is_guess && !values.is_empty() {
+            values.extend(
+                tries.iter().find(|it| it.end.is_none() && it.value.is_null()).map(|it| it.value),
+            );
+        }
     }
     let mut seen = BTreeSet::new();
     values.retain(|value| seen.insert(*value));
@@ -318,7 +326,8 @@ type Object<'a> = (Option<&'a Value>, Option<&'a Value>);
 /// A read by predicate: its events, the predicate, and the rows that it found.
 type Scan<'a> = (Range<OpIndex>, Predicate, Vec<&'a Value>);
 
-/// A successful read, the read of a crashed `cas`, or a write with any outcome.
+/// A successful read, the read of a crashed `cas`, or a write with any outcome. A `cas` that was
+/// refused without the value that it found may have read `null`.
 struct Access<'a> {
     object: Object<'a>,
     value: &'a Value,
@@ -370,14 +379,15 @@ fn collect<'a>(
     let is_txn = matches!(step, Some([name, _, _]) if matches!(name.as_str(), Some("r" | "w")));
     match if is_txn { "txn" } else { op.verb() } {
         "read" if !may_read => {}
-        "read" if output.as_items().is_none() || (has_lists && op.input().is_null()) => {
-            add(None, output, false);
+        "read" if output.as_items().is_none() => add(None, output, false),
+        "read" if has_lists && (op.input().is_null() || op.key().is_some()) => {
+            add(None, output, false)
         }
         "write" => add(None, op.input(), true),
+        "cas" if let Some(Some(seen)) = refused => add(None, seen, false),
         "cas" if refused.is_some() => {
-            if let Some(seen) = refused.flatten() {
-                add(None, seen, false);
-            }
+            let (object, begin) = ((op.key(), None), op.invoke.index);
+            accesses.push(Access { object, value: &Value::Null, writes: false, begin, end: None });
         }
         "cas" => {
             let Some([old, new]) = op.input().as_list() else { return (!may_read).then_some(()) };

@@ -1,7 +1,7 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
 //! recorded as `ok`, and default values that mean a missing key.
 
-use super::{ADDS, Event, EventType, History, OpView};
+use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
 use crate::linearizable::{Returns, refusal, returns, success};
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +13,16 @@ const STATUSES_MAX: usize = 3;
 /// Returns whether a result is a status that means success.
 fn is_success(result: &Value) -> bool {
     result.is_ok() || *result == Value::Bool(true)
+}
+
+/// Gives a completed operation an unknown outcome, and a process that no client continues.
+fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
+    let (Process::Client(own), Some(end)) = (op.process(), op.end()) else { return };
+    let (invoke, own) = (&mut events[op.invoke.index.0 as usize], Value::integer(own.into()));
+    let fields = invoke.extra.take().into_iter().flatten().chain([(ORIGINAL_PROCESS.into(), own)]);
+    (invoke.process, invoke.extra) = (unused, Some(fields.collect()));
+    let end = &mut events[end.0 as usize];
+    (end.process, end.kind) = (unused, EventType::Info);
 }
 
 impl History {
@@ -27,6 +37,7 @@ impl History {
         let has_status = |op: &OpView<'_>| {
             let is_status = |it: &Value| is_success(it) || adds(op) && it.is_number();
             op.output().is_some_and(|it| it != op.input() && is_status(it))
+                || adds(op) && success(op) == Some(true)
         };
         let names: BTreeSet<_> = updates().filter(has_status).map(|op| op.f()).collect();
         let open = updates().filter(|op| {
@@ -36,9 +47,7 @@ impl History {
         let open: Vec<_> = open.collect();
         let (first, mut events) = (*open.first()?, self.events().to_vec());
         for (op, unused) in open.iter().zip(self.unused_processes()) {
-            let (begin, end) = (op.invoke.index.0 as usize, op.end()?.0 as usize);
-            events[end].kind = EventType::Info;
-            (events[begin].process, events[end].process) = (unused, unused);
+            reopen(&mut events, op, unused);
         }
         Some((self.with_events(events.into_iter()), first))
     }
@@ -58,11 +67,9 @@ impl History {
             let mut events = self.events().to_vec();
             let mut refused = unclear.iter().filter(|(_, status)| bits[status] & choice != 0);
             for ((op, status), unused) in refused.clone().zip(self.unused_processes()) {
-                let (begin, end) = (op.invoke.index.0 as usize, op.end()?.0 as usize);
-                events[end].kind = EventType::Fail;
+                events[op.end()?.0 as usize].kind = EventType::Fail;
                 if bits.len() > STATUSES_MAX && bits[status] == 1 << (STATUSES_MAX - 1) {
-                    events[end].kind = EventType::Info;
-                    (events[begin].process, events[end].process) = (unused, unused);
+                    reopen(&mut events, op, unused);
                 }
             }
             Some((self.with_events(events.into_iter()), refused.next()?.0))

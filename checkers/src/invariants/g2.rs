@@ -50,6 +50,10 @@ pub fn check(history: &History) -> CheckerReport {
             _ if is_zero(op) => false,
             Some(result) if result == op.input() || success(op) == Some(true) => true,
             Some(it) if short.contains(key) || refusals.contains(it) => false,
+            // An insert may return the row that it found instead.
+            Some(it) if it.as_int() != Some(1) && ops.iter().any(|other| other.input() == it) => {
+                false
+            }
             Some(it) => *it == Value::Int(1) || statuses.len() == 1 || are_ids,
         };
         let (certain, unclear) = by_certainty(ops, is_clear, |row| read.contains(&(*key, row)));
@@ -74,7 +78,7 @@ pub fn check(history: &History) -> CheckerReport {
         findings.undecided(|| format!("row {row} was read, but no insert into its group added it"));
     }
     findings.detail("groups", groups.len());
-    findings.report(inserted, "no insertion succeeded")
+    findings.report(inserted, "no insertion succeeded for certain")
 }
 
 /// Returns whether an initial value has rows, for all groups or as a map for each.
@@ -86,8 +90,8 @@ fn has_rows(initial: &Value) -> bool {
 /// The key of a group.
 type Group<'a> = Option<&'a Value>;
 
-/// The last read of each group, with its number of rows.
-type LastReads<'a> = BTreeMap<Group<'a>, (OpView<'a>, usize)>;
+/// The last read of each group, with its rows.
+type LastReads<'a> = BTreeMap<Group<'a>, (OpView<'a>, &'a [Value])>;
 
 /// Returns all rows that were read, and the last reads.
 fn reads<'a>(
@@ -103,7 +107,7 @@ fn reads<'a>(
         if BTreeSet::from_iter(rows).len() < rows.len() {
             findings.undecided(|| format!("event {} read a row twice", op.invoke.index));
         }
-        last_reads.insert(op.key(), (op, rows.len()));
+        last_reads.insert(op.key(), (op, rows));
         read.extend(rows.iter().map(|row| (op.key(), row)));
     }
     (read, last_reads)
@@ -119,8 +123,9 @@ fn missed<'a>(
     let (mut short, mut results) = (BTreeSet::new(), BTreeSet::new());
     for (key, ops) in groups {
         let Some((last, rows)) = last_reads.get(key) else { continue };
-        let due = ops.iter().filter(|op| op.output().is_none() || op.precedes(last));
-        if due.clone().count() > *rows {
+        let is_seen = |op: &OpView<'_>| op.output().is_none() || rows.contains(op.input());
+        let due = ops.iter().filter(|op| is_seen(op) || op.precedes(last));
+        if due.clone().count() > rows.len() {
             short.insert(*key);
             let unread = due.filter(|op| !read.contains(&(*key, op.input())));
             results.extend(unread.filter_map(OpView::output));

@@ -78,12 +78,14 @@ pub fn undeclared(
     (check(&mirrored(history)?, kind, options).valid != Valid::False).then_some(LEAST)
 }
 
-/// Returns whether an acquire succeeded before any release began.
+/// Returns whether an acquire succeeded or timed out before any release began.
 fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
     let is = |op: &OpView<'_>, input: MutexInput| lock_input(op) == Ok(Some(input));
     let release = group.ops().find(|op| is(op, MutexInput::Release));
-    let is_granted = |op: &OpView<'_>| is(op, MutexInput::Acquire) && op.output().is_some();
-    group.ops().filter(is_granted).any(|op| release.is_none_or(|release| op.precedes(&release)))
+    group
+        .ops()
+        .filter(|op| is(op, MutexInput::Acquire))
+        .any(|op| release.is_none_or(|release| op.precedes(&release)))
 }
 
 /// Returns the history with the order of its items reversed: the least becomes the greatest.

@@ -101,7 +101,9 @@ fn partial(
         let is_late = |effect: &Effect<'_>| {
             let audit = facts.audits[effect.service].op;
             let took = audit.complete.map_or(0, |end| end.time().0 - audit.invoke.time().0);
-            effect.at.saturating_add_unsigned(took / 2) > read
+            let middle = i64::try_from(audit.invoke.time().0 + took / 2).unwrap_or(i64::MAX);
+            if effect.is_dated { effect.at } else { middle }.saturating_add_unsigned(took / 2)
+                > read
         };
         if (facts.is_excerpt || order.places().next().is_some())
             && order.effects.iter().all(is_late)

@@ -332,6 +332,12 @@ impl<'h> OrderHistory<'h> {
             accounts.insert(name, left);
         }
         let initial = int(op, value, "initial")?;
+        let has = |map: &Value, name| map.get(name).is_some_and(Value::is_number);
+        // Parcels are counted from 0, and carriers need no accounts.
+        let has_amounts = service != "shipping";
+        if has_amounts && !accounts.is_empty() && !has(value, "initial") {
+            return Err(malformed(op, "`initial`, the first amount of each account"));
+        }
         let mut audit = Audit { op, initial, accounts, entries: BTreeMap::new() };
         for item in items(op, value, "effects")? {
             let (Some(order), Some(step), Some(account)) =
@@ -344,7 +350,6 @@ impl<'h> OrderHistory<'h> {
             }
             let (change, after) = (int(op, item, "change")?, int(op, item, "after")?);
             let (now, at) = (int(op, value, "now")?, int(op, item, "at")?);
-            let has = |map: &Value, name| map.get(name).is_some_and(Value::is_number);
             let is_dated = has(value, "now") && has(item, "at");
             let effect = Effect {
                 service,
@@ -358,6 +363,11 @@ impl<'h> OrderHistory<'h> {
                 is_void: change == 0 && (after != 0 || has(item, "change")),
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
+            let is_whole = has(item, "change") == has(item, "after")
+                && (change == 0 || audit.accounts.contains_key(account));
+            if has_amounts && effect.refused.is_none() && !effect.is_void && !is_whole {
+                return Err(malformed(op, "`change`, `after` and a listed account in each effect"));
+            }
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);
         }

@@ -55,7 +55,8 @@ impl Malformed {
 const NAMES: [&str; 6] = ["r", "w", "append", "insert", "delete", "rp"];
 
 const TXN: &str = "a list of micro-operations, such as [\"r\", key, value] or [\"w\", key, value]";
-const REPLY: &str = "the micro-operations of the invocation, with the values that were read";
+const REPLY: &str = "the micro-operations of the invocation, with the values that were read \
+                     (invoke with [] if they are not known in advance)";
 const NAME: &str = "the micro-operation \"r\", \"w\" or \"append\"";
 const ROW_NAME: &str = "the micro-operation \"insert\", \"w\", \"delete\", \"r\" or \"rp\"";
 const ELEMENT: &str = "a value other than that of a key that was never written";

@@ -46,7 +46,7 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
         let mark = if has_marks { mark(line) } else { "" };
         // A number has the same separator on both sides, unlike that in the name `client-2:`.
         let separator = if mark.ends_with(':') { ':' } else { '-' };
-        if let Some(Ok(number)) = mark.rsplit(separator).nth(1).map(str::parse::<u32>) {
+        if let Some(Ok(number)) = mark.rsplit(separator).nth(1).map(|it| it.trim().parse::<u32>()) {
             // Each file has its own numbers.
             let file = mark.rsplitn(3, separator).nth(2).unwrap_or_default();
             has_gaps |= (file, u64::from(number)) != next && number != 1;
@@ -108,9 +108,11 @@ fn mark(line: &str) -> &str {
             .filter(|it| it.ends_with(&line[at - 1..at]) && !is_clock(&line[at..]))
             .unwrap_or(&line[..at])
     });
-    let marks = [before_map, name, numbered(0)].into_iter().flatten();
+    // `grep -T` aligns the numbers.
+    let marks =
+        [before_map, name, numbered(line.len() - line.trim_start().len())].into_iter().flatten();
     let mut marks = marks.filter(|mark| mark.ends_with([':', '-']));
-    let is_word = |text: &&str| !text.contains(char::is_whitespace);
+    let is_word = |text: &&str| !text.trim_start().contains(char::is_whitespace);
     // A path may have blanks before its extension.
     let is_path = |mark: &&str| {
         let extensions = [".edn", ".json", ".log", ".txt", "input)"].into_iter();

@@ -53,6 +53,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("nonlinearizable", "answers that no order explains"),
     ("not-causal", "reads that contradict their causal past"),
     ("not-conserved", "amounts that do not add up"),
+    ("phantom", "values that no operation explains"),
     ("reordered", "reordered items"),
     ("resurrected-element", "resurrected elements"),
     ("stale-read", "stale reads"),

@@ -329,7 +329,7 @@ impl<'a> Consumers<'_, 'a> {
             let goes_on = polled.get(at + 1).is_some_and(|next| {
                 next.offset > Some(offset) && self.steps.messages[next.message as usize].key == key
             });
-            if !goes_on {
+            if !goes_on && op.outcome != EventType::Fail {
                 let here = (offset, (by, since));
                 let reached = self.readings.reached.entry((key, from)).or_insert(here);
                 *reached = (*reached).max(here);

@@ -58,7 +58,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let reading = log.reading.map(|reading| &readings.all[reading as usize]);
         let missed_by = reading.filter(|_| !in_reading[number as usize]);
         let missing = match message.sends {
-            0 | 1 if missed_by.is_none() && message.reader.is_some() => 0,
+            0 | 1 if missed_by.is_none() && message.is_consumed => 0,
             0 | 1 => {
                 let past = message.offset.and_then(|offset| readings.past(message.key, offset));
                 usize::from(!find(steps, number, log, missed_by, past, findings))
@@ -336,18 +336,17 @@ fn find(
             return true;
         }
     }
-    if message.reader.is_some() {
-        return true;
-    }
-    let is_certain =
-        |(_, since): &Span| !(steps.lacks_polls || is_moved_past(steps, number, *since));
+    let is_certain = |(_, since): &Span| {
+        !(message.is_consumed || steps.lacks_polls || is_moved_past(steps, number, *since))
+    };
     if let Some((past, _)) = past.filter(is_certain) {
         report("lost-write", past, &|| {
-            let why = format!("No poll returned it, but consumers of {} read past it", key());
-            format!("Message {} was lost. {why}.", describe(steps, number))
+            let by = message.reader.map_or("No poll returned", |_| "Only failed operations polled");
+            let what = describe(steps, number);
+            format!("Message {what} was lost. {by} it, but consumers of {} read past it.", key())
         });
         return true;
     }
     let lacks_initial = missed_by.is_some_and(|it| it.ended && is_due(steps, message, it));
-    sent.map_or(!lacks_initial, |op| op.outcome != EventType::Ok)
+    message.reader.is_some() || sent.map_or(!lacks_initial, |op| op.outcome != EventType::Ok)
 }

@@ -37,6 +37,8 @@ pub(super) struct Message<'a> {
     pub(super) placed_by: u32,
     /// The first operation to end among those that polled it.
     pub(super) reader: Option<u32>,
+    /// Whether one of them did not fail. After an abort, its consumer must poll it again.
+    pub(super) is_consumed: bool,
     /// The first and the last event that returned it from a poll.
     pub(super) first_polled: Option<OpIndex>,
     pub(super) last_polled: Option<OpIndex>,
@@ -200,6 +202,7 @@ impl<'a> Steps<'a> {
                 offset: None,
                 placed_by: 0,
                 reader: None,
+                is_consumed: false,
                 first_polled: None,
                 last_polled: None,
             });
@@ -279,6 +282,7 @@ impl<'a> Steps<'a> {
             self.polled.push(Step { txn, message, offset });
             let message = &mut self.messages[message as usize];
             message.last_polled = end.max(message.last_polled);
+            message.is_consumed |= op.outcome != EventType::Fail;
             if message.reader.is_none() || message.first_polled > end {
                 (message.reader, message.first_polled) = (Some(txn), end);
             }

@@ -109,7 +109,7 @@ impl Universe {
     /// explains.
     pub(super) fn add_observations(&mut self, table: &Table, stop: &Stop<'_>) {
         // The possible versions of earlier observations. They are the same for every reader that
-        // expects the same state of a row and did not write the row.
+        // expects the same state of a row and did not leave such a state itself.
         let mut known = FxMap::<(KeyId, Expected), u32>::default();
         let mut count = 0;
         let is_ok = |txn: u32| table.txn(TxnId(txn)).outcome == Outcome::Ok;
@@ -128,7 +128,9 @@ impl Universe {
                 return;
             }
             for observation in observations {
-                let writes = self.last_write(observation.key, txn).is_some();
+                let own = self.last_write(observation.key, txn);
+                let writes = observation.is_after_write
+                    || own.is_some_and(|it| self.fits(table, observation.expected, it.state));
                 let subject = (observation.key, observation.expected);
                 let same = known.get(&subject).filter(|_| !writes).copied();
                 let versions = if let Some(same) = same {
@@ -153,8 +155,11 @@ impl Universe {
                         }
                         _ => {}
                     }
+                    // A later read must still show that the only source committed.
+                    let is_shared =
+                        sources.len() > 1 || observation.kind != ObservationKind::Insert;
                     let versions = self.facts.add_versions(observation.key, sources);
-                    if !writes {
+                    if !writes && is_shared {
                         known.insert(subject, versions);
                     }
                     versions

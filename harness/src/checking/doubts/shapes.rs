@@ -10,12 +10,13 @@ const TUPLES: &str = "The values look like pairs [key,value], but were checked a
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads or takes have arguments, but no operation has a key, so all were checked \
                     as those of one object. Record each key in the field `key`";
-const OBJECTS: &str = "Results have Java objects, whose text `#object[...]` or `#<...>` does not \
-                       show which are equal. Record their contents as plain values";
+const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
+                       `#<...>` or `...` does not show which are equal. Record their contents as \
+                       plain values";
 
 /// Returns why the operations may mean something else. Some checks `need_no_arguments`.
 pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
-    let has_objects = || history.ops().filter_map(|op| op.output()).any(Value::has_java_object);
+    let has_objects = || history.ops().filter_map(|op| op.output()).any(Value::is_opaque);
     missing_argument(history)
         .filter(|_| !need_no_arguments)
         .or_else(|| late_init(history))
