@@ -47,6 +47,9 @@ pub const CHECKER: &str = "orders";
 /// The operations of this workload.
 const NAMES: [&str; 8] = ["place", "cancel", "read", "balance", "stock", "drain", "book", "audit"];
 
+const LACKS_AMOUNTS: &str = "the amounts do not add up, but an audit lacks some; record `initial`, \
+                             and `change`, `after` and a listed account for each effect";
+
 /// Guarantees to check beyond those that every saga has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
@@ -115,6 +118,10 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
         violations.extend(isolation.violations());
     }
     for Violation { kind, order, explanation, ops } in violations {
+        if facts.lacks_amounts && matches!(kind, "not-conserved" | "lost-update") {
+            findings.undecided(|| LACKS_AMOUNTS.to_owned());
+            continue;
+        }
         findings.add_with(kind, || {
             let events = |order: &str| events::of_order(&facts, order);
             let order = order.map(|order| evidence::Saga { events: events(&order), order });

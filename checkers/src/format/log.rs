@@ -165,6 +165,13 @@ fn line_draft(
         value => value?,
     };
     let rest = line[scanner.at()..].trim();
+    // Jepsen puts a tab before an error.
+    let is_more = !rest.is_empty() && !line[scanner.at()..].starts_with('\t');
+    if kind == EventType::Invoke && process != Process::Nemesis && is_more {
+        let (field, found) = ("value".to_owned(), "more than one".to_owned());
+        let expected = "one value in an invocation, such as [key value]";
+        return Err((at, ReadErrorKind::WrongType { field, expected, found }));
+    }
     let mut error = Scanner::new(rest);
     let error = match (error.next(), error.peek()) {
         (Ok(error), Ok(None)) => error,

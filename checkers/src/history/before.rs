@@ -308,11 +308,9 @@ fn old_values<'a>(
         };
         let all = tries.iter().map(|read| read.value);
         values.extend(all.filter(|value| is_usual(value) && !begun.contains_key(*value)));
-        // A `cas` may show that the guess is wrong, without naming the value that it found.
+        // A refused `cas`, or a read of `null` beside a delete, may contradict the guess.
         if is_guess && !values.is_empty() {
-            values.extend(
-                tries.iter().find(|it| it.end.is_none() && it.value.is_null()).map(|it| it.value),
-            );
+            values.extend(tries.iter().find(|it| it.value.is_null()).map(|it| it.value));
         }
     }
     let mut seen = BTreeSet::new();

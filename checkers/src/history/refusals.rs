@@ -275,7 +275,8 @@ impl History {
                 _ => result,
             };
             let whole = (op.verb() != "read").then_some(result);
-            for item in result.as_items().unwrap_or_default().iter().chain(whole) {
+            let parts = result.as_items().filter(|_| !by_item.contains_key(&(op.key(), result)));
+            for item in parts.unwrap_or_default().iter().chain(whole) {
                 if let Some(Some(status)) = by_item.get(&(op.key(), item)) {
                     counts.remove(status);
                 }

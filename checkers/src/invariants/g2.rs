@@ -38,6 +38,11 @@ pub fn check(history: &History) -> CheckerReport {
     let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
     let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
+    // An insert may return the row that it found instead, unless all return the count 1.
+    let rows: BTreeSet<_> = inserts().map(|op| (op.key(), op.input())).collect();
+    let returns_rows = statuses.iter().any(|it| ***it != Value::Int(1))
+        && results(inserts(), "insert")
+            .all(|(op, it)| !is_granted(&op) || rows.contains(&(op.key(), it)));
     let ((short, refusals), mut inserted) = (missed(&groups, &read, &last_reads), 0);
     for (key, ops) in &groups {
         let Some(group) = key else {
@@ -50,10 +55,7 @@ pub fn check(history: &History) -> CheckerReport {
             _ if is_zero(op) => false,
             Some(result) if result == op.input() || success(op) == Some(true) => true,
             Some(it) if short.contains(key) || refusals.contains(it) => false,
-            // An insert may return the row that it found instead.
-            Some(it) if it.as_int() != Some(1) && ops.iter().any(|other| other.input() == it) => {
-                false
-            }
+            _ if returns_rows => false,
             Some(it) => *it == Value::Int(1) || statuses.len() == 1 || are_ids,
         };
         let (certain, unclear) = by_certainty(ops, is_clear, |row| read.contains(&(*key, row)));

@@ -13,9 +13,9 @@ use crate::value::Value;
 use crate::verdict::Valid;
 use std::collections::{BTreeMap, BTreeSet};
 
-const PERMITS: &str = "An acquire succeeded before any release. If this is a semaphore, say with \
-                       --initial how many permits it had at first (0 for none). If it is a lock, \
-                       use --model lock";
+const PERMITS: &str = "An acquire succeeded or timed out before any release. If this is a \
+                       semaphore, say with --initial how many permits it had at first (0 for \
+                       none). If it is a lock, use --model lock";
 const STATUS: &str = "These results fit only a lock. If this is a semaphore, record them as true \
                       or false. If it is a lock, use --model lock";
 const LEAST: &str = "The history may be right if the priority queue returns the least item first. \
@@ -82,10 +82,10 @@ pub fn undeclared(
 fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
     let is = |op: &OpView<'_>, input: MutexInput| lock_input(op) == Ok(Some(input));
     let release = group.ops().find(|op| is(op, MutexInput::Release));
-    group
-        .ops()
-        .filter(|op| is(op, MutexInput::Acquire))
-        .any(|op| release.is_none_or(|release| op.precedes(&release)))
+    let is_early = |op: OpView<'_>| {
+        release.is_none_or(|it| op.end().unwrap_or(op.invoke.index) < it.invoke.index)
+    };
+    group.ops().filter(|op| is(op, MutexInput::Acquire)).any(is_early)
 }
 
 /// Returns the history with the order of its items reversed: the least becomes the greatest.

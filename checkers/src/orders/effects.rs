@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub(super) fn check(facts: &OrderHistory<'_>) -> Vec<Violation> {
     let mut found = Vec::new();
     for (id, order) in &facts.orders {
-        let counts = counts(order);
+        let counts = counts(facts, order);
         found.extend(repeated(id, order, &counts));
         found.extend(partial(facts, id, order, &counts));
     }
@@ -33,7 +33,7 @@ pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
     let (id, _) = facts.orders.iter().find(|(_, order)| {
         order.last.is_none()
             && order.effects.iter().any(|effect| !effect.is_dated)
-            && !is_undone(order)
+            && !is_undone(facts, order)
     })?;
     Some(format!(
         "order {id} has effects, but is not in the book; record `now` and `at` in the audits to \
@@ -42,8 +42,8 @@ pub(super) fn undated(facts: &OrderHistory<'_>) -> Option<String> {
 }
 
 /// Returns whether each step of an order that took effect was undone.
-pub(super) fn is_undone(order: &Order<'_>) -> bool {
-    unbalanced(&counts(order)).is_none()
+pub(super) fn is_undone(facts: &OrderHistory<'_>, order: &Order<'_>) -> bool {
+    unbalanced(&counts(facts, order)).is_none()
 }
 
 /// Returns a step or a compensation that took effect more often than its counterpart.
@@ -53,7 +53,7 @@ fn unbalanced(counts: &BTreeMap<&str, usize>) -> Option<&'static str> {
 }
 
 /// Returns how much money or how many goods a step or its compensation must move.
-fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
+pub(super) fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
     let name = match step {
         "charge" | "refund" => "amount",
         "reserve" | "release" => "quantity",
@@ -64,8 +64,8 @@ fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
 
 /// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
 /// did a step that left money or goods unchanged although the order has some.
-fn counts<'h>(order: &Order<'h>) -> BTreeMap<&'h str, usize> {
-    let has_amount = |step| !order.has_locks && amount(order, step).is_some_and(|it| it != 0);
+fn counts<'h>(facts: &OrderHistory<'_>, order: &Order<'h>) -> BTreeMap<&'h str, usize> {
+    let has_amount = |step| !facts.has_locks && amount(order, step).is_some_and(|it| it != 0);
     let mut counts = BTreeMap::new();
     let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
     for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect.step))) {
@@ -101,9 +101,7 @@ fn partial(
         let is_late = |effect: &Effect<'_>| {
             let audit = facts.audits[effect.service].op;
             let took = audit.complete.map_or(0, |end| end.time().0 - audit.invoke.time().0);
-            let middle = i64::try_from(audit.invoke.time().0 + took / 2).unwrap_or(i64::MAX);
-            if effect.is_dated { effect.at } else { middle }.saturating_add_unsigned(took / 2)
-                > read
+            effect.at.saturating_add_unsigned(took / 2) > read
         };
         if (facts.is_excerpt || order.places().next().is_some())
             && order.effects.iter().all(is_late)

@@ -118,8 +118,6 @@ pub(super) struct Order<'h> {
     pub(super) repeats: Vec<(&'h str, &'h str, i64)>,
     /// Its last stage, according to the book.
     pub(super) last: Option<Stage>,
-    /// Whether the services have semantic locks, so that only the final steps change amounts.
-    pub(super) has_locks: bool,
 }
 
 impl<'h> Order<'h> {
@@ -202,6 +200,10 @@ pub(super) struct OrderHistory<'h> {
     idle: Option<OpIndex>,
     /// Whether orders may have been placed by operations that the history lacks.
     pub(super) is_excerpt: bool,
+    /// Whether the services have semantic locks, so that only the final steps change amounts.
+    pub(super) has_locks: bool,
+    /// Whether an audit omits an amount or an account. It counts as 0, or as unchanged.
+    pub(super) lacks_amounts: bool,
 }
 
 impl<'h> OrderHistory<'h> {
@@ -251,10 +253,20 @@ impl<'h> OrderHistory<'h> {
         if let Some(op) = facts.book {
             facts.read_book(op)?;
         }
-        let mut effects = facts.orders.values().flat_map(|order| &order.effects);
-        let has_locks = effects.any(|effect| FINAL_STEPS.contains(&effect.step));
-        facts.orders.values_mut().for_each(|order| order.has_locks = has_locks);
+        facts.has_locks = facts.shows_locks();
         Ok(facts)
+    }
+
+    /// Returns whether there are final steps, or no order got that far and all of several
+    /// charges and reservations changed nothing.
+    fn shows_locks(&self) -> bool {
+        let effects = || self.orders.values().flat_map(|order| &order.effects);
+        let holds = effects().filter(|it| it.refused.is_none());
+        let holds: Vec<_> = holds.filter(|it| matches!(it.step, "charge" | "reserve")).collect();
+        effects().any(|effect| FINAL_STEPS.contains(&effect.step))
+            || holds.len() > 1
+                && holds.iter().all(|it| it.is_void)
+                && self.orders.values().all(|order| order.last != Some(Stage::Confirmed))
     }
 
     fn of_order(&mut self, op: OpView<'h>, key: &'h str) -> Result<(), String> {
@@ -333,11 +345,7 @@ impl<'h> OrderHistory<'h> {
         }
         let initial = int(op, value, "initial")?;
         let has = |map: &Value, name| map.get(name).is_some_and(Value::is_number);
-        // Parcels are counted from 0, and carriers need no accounts.
-        let has_amounts = service != "shipping";
-        if has_amounts && !accounts.is_empty() && !has(value, "initial") {
-            return Err(malformed(op, "`initial`, the first amount of each account"));
-        }
+        let mut is_whole = has(value, "initial") || accounts.is_empty();
         let mut audit = Audit { op, initial, accounts, entries: BTreeMap::new() };
         for item in items(op, value, "effects")? {
             let (Some(order), Some(step), Some(account)) =
@@ -363,14 +371,15 @@ impl<'h> OrderHistory<'h> {
                 is_void: change == 0 && (after != 0 || has(item, "change")),
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
-            let is_whole = has(item, "change") == has(item, "after")
-                && (change == 0 || audit.accounts.contains_key(account));
-            if has_amounts && effect.refused.is_none() && !effect.is_void && !is_whole {
-                return Err(malformed(op, "`change`, `after` and a listed account in each effect"));
-            }
+            is_whole &= effect.refused.is_some()
+                || has(item, "after")
+                    && (has(item, "change") || effect.is_void)
+                    && (change == 0 || audit.accounts.contains_key(account));
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);
         }
+        // Parcels are counted from 0, and carriers need no accounts.
+        self.lacks_amounts |= !is_whole && service != "shipping";
         audit.forget_attempts();
         for item in items(op, value, "repeats")? {
             if let [order, step, count] = item.as_list().unwrap_or_default()

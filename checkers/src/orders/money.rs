@@ -132,7 +132,7 @@ fn taken<'h>(facts: &OrderHistory<'h>, kind: &AccountKind) -> BTreeMap<&'h str, 
 /// Returns whether an order may hold any amount. One that is not in the book holds nothing once its
 /// steps are undone.
 fn is_open(facts: &OrderHistory<'_>, order: &Order<'_>) -> bool {
-    !facts.is_settled(order) && (order.last.is_some() || !is_undone(order))
+    !facts.is_settled(order) && (order.last.is_some() || !is_undone(facts, order))
 }
 
 fn by_book(facts: &OrderHistory<'_>, audit: &Audit<'_>, kind: &AccountKind) -> Vec<Violation> {

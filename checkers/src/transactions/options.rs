@@ -112,8 +112,12 @@ pub struct MixedWorkloads;
 impl Options {
     /// Returns the kinds of anomalies that make a history invalid.
     pub fn forbidden(&self) -> KindSet {
+        use super::AnomalyKind::{G1a, G1b, G1c, GSingle, LostUpdate};
         let models = self.requested_models().into_iter();
-        models.map(Model::contradicted_by).fold(self.named_kinds(), KindSet::or)
+        let all = models.map(Model::contradicted_by).fold(self.named_kinds(), KindSet::or);
+        // Without G1, both writers of a lost update follow the version that they read.
+        let is_cycle = [GSingle, G1a, G1b, G1c].into_iter().all(|kind| all.contains(kind));
+        if is_cycle { all.with(LostUpdate) } else { all }
     }
 
     /// Returns the requested anomalies, with all kinds that imply them.

@@ -452,6 +452,7 @@ impl Report<'_, '_> {
             AnomalyKind::LostUpdate => {
                 has_rows || has(Internal) || has(IncompatibleOrder) || has(DuplicateElements)
             }
+            IncompatibleOrder => has(DuplicateElements),
             // A row that a read by predicate did not return is not compared with other reads.
             Internal => has_rows,
             // A read of a row counts only as aborted if it is intermediate, too.

@@ -382,7 +382,12 @@ impl Oracle<'_> {
         let polled = self.all().flat_map(|op| self.polled(op)).filter(|message| message.0 == log);
         let polled_to = polled.filter_map(|message| message.2).max();
         let passed = offset.is_some() && offset < polled_to && !crashed;
-        (passed && self.reader(value).is_none()).then_some("lost-write")
+        // As in Jepsen, a poll that failed does not consume its messages.
+        let kept = self.all().filter(|op| self.ops[*op].outcome != "fail");
+        let mut consumed = kept.flat_map(|op| self.polled(op)).filter(|it| it.0 == log);
+        let is_skipped =
+            consumed.clone().any(|it| it.2 > offset) && !consumed.any(|it| it.1 == value);
+        (passed && (self.reader(value).is_none() || is_skipped)).then_some("lost-write")
     }
 
     fn check_polls(&self, op: usize, kinds: &mut BTreeSet<&'static str>) {

@@ -105,7 +105,7 @@ impl<'a> Remaining<'a> {
 
 /// Checks whether an operation that succeeded has another outcome in a reading that keeps its
 /// index.
-fn is_undone(reading: &History, op: &OpView<'_>) -> bool {
+fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
     let is_same = |it: &OpView<'_>| {
         (it.f(), it.key(), it.input(), it.invoke.time())
             == (op.f(), op.key(), op.input(), op.invoke.time())
@@ -157,7 +157,7 @@ pub(super) fn doubt(
         let remaining = Remaining::of(&reading, &certain);
         for anomaly in &mut verdict.anomalies {
             let has_refusal = reading.events().len() == history.events().len()
-                && history.ops_at(&anomaly.ops).iter().any(|op| is_undone(&reading, op));
+                && history.ops_at(&anomaly.ops).iter().any(|op| has_other_outcome(&reading, op));
             anomaly.evidence.doubted |= has_refusal || !remaining.has(history, anomaly);
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);

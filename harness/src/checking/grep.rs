@@ -29,9 +29,10 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     let marks = || lines().map(mark);
     // Times look like the numbers of matches, but they repeat, are too large, or are `hh:mm:ss`.
     let is_time = |line| {
-        let number = mark(line).trim_end_matches(':').parse::<u64>();
-        is_clock(line)
-            || number.is_ok_and(|it| it >= 1_000_000_000 || marks().nth(1) == Some(mark(line)))
+        let number = mark(line).trim_matches([' ', ':']).parse::<u64>();
+        let repeats =
+            || marks().nth(1) == Some(mark(line)) && !line[mark(line).len()..].starts_with('{');
+        is_clock(line) || number.is_ok_and(|it| it >= 1_000_000_000 || repeats())
     };
     let has_marks = marks().all(|it| !it.is_empty())
         && marks().any(|it| it.ends_with(':'))
@@ -87,7 +88,7 @@ fn mark(line: &str) -> &str {
                 && (!it.starts_with(char::is_numeric) || it.ends_with(char::is_alphabetic))
         };
         let is_word = is_word(it) || it.rsplit('/').next().is_some_and(is_word);
-        !it.contains(['{', '[', '<'])
+        !it.contains(['{', '[', '<', '='])
             && (is_word || it.contains(".log.") || *it == "(standard input)")
     };
     let other = line.split_once(':').map(|it| it.0).filter(is_name).map(|it| it.len() + 1);

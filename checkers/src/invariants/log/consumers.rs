@@ -73,13 +73,16 @@ pub(super) struct Readings {
     pub(super) all: Vec<Reading>,
     pub(super) of_step: Vec<u32>,
     /// For each key and each offset at which a process began to read, the highest offset that a
-    /// process which began there or before reached, and the operations.
-    reached: BTreeMap<(u32, i64), (i64, Span)>,
+    /// process which began there or before reached, and the operations. With the flag, those that
+    /// failed do not count.
+    reached: BTreeMap<((u32, bool), i64), (i64, Span)>,
 }
 
 impl Readings {
-    /// Returns the operations of a process that read past this offset.
-    pub(super) fn past(&self, key: u32, offset: i64) -> Option<Span> {
+    /// Returns the operations of a process that read past a message. If any poll returned it,
+    /// those that failed do not count: they may be followed by a seek back.
+    pub(super) fn past(&self, message: &Message<'_>) -> Option<Span> {
+        let (key, offset) = ((message.key, message.reader.is_some()), message.offset?);
         let (_, (reached, by)) = self.reached.range((key, i64::MIN)..=(key, offset)).next_back()?;
         (*reached > offset).then_some(*by)
     }
@@ -188,7 +191,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
         reading.ended &= is_finished;
         reading.is_final = phase.is_some_and(|phase| phase.index.0 < reading.until);
     }
-    let mut most: Option<(u32, (i64, Span))> = None;
+    let mut most: Option<(_, (i64, Span))> = None;
     for ((key, _), reached) in &mut consumers.readings.reached {
         let before = most.filter(|(other, _)| other == key).map(|(_, before)| before);
         *reached = (*reached).max(before.unwrap_or(*reached));
@@ -329,10 +332,12 @@ impl<'a> Consumers<'_, 'a> {
             let goes_on = polled.get(at + 1).is_some_and(|next| {
                 next.offset > Some(offset) && self.steps.messages[next.message as usize].key == key
             });
-            if !goes_on && op.outcome != EventType::Fail {
-                let here = (offset, (by, since));
-                let reached = self.readings.reached.entry((key, from)).or_insert(here);
-                *reached = (*reached).max(here);
+            for is_consumed in [false, true].into_iter().filter(|_| !goes_on) {
+                if !is_consumed || op.outcome != EventType::Fail {
+                    let (place, here) = (((key, is_consumed), from), (offset, (by, since)));
+                    let reached = self.readings.reached.entry(place).or_insert(here);
+                    *reached = (*reached).max(here);
+                }
             }
             if let Some(last) = last {
                 self.compare_position(client, last, (step.message, offset), op, kinds, findings);

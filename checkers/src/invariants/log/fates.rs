@@ -60,8 +60,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
         let missing = match message.sends {
             0 | 1 if missed_by.is_none() && message.is_consumed => 0,
             0 | 1 => {
-                let past = message.offset.and_then(|offset| readings.past(message.key, offset));
-                usize::from(!find(steps, number, log, missed_by, past, findings))
+                usize::from(!find(steps, number, log, missed_by, readings.past(message), findings))
             }
             // Nothing shows which of several messages with one value are missing.
             _ => {
@@ -210,7 +209,8 @@ fn copies(steps: &Steps<'_>, readings: &Readings, logs: &[Log]) -> BTreeMap<u32,
         all.entry(step.message).or_default().shown.push(*step);
         let log = &logs[steps.messages[step.message as usize].key as usize];
         let last = log.ended.last().map(|it| &readings.all[*it as usize]);
-        if steps.op(step.txn).end() > last.map(|it| OpIndex(it.begin)) {
+        let op = steps.op(step.txn);
+        if op.outcome != EventType::Fail && op.end() > last.map(|it| OpIndex(it.begin)) {
             all.entry(step.message).or_default().polled.insert(step.offset);
         }
     }
