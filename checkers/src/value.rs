@@ -191,8 +191,8 @@ impl Value {
         matches!(self, Int(_) | BigInt(_) | Float(_) | Decimal(_) | Ratio(_))
     }
 
-    /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]` (or
-    /// `#<...>` before version 1.7), or the rest of a long list as `...`.
+    /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`
+    /// (or `#<...>` before version 1.7), or the rest of a long list as `...`.
     pub fn is_opaque(&self) -> bool {
         match self {
             Value::Str(text) => text.starts_with("#<") && text.ends_with('>'),

@@ -119,8 +119,10 @@ fn event_begin(line: &str) -> Option<usize> {
     let marks = [MARK, "jepsen.print"].into_iter().filter_map(|mark| line.split_once(mark));
     let marked = marks.min_by_key(|(before, _)| before.len());
     let event = marked?.1.trim_start_matches(':').trim_start();
-    let event = event.strip_prefix("- ").unwrap_or(event);
-    let begins = event.starts_with(|c: char| c.is_ascii_digit() || c == ':');
+    let event =
+        event.strip_prefix("- ").or(event.strip_prefix("-\t")).unwrap_or(event).trim_start();
+    let begins = event.starts_with(|c: char| c.is_ascii_digit() || c == ':')
+        || event.split_whitespace().nth(1) == Some(":invoke");
     begins.then(|| line.len() - event.len())
 }
 
@@ -166,7 +168,8 @@ fn line_draft(
     };
     let rest = line[scanner.at()..].trim();
     // Jepsen puts a tab before an error.
-    let is_more = !rest.is_empty() && !line[scanner.at()..].starts_with('\t');
+    let is_more =
+        !rest.is_empty() && !rest.starts_with(';') && !line[scanner.at()..].starts_with('\t');
     if kind == EventType::Invoke && process != Process::Nemesis && is_more {
         let (field, found) = ("value".to_owned(), "more than one".to_owned());
         let expected = "one value in an invocation, such as [key value]";

@@ -306,8 +306,12 @@ fn old_values<'a>(
         let is_usual = |value: &Value| {
             known.contains(value) || *value == Value::Int(0) || value.as_str() == Some("")
         };
-        let all = tries.iter().map(|read| read.value);
-        values.extend(all.filter(|value| is_usual(value) && !begun.contains_key(*value)));
+        // A crashed `cas` may have found a later write of a value that no other key shows.
+        let is_old = |read: &&&Access<'_>| {
+            let may_count = read.end.is_some() || known.contains(read.value);
+            !begun.contains_key(read.value) || may_count && is_unwritten(read)
+        };
+        values.extend(tries.iter().filter(is_old).map(|it| it.value).filter(|it| is_usual(it)));
         // A refused `cas`, or a read of `null` beside a delete, may contradict the guess.
         if is_guess && !values.is_empty() {
             values.extend(tries.iter().find(|it| it.value.is_null()).map(|it| it.value));

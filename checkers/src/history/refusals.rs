@@ -214,7 +214,8 @@ impl History {
         let is_queue =
             self.verbs().iter().any(|it| matches!(*it, "dequeue" | "peek" | "poll" | "pop"));
         let is_enqueue = |verb| is_queue || matches!(verb, "enqueue" | "push" | "append");
-        let all = || self.adds().filter(|(op, _)| is_enqueue(op.verb()));
+        let is_code = |it: &Value| !matches!(it, Value::Null | Value::Bool(false));
+        let all = || self.adds().filter(|(op, it)| is_enqueue(op.verb()) && is_code(it));
         let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
         results.len() > 1
             && results.iter().all(|result| matches!(result, Some(..=1)))

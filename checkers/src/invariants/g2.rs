@@ -38,11 +38,7 @@ pub fn check(history: &History) -> CheckerReport {
     let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
     let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
-    // An insert may return the row that it found instead, unless all return the count 1.
-    let rows: BTreeSet<_> = inserts().map(|op| (op.key(), op.input())).collect();
-    let returns_rows = statuses.iter().any(|it| ***it != Value::Int(1))
-        && results(inserts(), "insert")
-            .all(|(op, it)| !is_granted(&op) || rows.contains(&(op.key(), it)));
+    let returns_rows = returns_rows(inserts());
     let ((short, refusals), mut inserted) = (missed(&groups, &read, &last_reads), 0);
     for (key, ops) in &groups {
         let Some(group) = key else {
@@ -81,6 +77,16 @@ pub fn check(history: &History) -> CheckerReport {
     }
     findings.detail("groups", groups.len());
     findings.report(inserted, "no insertion succeeded for certain")
+}
+
+/// Returns whether all inserts return a row of their group, which they may have found there. If
+/// all return 1, that is a count.
+fn returns_rows<'a>(inserts: impl Iterator<Item = OpView<'a>>) -> bool {
+    let inserts: Vec<_> = inserts.collect();
+    let rows: BTreeSet<_> = inserts.iter().map(|op| (op.key(), op.input())).collect();
+    let mut results =
+        inserts.iter().filter(|op| is_granted(op)).filter_map(|op| Some((op.key(), op.output()?)));
+    results.clone().any(|(_, it)| *it != Value::Int(1)) && results.all(|it| rows.contains(&it))
 }
 
 /// Returns whether an initial value has rows, for all groups or as a map for each.

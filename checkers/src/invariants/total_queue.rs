@@ -264,9 +264,13 @@ impl<'a> Queue<'a> {
 
     /// Returns whether a result that nobody sent may be a status, such as -1, `false` or `"empty"`.
     fn may_be_status(&self, value: &Value) -> bool {
+        // A number may be a part of a list or a map.
+        let differs = |sent: &Value| {
+            sent.kind() != value.kind() && (value.as_int().is_none() || sent.as_str().is_some())
+        };
         is_nothing(value)
-            || value.as_int().is_none()
-                && self.sent.iter().all(|(_, op)| op.input().kind() != value.kind())
+            || (value.as_int().is_none() || !self.sent.is_empty())
+                && self.sent.iter().all(|(_, op)| differs(op.input()))
     }
 
     /// Returns, in ascending order, the events by which delivered messages were in the queue, each

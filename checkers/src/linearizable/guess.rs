@@ -87,9 +87,11 @@ fn may_return_sums(history: &History) -> bool {
     let is_sum = |op: OpView<'_>| {
         let result = op.output().filter(|result| *result != op.input());
         let is_negative = matches!(op.input(), Value::Int(..0));
-        result.and_then(Value::as_int).is_some_and(|result| is_negative || !matches!(result, 0 | 1))
+        let is_number =
+            |it: &Value| it.is_number() || it.as_str().is_some_and(|it| it.parse::<i64>().is_ok());
+        result.is_some_and(|it| is_number(it) && (is_negative || !matches!(it, Value::Int(0 | 1))))
     };
-    history.ops().all(|op| op.verb() == "add" && op.input().as_int().is_some())
+    history.ops().all(|op| op.verb() == "add" && (op.input().is_number() || op.input().is_null()))
         && history.ops().any(is_sum)
 }
 

@@ -23,6 +23,8 @@ const LEAST: &str = "The history may be right if the priority queue returns the 
                      --model priority-queue";
 const OLDEST: &str = "The history may be right if `pop` takes the oldest item. Then use --model \
                       queue. If it must take the newest, use --model stack";
+const HEAP: &str = "The history may be right if this is a heap. Then use --model priority-queue, \
+                    which returns the greatest item. If it is a stack, use --model stack";
 const AMOUNTS: &str = "The history only adds numbers, so it may be about a counter. If it is about \
                        a set, use --model set";
 
@@ -38,9 +40,8 @@ pub fn undeclared(
     let initial = history.events().first()?.field(INITIAL);
     let is_amount = |op: OpView<'_>| {
         let fits = op.input().is_null() || op.input().is_number();
-        op.verb() == "add"
-            && fits
-            && op.output().is_none_or(|it| matches!(it, Value::Null | Value::Bool(true)))
+        let is_status = op.output().is_none_or(Value::is_null) || success(&op) == Some(true);
+        op.verb() == "add" && fits && is_status
     };
     if kinds == [ModelKind::Set]
         && initial.is_none_or(Value::is_number)
@@ -69,13 +70,17 @@ pub fn undeclared(
     let is_take =
         |op: &OpView<'_>| !matches!(op.verb(), "insert" | "push") && op.output().is_some();
     history.ops().filter(is_take).nth(TAKES_MIN - 1)?;
+    let fits = |history: &History, kind| check(history, kind, options).valid != Valid::False;
+    let is_least = || mirrored(history).is_some_and(|it| fits(&it, ModelKind::PriorityQueue));
     if kinds.contains(&ModelKind::Stack) {
         let has_item = |op: &OpView<'_>| op.output().is_some_and(|it| !it.is_null());
         history.ops().filter(is_take).filter(has_item).nth(TAKES_MIN - 1)?;
-        return (check(history, ModelKind::Queue, options).valid != Valid::False).then_some(OLDEST);
+        let is_heap = || fits(history, ModelKind::PriorityQueue) || is_least();
+        return fits(history, ModelKind::Queue)
+            .then_some(OLDEST)
+            .or_else(|| is_heap().then_some(HEAP));
     }
-    let kind = *kinds.iter().find(|kind| **kind == ModelKind::PriorityQueue)?;
-    (check(&mirrored(history)?, kind, options).valid != Valid::False).then_some(LEAST)
+    (kinds.contains(&ModelKind::PriorityQueue) && is_least()).then_some(LEAST)
 }
 
 /// Returns whether an acquire succeeded or timed out before any release began.

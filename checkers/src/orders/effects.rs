@@ -65,10 +65,13 @@ pub(super) fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
 /// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
 /// did a step that left money or goods unchanged although the order has some.
 fn counts<'h>(facts: &OrderHistory<'_>, order: &Order<'h>) -> BTreeMap<&'h str, usize> {
-    let has_amount = |step| !facts.has_locks && amount(order, step).is_some_and(|it| it != 0);
+    let has_amount = |effect: &Effect<'_>| {
+        !facts.locking.contains(effect.service)
+            && amount(order, effect.step).is_some_and(|it| it != 0)
+    };
     let mut counts = BTreeMap::new();
     let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
-    for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect.step))) {
+    for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect))) {
         let undone = COMPENSATIONS.iter().find(|it| effect.is_void && it.1 == effect.step);
         if undone.is_none_or(|(step, undo, _)| counts.get(step) > counts.get(undo)) {
             *counts.entry(effect.step).or_default() += 1;

@@ -3,7 +3,7 @@
 use crate::final_phase::still_open;
 use crate::history::{EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The tolerance for the clocks of services, in nanoseconds.
 pub(super) const CLOCK_TOLERANCE: i64 = 100_000_000;
@@ -200,8 +200,8 @@ pub(super) struct OrderHistory<'h> {
     idle: Option<OpIndex>,
     /// Whether orders may have been placed by operations that the history lacks.
     pub(super) is_excerpt: bool,
-    /// Whether the services have semantic locks, so that only the final steps change amounts.
-    pub(super) has_locks: bool,
+    /// The services with semantic locks, in which only the final steps change amounts.
+    pub(super) locking: BTreeSet<&'h str>,
     /// Whether an audit omits an amount or an account. It counts as 0, or as unchanged.
     pub(super) lacks_amounts: bool,
 }
@@ -253,20 +253,24 @@ impl<'h> OrderHistory<'h> {
         if let Some(op) = facts.book {
             facts.read_book(op)?;
         }
-        facts.has_locks = facts.shows_locks();
+        facts.locking = facts.locking();
         Ok(facts)
     }
 
-    /// Returns whether there are final steps, or no order got that far and all of several
-    /// charges and reservations changed nothing.
-    fn shows_locks(&self) -> bool {
+    /// Returns the services with final steps. If no order got that far, several charges or
+    /// reservations that changed nothing show them, too.
+    fn locking(&self) -> BTreeSet<&'h str> {
         let effects = || self.orders.values().flat_map(|order| &order.effects);
-        let holds = effects().filter(|it| it.refused.is_none());
-        let holds: Vec<_> = holds.filter(|it| matches!(it.step, "charge" | "reserve")).collect();
-        effects().any(|effect| FINAL_STEPS.contains(&effect.step))
-            || holds.len() > 1
-                && holds.iter().all(|it| it.is_void)
-                && self.orders.values().all(|order| order.last != Some(Stage::Confirmed))
+        let is_hold =
+            |it: &&Effect<'_>| it.refused.is_none() && matches!(it.step, "charge" | "reserve");
+        let (holds, changes): (Vec<_>, Vec<_>) =
+            effects().filter(is_hold).partition(|it| it.is_void);
+        let changing: BTreeSet<_> = changes.iter().map(|it: &&Effect<'_>| it.service).collect();
+        let is_early =
+            holds.len() > 1 && self.orders.values().all(|it| it.last != Some(Stage::Confirmed));
+        let holds = holds.into_iter().filter(|it| is_early && !changing.contains(it.service));
+        let finals = effects().filter(|it| FINAL_STEPS.contains(&it.step));
+        finals.chain(holds).map(|it| it.service).collect()
     }
 
     fn of_order(&mut self, op: OpView<'h>, key: &'h str) -> Result<(), String> {

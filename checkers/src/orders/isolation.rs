@@ -28,7 +28,7 @@ pub(super) fn count(facts: &OrderHistory<'_>) -> Isolation {
     // For each service and account, by number of entries: an order whose dirty changes were
     // visible.
     let mut traces: BTreeMap<(&str, &str), Vec<Option<&str>>> = BTreeMap::new();
-    for (service, audit) in &facts.audits {
+    for (service, audit) in facts.audits.iter().filter(|(service, _)| **service != "shipping") {
         for (account, entries) in &audit.entries {
             let trace = trace(facts, entries, audit, &mut found);
             traces.insert((*service, *account), trace);

@@ -368,5 +368,8 @@ fn sentence(sessions: &Sessions<'_>, demand: &Demand) -> String {
         _ => format!("then {then}{newer} (event {second})"),
     };
     let steps = format!("client {} {did} {older} (event {first})", sessions.process_at(first));
+    if older == newer {
+        return format!("{steps} and {next}");
+    }
     format!("{steps} and {next}, so {older} must be older than {newer}")
 }

@@ -112,11 +112,11 @@ pub struct MixedWorkloads;
 impl Options {
     /// Returns the kinds of anomalies that make a history invalid.
     pub fn forbidden(&self) -> KindSet {
-        use super::AnomalyKind::{G1a, G1b, G1c, GSingle, LostUpdate};
+        use super::AnomalyKind::{G1a, G1b, G1c, GSingleItem, LostUpdate};
         let models = self.requested_models().into_iter();
         let all = models.map(Model::contradicted_by).fold(self.named_kinds(), KindSet::or);
         // Without G1, both writers of a lost update follow the version that they read.
-        let is_cycle = [GSingle, G1a, G1b, G1c].into_iter().all(|kind| all.contains(kind));
+        let is_cycle = [GSingleItem, G1a, G1b, G1c].into_iter().all(|kind| all.contains(kind));
         if is_cycle { all.with(LostUpdate) } else { all }
     }
 

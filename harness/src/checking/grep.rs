@@ -88,7 +88,8 @@ fn mark(line: &str) -> &str {
                 && (!it.starts_with(char::is_numeric) || it.ends_with(char::is_alphabetic))
         };
         let is_word = is_word(it) || it.rsplit('/').next().is_some_and(is_word);
-        !it.contains(['{', '[', '<', '='])
+        !it.contains(['{', '[', '<'])
+            && it.rsplit_once('=').is_none_or(|(_, rest)| rest.contains(['.', '/']))
             && (is_word || it.contains(".log.") || *it == "(standard input)")
     };
     let other = line.split_once(':').map(|it| it.0).filter(is_name).map(|it| it.len() + 1);

@@ -91,7 +91,9 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     };
     if unread > 0 {
         let unread = counted(unread, "acknowledged message");
-        findings.undecided(|| format!("consumers never polled {unread}, {why}"));
+        let has_aborts = steps.messages.iter().any(|it| it.reader.is_some() && !it.is_consumed);
+        let except = if has_aborts { " without failing" } else { "" };
+        findings.undecided(|| format!("consumers never polled {unread}{except}, {why}"));
     }
 }
 
@@ -348,5 +350,7 @@ fn find(
         return true;
     }
     let lacks_initial = missed_by.is_some_and(|it| it.ended && is_due(steps, message, it));
-    message.reader.is_some() || sent.map_or(!lacks_initial, |op| op.outcome != EventType::Ok)
+    // A failed poll may be that of the last reading, which had no reason to go on.
+    let is_shown = message.reader.is_some() && missed_by.is_some() && past.is_none();
+    message.is_consumed || is_shown || sent.map_or(!lacks_initial, |op| op.outcome != EventType::Ok)
 }

@@ -176,7 +176,7 @@ fn unclear_take(calls: &[ContainerCall], items: &[&Value]) -> Option<u32> {
     let reports_empty = calls.iter().any(|call| call.action == Action::Empty);
     let is_item = |at: usize| {
         added[at]
-            || matches!(items[at], Value::Int(1..))
+            || matches!(items[at], Value::Int(1..)) && !kinds.iter().eq([&Value::str("").kind()])
             || reports_empty && kinds.contains(items[at].kind())
     };
     calls.iter().find_map(|call| match call.action {
