@@ -118,7 +118,7 @@ pub fn check(history: &History, options: &Options) -> CheckerReport {
         violations.extend(isolation.violations());
     }
     for Violation { kind, order, explanation, ops } in violations {
-        if facts.lacks_amounts && matches!(kind, "not-conserved" | "lost-update") {
+        if kind == "not-conserved" && facts.lacks_amounts(ops[0]) {
             findings.undecided(|| LACKS_AMOUNTS.to_owned());
             continue;
         }

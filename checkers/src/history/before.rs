@@ -381,10 +381,7 @@ fn collect<'a>(
     let is_txn = matches!(step, Some([name, _, _]) if matches!(name.as_str(), Some("r" | "w")));
     match if is_txn { "txn" } else { op.verb() } {
         "read" if !may_read => {}
-        "read" if output.as_items().is_none() => add(None, output, false),
-        "read" if has_lists && (op.input().is_null() || op.key().is_some()) => {
-            add(None, output, false)
-        }
+        "read" if has_lists || output.as_items().is_none() => add(None, output, false),
         "write" => add(None, op.input(), true),
         "cas" if let Some(Some(seen)) = refused => add(None, seen, false),
         "cas" if refused.is_some() => {

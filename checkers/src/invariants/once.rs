@@ -43,7 +43,6 @@ pub fn check(history: &History) -> CheckerReport {
         if group.key.is_none() && (has_keys || attempts.windows(2).any(differ)) {
             findings.give_up("each operation needs the idempotency key as its `key`".to_owned());
         }
-        repeated += usize::from(attempts.len() > 1);
         let request = Request { key: group.key.unwrap_or(&Value::Null), attempts };
         let mut counts = Vec::new();
         for read in reads {
@@ -55,6 +54,8 @@ pub fn check(history: &History) -> CheckerReport {
                 None => {}
             }
         }
+        let answers = request.attempts.iter().filter_map(OpView::output).count();
+        repeated += usize::from(answers > 1 || request.attempts.len() > 1 && !counts.is_empty());
         request.check_at_most_once(&counts, &mut findings);
         request.check_at_least_once(&group, &counts, begin, &mut findings);
         // Two effects have two answers, which is not worth a second report.
@@ -62,7 +63,8 @@ pub fn check(history: &History) -> CheckerReport {
             request.check_answers(&mut findings);
         }
     }
-    findings.report(repeated, "no request was sent more than once")
+    findings
+        .report(repeated, "no request was sent more than once with a result that can be checked")
 }
 
 /// The attempts with one idempotency key, in the order of their invocations.

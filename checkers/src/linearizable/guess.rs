@@ -47,7 +47,8 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
             vec![ModelKind::Counter]
         }
         Some(ModelKind::Set) if may_return_sums(history) => {
-            vec![ModelKind::Counter, ModelKind::Set]
+            let is_count = history.initial().is_number();
+            [ModelKind::Counter].into_iter().chain((!is_count).then_some(ModelKind::Set)).collect()
         }
         Some(ModelKind::AppendList) if !names.contains("read") && is_feed(history) => Vec::new(),
         Some(ModelKind::AppendList) if has_text(history) => vec![ModelKind::AppendString],
@@ -73,7 +74,7 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
     };
     if history.ops().any(needs_counter) {
         vec![ModelKind::Counter]
-    } else if history.ops().any(needs_set) {
+    } else if history.initial().as_items().is_some() || history.ops().any(needs_set) {
         vec![ModelKind::GrowOnlySet]
     } else {
         vec![ModelKind::GrowOnlySet, ModelKind::Counter]

@@ -75,7 +75,11 @@ pub fn undeclared(
     if kinds.contains(&ModelKind::Stack) {
         let has_item = |op: &OpView<'_>| op.output().is_some_and(|it| !it.is_null());
         history.ops().filter(is_take).filter(has_item).nth(TAKES_MIN - 1)?;
-        let is_heap = || fits(history, ModelKind::PriorityQueue) || is_least();
+        // Maps have no order, so they would fit any heap.
+        let is_heap = || {
+            history.ops().all(|op| op.input().as_map().is_none())
+                && (fits(history, ModelKind::PriorityQueue) || is_least())
+        };
         return fits(history, ModelKind::Queue)
             .then_some(OLDEST)
             .or_else(|| is_heap().then_some(HEAP));

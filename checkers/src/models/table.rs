@@ -214,13 +214,13 @@ models! {
         @ "Bailis 2013";
     StrongReadCommitted "strong-read-committed" ["strong-PL-2"] Transactions Anomalies
         > StrongReadUncommitted StrongSessionReadCommitted
-        ! G1cRealtime
+        ! G1Realtime
         = "read committed, with write and read dependencies that respect real time"
         @ "Elle";
     StrongSessionReadCommitted "strong-session-read-committed" ["strong-session-PL-2"]
         Transactions Anomalies
         > ReadCommitted StrongSessionReadUncommitted
-        ! G1cProcess
+        ! G1Process
         = "read committed, with write and read dependencies that respect each session"
         @ "Elle";
     ReadCommitted "read-committed" ["PL-2"] Transactions Anomalies

@@ -160,6 +160,8 @@ impl<'h> Order<'h> {
 #[derive(Clone, Debug)]
 pub(super) struct Audit<'h> {
     pub(super) op: OpView<'h>,
+    /// Whether it has all amounts and accounts. The others count as 0, or as unchanged.
+    pub(super) is_whole: bool,
     pub(super) initial: i64,
     pub(super) accounts: BTreeMap<&'h str, i64>,
     /// The effects on each account, in order.
@@ -202,8 +204,6 @@ pub(super) struct OrderHistory<'h> {
     pub(super) is_excerpt: bool,
     /// The services with semantic locks, in which only the final steps change amounts.
     pub(super) locking: BTreeSet<&'h str>,
-    /// Whether an audit omits an amount or an account. It counts as 0, or as unchanged.
-    pub(super) lacks_amounts: bool,
 }
 
 impl<'h> OrderHistory<'h> {
@@ -257,7 +257,7 @@ impl<'h> OrderHistory<'h> {
         Ok(facts)
     }
 
-    /// Returns the services with final steps. If no order got that far, several charges or
+    /// Returns the services with final steps. If no order got that far, charges or
     /// reservations that changed nothing show them, too.
     fn locking(&self) -> BTreeSet<&'h str> {
         let effects = || self.orders.values().flat_map(|order| &order.effects);
@@ -266,8 +266,7 @@ impl<'h> OrderHistory<'h> {
         let (holds, changes): (Vec<_>, Vec<_>) =
             effects().filter(is_hold).partition(|it| it.is_void);
         let changing: BTreeSet<_> = changes.iter().map(|it: &&Effect<'_>| it.service).collect();
-        let is_early =
-            holds.len() > 1 && self.orders.values().all(|it| it.last != Some(Stage::Confirmed));
+        let is_early = self.orders.values().all(|it| it.last != Some(Stage::Confirmed));
         let holds = holds.into_iter().filter(|it| is_early && !changing.contains(it.service));
         let finals = effects().filter(|it| FINAL_STEPS.contains(&it.step));
         finals.chain(holds).map(|it| it.service).collect()
@@ -349,8 +348,8 @@ impl<'h> OrderHistory<'h> {
         }
         let initial = int(op, value, "initial")?;
         let has = |map: &Value, name| map.get(name).is_some_and(Value::is_number);
-        let mut is_whole = has(value, "initial") || accounts.is_empty();
-        let mut audit = Audit { op, initial, accounts, entries: BTreeMap::new() };
+        let is_whole = has(value, "initial") || accounts.is_empty();
+        let mut audit = Audit { op, is_whole, initial, accounts, entries: BTreeMap::new() };
         for item in items(op, value, "effects")? {
             let (Some(order), Some(step), Some(account)) =
                 (text(item, "order"), text(item, "step"), text(item, "account"))
@@ -375,15 +374,13 @@ impl<'h> OrderHistory<'h> {
                 is_void: change == 0 && (after != 0 || has(item, "change")),
                 refused: text(item, "refused").filter(|why| !why.is_empty()),
             };
-            is_whole &= effect.refused.is_some()
+            audit.is_whole &= effect.refused.is_some()
                 || has(item, "after")
                     && (has(item, "change") || effect.is_void)
                     && (change == 0 || audit.accounts.contains_key(account));
             audit.entries.entry(account).or_default().push(effect);
             self.orders.entry(order).or_default().effects.push(effect);
         }
-        // Parcels are counted from 0, and carriers need no accounts.
-        self.lacks_amounts |= !is_whole && service != "shipping";
         audit.forget_attempts();
         for item in items(op, value, "repeats")? {
             if let [order, step, count] = item.as_list().unwrap_or_default()
@@ -395,6 +392,15 @@ impl<'h> OrderHistory<'h> {
         }
         self.audits.insert(service, audit);
         Ok(())
+    }
+
+    /// Returns whether the amounts of the audit with this invocation cannot be checked. Parcels are
+    /// counted from 0, but compared with the inventory.
+    pub(super) fn lacks_amounts(&self, audit: OpIndex) -> bool {
+        let service =
+            self.audits.iter().find(|(_, it)| it.op.invoke.index == audit).map(|it| *it.0);
+        let service = service.map(|it| if it == "shipping" { "inventory" } else { it });
+        service.and_then(|it| self.audits.get(it)).is_some_and(|it| !it.is_whole)
     }
 
     /// Returns which data is missing for a complete check.

@@ -65,7 +65,7 @@ fn trace<'h>(
     let mut before = audit.initial;
     for entry in entries {
         let after = if entry.has_amounts() { entry.after } else { before };
-        if i128::from(after) != i128::from(before) + i128::from(entry.change) {
+        if audit.is_whole && i128::from(after) != i128::from(before) + i128::from(entry.change) {
             let words = format!(
                 "{} of {} changed {} by {} to {}, but the amount before it was {before}",
                 entry.step, entry.order, entry.account, entry.change, entry.after

@@ -421,6 +421,10 @@ impl Report<'_, '_> {
         let has_no_rule =
             self.workload == Workload::Register && !self.options.keys.reads_before_writes;
         let (kind, why) = match possible.and(cycles).iter().next() {
+            Some(kind) if self.kinds.contains(AnomalyKind::GarbageRead) => (
+                kind,
+                "a read returned a value that nobody wrote (if it is the first, give --initial)",
+            ),
             Some(kind) if has_no_rule => (kind, "the order of versions is open without --wfr-keys"),
             Some(kind) => (kind, "the reads leave the order of versions open"),
             None => (

@@ -111,8 +111,12 @@ fn mark(line: &str) -> &str {
             .unwrap_or(&line[..at])
     });
     // `grep -T` aligns the numbers.
-    let marks =
-        [before_map, name, numbered(line.len() - line.trim_start().len())].into_iter().flatten();
+    let number = numbered(line.len() - line.trim_start().len());
+    // A path may begin like the number of a line of context.
+    let has_both = name.and_then(|it| it.strip_suffix(':')).is_some_and(|it| it.contains(".log:"));
+    let marks = [before_map, name, number.filter(|it| !(has_both && it.ends_with('-')))]
+        .into_iter()
+        .flatten();
     let mut marks = marks.filter(|mark| mark.ends_with([':', '-']));
     let is_word = |text: &&str| !text.trim_start().contains(char::is_whitespace);
     // A path may have blanks before its extension.

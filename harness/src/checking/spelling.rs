@@ -1,7 +1,8 @@
 //! Values that differ only in their spelling: a number and its text, or a value of EDN and the JSON
 //! that is printed for it. Checkers never take them for equal.
 
-use quorate_checkers::history::{EventView, History, TAKES};
+use quorate_checkers::history::{History, TAKES};
+use quorate_checkers::linearizable::refusal;
 use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
 use std::cell::LazyCell;
@@ -23,13 +24,13 @@ pub fn as_recorded(given: &Value, typed: &str, history: &History) -> Value {
     let mut absent: BTreeSet<&Value> = parts.into_iter().collect();
     // The arguments of a semaphore are no permits.
     for op in history.ops().filter(|op| !matches!(op.verb(), "acquire" | "release")) {
-        let refusal = op.complete.and_then(EventView::error).filter(|_| op.verb() == "cas");
-        let refusal = refusal.and_then(|error| error.as_list()?.get(1));
-        // The number that a change returns may be a status or a length.
+        let refusal = refusal(&op).flatten().filter(|_| op.verb() == "cas");
+        // The number or `true` that a change returns may be a status or a length.
         let counts = matches!(op.verb(), "write" | "delete")
             || op.short_result().is_some()
                 && !matches!(op.verb(), "dequeue" | "peek" | "poll" | "pop");
-        let result = op.output().filter(|it| !(counts && it.is_number()));
+        let result =
+            op.output().filter(|it| !(counts && (it.is_number() || **it == Value::Bool(true))));
         for value in [Some(request(&op)), result, refusal].into_iter().flatten() {
             visit("", value, &mut |_, part| {
                 let is_plain = part.is_null() || part.is_number();

@@ -351,6 +351,7 @@ fn find(
     }
     let lacks_initial = missed_by.is_some_and(|it| it.ended && is_due(steps, message, it));
     // A failed poll may be that of the last reading, which had no reason to go on.
-    let is_shown = message.reader.is_some() && missed_by.is_some() && past.is_none();
+    let is_shown =
+        message.reader.is_some() && missed_by.is_some_and(|it| !it.ended) && past.is_none();
     message.is_consumed || is_shown || sent.map_or(!lacks_initial, |op| op.outcome != EventType::Ok)
 }
