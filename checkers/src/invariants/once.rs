@@ -43,6 +43,7 @@ pub fn check(history: &History) -> CheckerReport {
         if group.key.is_none() && (has_keys || attempts.windows(2).any(differ)) {
             findings.give_up("each operation needs the idempotency key as its `key`".to_owned());
         }
+        repeated += usize::from(attempts.len() > 1);
         let request = Request { key: group.key.unwrap_or(&Value::Null), attempts };
         let mut counts = Vec::new();
         for read in reads {
@@ -54,8 +55,6 @@ pub fn check(history: &History) -> CheckerReport {
                 None => {}
             }
         }
-        let answers = request.attempts.iter().filter_map(OpView::output).count();
-        repeated += usize::from(answers > 1 || request.attempts.len() > 1 && !counts.is_empty());
         request.check_at_most_once(&counts, &mut findings);
         request.check_at_least_once(&group, &counts, begin, &mut findings);
         // Two effects have two answers, which is not worth a second report.
@@ -63,8 +62,7 @@ pub fn check(history: &History) -> CheckerReport {
             request.check_answers(&mut findings);
         }
     }
-    findings
-        .report(repeated, "no request was sent more than once with a result that can be checked")
+    findings.report(repeated, "no request was sent more than once")
 }
 
 /// The attempts with one idempotency key, in the order of their invocations.

@@ -281,19 +281,11 @@ impl<'a> Queue<'a> {
         for (number, op) in self.sent.iter().filter(|(_, op)| op.outcome == EventType::Ok) {
             sent[*number as usize] = sent[*number as usize].min(op.end());
         }
-        let mut copies = vec![0; self.values.len()];
-        copies[..self.initial.len()].fill(1);
-        for (number, _) in self.sent.iter().filter(|(_, op)| op.outcome != EventType::Fail) {
-            copies[*number as usize] += 1;
-        }
         let mut taken = vec![OpIndex::NEVER; self.values.len()];
         // The result `null` may also mean that there was no message.
         for (number, op) in self.delivered.iter().filter(|it| !self.values[it.0 as usize].is_null())
         {
-            let (at, begin) = (&mut taken[*number as usize], op.invoke.index);
-            // Each delivery of a repeated value may be the first of a copy.
-            let is_copy = copies[*number as usize] > 1 && *at != OpIndex::NEVER;
-            *at = if is_copy { begin.max(*at) } else { begin.min(*at) };
+            taken[*number as usize] = taken[*number as usize].min(op.invoke.index);
         }
         let mut late: Vec<_> =
             sent.into_iter().zip(taken).filter(|it| it.1 != OpIndex::NEVER).collect();
