@@ -112,7 +112,10 @@ fn event_begin(line: &str) -> Option<usize> {
     let is_name = |word: &str| fields::kind_of(word.trim_start_matches(':')).is_ok();
     let is_type =
         |word: &str| is_keyword(word) || is_name(word) && (is_whole || word.starts_with(':'));
-    if is_process && rest.split_whitespace().next().is_some_and(is_type) {
+    let second = rest.split_whitespace().next();
+    if is_process && second.is_some_and(is_type)
+        || second == Some(":invoke") && line.starts_with(first)
+    {
         return Some(0);
     }
     // The error of an event may mention a logger, too.

@@ -222,6 +222,9 @@ impl History {
         let event = |(((key, register), value), process): (&(Object<'_>, Value), _)| {
             let (f, value) = match (*register, value.as_list()) {
                 (None, _) => ("write", value.clone()),
+                (Some(row), None) if value.is_null() => {
+                    ("txn", [step("delete", row, value)].into())
+                }
                 (Some(register), None) => ("txn", [step("w", register, value)].into()),
                 (Some(list), Some(elements)) => {
                     let steps = elements.iter().map(|element| step("append", list, element));

@@ -142,7 +142,7 @@ impl History {
         for op in self.ops() {
             // A refused `cas` may have distinguished the two values.
             let is_void = expected(&op).is_some_and(is_missing)
-                && refusal(&op).is_some_and(|seen| seen.is_none_or(is_missing));
+                && refusal(&op).flatten().is_none_or(is_missing);
             for index in op.end().into_iter().chain([op.invoke.index]) {
                 let Event { f, value, error, .. } = &mut events[index.0 as usize];
                 error.take_if(|_| is_void);

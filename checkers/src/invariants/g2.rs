@@ -83,7 +83,8 @@ pub fn check(history: &History) -> CheckerReport {
 /// all return 1, that is a count.
 fn returns_rows<'a>(inserts: impl Iterator<Item = OpView<'a>>) -> bool {
     let inserts: Vec<_> = inserts.collect();
-    let rows: BTreeSet<_> = inserts.iter().map(|op| (op.key(), op.input())).collect();
+    let added = inserts.iter().filter(|op| op.output().is_none_or(|it| it == op.input()));
+    let rows: BTreeSet<_> = added.map(|op| (op.key(), op.input())).collect();
     let mut results =
         inserts.iter().filter(|op| is_granted(op)).filter_map(|op| Some((op.key(), op.output()?)));
     results.clone().any(|(_, it)| *it != Value::Int(1)) && results.all(|it| rows.contains(&it))

@@ -46,7 +46,9 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
         Some(ModelKind::Set) if history.ops().any(|op| op.f().as_str() != op.verb()) => {
             vec![ModelKind::Counter]
         }
-        Some(ModelKind::Set) if may_return_sums(history) => {
+        Some(ModelKind::Set)
+            if may_return_sums(history) && history.initial().as_items().is_none() =>
+        {
             let is_count = history.initial().is_number();
             [ModelKind::Counter].into_iter().chain((!is_count).then_some(ModelKind::Set)).collect()
         }

@@ -418,10 +418,9 @@ pub(super) fn bit(op: &OpView<'_>) -> Option<bool> {
 
 /// Returns the functions that return only 0 or 1 instead of their argument, each with whether it
 /// returned 0 and whether it returned 1. The few results of one key may all be the same, or happen
-/// to equal their arguments, so those of the whole history count first.
+/// to equal their arguments, so those of the whole history count.
 pub(super) fn numeric_functions(context: &KeyContext<'_, '_>) -> BTreeMap<String, [bool; 2]> {
-    let of_all = context.shared.numeric.get_or_init(|| numeric_among(context.history.ops()));
-    numeric_among(context.group.ops()).into_iter().chain(of_all.clone()).collect()
+    context.shared.numeric.get_or_init(|| numeric_among(context.history.ops())).clone()
 }
 
 fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, [bool; 2]> {

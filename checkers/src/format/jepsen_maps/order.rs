@@ -146,7 +146,9 @@ fn has_unordered_parts(drafts: &[Draft]) -> bool {
 /// order of the file.
 fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     let counts = |draft: &&Draft| draft.index.is_some() || draft.process != Some(Process::Nemesis);
-    let places = drafts.iter().filter(counts).map(|draft| Some((draft.index?, draft.time)));
+    // Go's `omitempty` drops the index 0.
+    let omitted = usize::from(drafts.first().is_some_and(|draft| draft.index.is_none()));
+    let places = drafts[omitted..].iter().filter(counts).map(|it| Some((it.index?, it.time)));
     let Some(mut places) = places.collect::<Option<Vec<_>>>() else { return };
     let is_done = places.is_sorted();
     places.sort_unstable();
