@@ -73,8 +73,11 @@ fn counts<'h>(facts: &OrderHistory<'_>, order: &Order<'h>) -> BTreeMap<&'h str, 
     let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
     for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect))) {
         let undone = COMPENSATIONS.iter().find(|it| effect.is_void && it.1 == effect.step);
-        let holds =
-            |step| order.effects.iter().any(|it| (it.step, it.account) == (step, effect.account));
+        // A hold must be undone at its own account. A parcel may come back with another carrier.
+        let holds = |step| {
+            effect.service == "shipping"
+                || order.effects.iter().any(|it| (it.step, it.account) == (step, effect.account))
+        };
         if undone.is_none_or(|(step, undo, _)| counts.get(step) > counts.get(undo) && holds(*step))
         {
             *counts.entry(effect.step).or_default() += 1;

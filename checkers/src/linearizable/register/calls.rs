@@ -136,7 +136,6 @@ fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action
 
 /// Returns the value that a failed compare-and-set found. The outer option is `None` if it failed
 /// for another reason, and the inner one if it did not report the value.
-#[expect(clippy::option_option, reason = "not refused; refused; refused and reported the value")]
 pub fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
     const REASON: &str = "precondition-failed";
     let error = op.complete?.error();
