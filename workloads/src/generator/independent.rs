@@ -60,7 +60,8 @@ pub struct Independent<G, F> {
 
 /// Runs a generator for each key in use. `make` returns a new key and its generator, whose
 /// operations get the key. Each operation uses a random key; if that key has no operation ready,
-/// the others are tried in order. Never done, unless new keys have no operations.
+/// the others are tried in order. A key without any operation is not replaced, and the generator
+/// is done when only such keys are left.
 pub fn independent<G, F>(bounds: KeyBounds, seed: Seed, make: F) -> Independent<G, F>
 where
     G: Generator,
@@ -85,10 +86,11 @@ impl<G: Generator, F: FnMut() -> (Value, G) + Send> Independent<G, F> {
         Slot { serial, key, generator, operations: 0, crashes: 0 }
     }
 
-    /// Asks the generator of one slot. If it is done, replaces the key and asks once more.
+    /// Asks the generator of one slot. If it is done, replaces the key and asks once more. A key
+    /// without any operation stays, because otherwise every call would use up another key.
     fn ask(&mut self, index: usize, context: &Context<'_>, allowed: &[usize]) -> Next {
         match self.slots[index].generator.next(context, allowed) {
-            Next::Done => {
+            Next::Done if self.slots[index].operations > 0 => {
                 self.slots[index] = self.fresh();
                 self.slots[index].generator.next(context, allowed)
             }
