@@ -13,8 +13,8 @@ use crate::final_phase::MAIN_PHASE;
 use crate::invariants::feed::is_feed;
 use crate::linearizable::{refusal, success};
 use crate::transactions::{
-    self, Predicate, best_event, committed_invocations, is_transaction, is_transactional, row_key,
-    row_keys,
+    self, Predicate, Workload, best_event, committed_invocations, is_transaction, is_transactional,
+    row_key, row_keys,
 };
 use crate::value::Value;
 use std::cell::LazyCell;
@@ -184,8 +184,9 @@ impl History {
     /// A register may have had several, on replicas that lagged.
     fn earlier_values(&self) -> Option<Vec<(Object<'_>, Value)>> {
         let mut accesses: Vec<Access<'_>> = Vec::new();
+        let is_cleared = self.ops().all(|op| op.verb() == "read" || op.input().is_null());
         let has_lists = self.ops().any(|op| match op.verb() {
-            "write" => op.input().as_items().is_some(),
+            "write" => op.input().as_items().is_some() || is_cleared && op.input().is_null(),
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
@@ -216,13 +217,14 @@ impl History {
     /// Returns this history after concurrent writes of these values, with the first of them.
     fn after(&self, earlier: &[(Object<'_>, Value)]) -> Option<(History, Value)> {
         let (_, example) = earlier.first()?;
+        let has_rows = Workload::guess(self) == Ok(Workload::ClosedPredicate);
         let step = |name: &str, key: &Value, value: &Value| {
             Value::list([Value::str(name), key.clone(), value.clone()])
         };
         let event = |(((key, register), value), process): (&(Object<'_>, Value), _)| {
             let (f, value) = match (*register, value.as_list()) {
                 (None, _) => ("write", value.clone()),
-                (Some(row), None) if value.is_null() => {
+                (Some(row), None) if value.is_null() && has_rows => {
                     ("txn", [step("delete", row, value)].into())
                 }
                 (Some(register), None) => ("txn", [step("w", register, value)].into()),
@@ -307,7 +309,8 @@ fn old_values<'a>(
             values.extend(found.filter(|it| (repeats || known.contains(*it)) && !is_missed(it)));
         }
         let is_usual = |value: &Value| {
-            known.contains(value) || *value == Value::Int(0) || value.as_str() == Some("")
+            let is_default = matches!(value, Value::Int(0) | Value::Bool(false));
+            known.contains(value) || is_default || value.as_str() == Some("")
         };
         // A crashed `cas` may have found a later write of a value that no other key shows.
         let is_old = |read: &&&Access<'_>| {

@@ -38,6 +38,7 @@ pub fn check(history: &History) -> CheckerReport {
     let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
     let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
+    let are_counts = granted.iter().all(|it| it.as_int() <= Some(1));
     let returns_rows = returns_rows(inserts());
     let ((short, refusals), mut inserted) = (missed(&groups, &read, &last_reads), 0);
     for (key, ops) in &groups {
@@ -52,7 +53,7 @@ pub fn check(history: &History) -> CheckerReport {
             Some(result) if result == op.input() || success(op) == Some(true) => true,
             Some(it) if short.contains(key) || refusals.contains(it) => false,
             _ if returns_rows => false,
-            Some(it) => *it == Value::Int(1) || statuses.len() == 1 || are_ids,
+            Some(it) => *it == Value::Int(1) && are_counts || statuses.len() == 1 || are_ids,
         };
         let (certain, unclear) = by_certainty(ops, is_clear, |row| read.contains(&(*key, row)));
         if let Some(op) = unclear.first().filter(|_| ops.len() > 1) {

@@ -418,7 +418,8 @@ pub(super) fn bit(op: &OpView<'_>) -> Option<bool> {
 
 /// Returns the functions that return only 0 or 1 instead of their argument, each with whether it
 /// returned 0 and whether it returned 1. The few results of one key may all be the same, or happen
-/// to equal their arguments, so those of the whole history count.
+/// to equal their arguments, so those of the whole history count. The 0 of a `remove` does not, if
+/// it may be the size of a set.
 pub(super) fn numeric_functions(context: &KeyContext<'_, '_>) -> BTreeMap<String, [bool; 2]> {
     context.shared.numeric.get_or_init(|| numeric_among(context.history.ops())).clone()
 }
@@ -427,8 +428,13 @@ fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, 
     let mut numeric: BTreeMap<&'a str, [bool; 2]> = BTreeMap::new();
     let (mut differing, mut others) = (BTreeSet::new(), BTreeSet::new());
     let recorded = ops.filter(|op| op.complete.is_some_and(|end| !end.is_synthetic()));
-    for op in recorded.filter(|op| op.output().is_some_and(|result| !result.is_null())) {
+    // A negative number is an error, and says nothing about the other results.
+    let counts = |result: &Value| !result.is_null() && result.as_int().is_none_or(|it| it >= 0);
+    let mut has_sizes = false;
+    for op in recorded.filter(|op| op.output().is_some_and(counts)) {
         let Some(is_one) = bit(&op) else {
+            has_sizes |= name(&op) == "add"
+                && op.output().is_some_and(|it| it.is_number() && it != op.input());
             others.insert(name(&op));
             continue;
         };
@@ -438,6 +444,9 @@ fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, 
         }
     }
     numeric.retain(|f, _| differing.contains(f) && !others.contains(f));
+    if let Some([zero, _]) = numeric.get_mut("remove") {
+        *zero &= !has_sizes;
+    }
     numeric.into_iter().map(|(f, returned)| (f.to_owned(), returned)).collect()
 }
 

@@ -71,12 +71,12 @@ fn counts<'h>(facts: &OrderHistory<'_>, order: &Order<'h>) -> BTreeMap<&'h str, 
     };
     let mut counts = BTreeMap::new();
     let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
-    for effect in accepted.filter(|effect| !(effect.is_void && has_amount(effect))) {
+    for effect in accepted.clone().filter(|effect| !(effect.is_void && has_amount(effect))) {
         let undone = COMPENSATIONS.iter().find(|it| effect.is_void && it.1 == effect.step);
         // A hold must be undone at its own account. A parcel may come back with another carrier.
         let holds = |step| {
             effect.service == "shipping"
-                || order.effects.iter().any(|it| (it.step, it.account) == (step, effect.account))
+                || accepted.clone().any(|it| (it.step, it.account) == (step, effect.account))
         };
         if undone.is_none_or(|(step, undo, _)| counts.get(step) > counts.get(undo) && holds(*step))
         {
@@ -140,11 +140,24 @@ fn partial(
         };
         return Some(violation(kind, id, order, &what));
     }
-    let (item, stock) = (order.field("item")?.as_str()?, facts.audits.get("inventory")?);
-    let mut parcels = order.effects.iter().filter(|it| it.step == "ship" && it.refused.is_none());
-    let other = parcels.find(|it| it.account != item && stock.accounts.contains_key(it.account))?;
-    let what = format!("is confirmed, but {} was shipped instead", other.account);
-    (last == Stage::Confirmed).then(|| violation("missing-effect", id, order, &what))
+    let mut accepted = order.effects.iter().filter(|it| it.refused.is_none());
+    let other = accepted.find(|it| last == Stage::Confirmed && is_misplaced(facts, order, it))?;
+    let what = format!("is confirmed, but {} was {} instead", other.account, done(other.step));
+    Some(violation("missing-effect", id, order, &what))
+}
+
+/// Returns whether a parcel or a hold is for another known account than that of its order. Sums
+/// show neither.
+fn is_misplaced(facts: &OrderHistory<'_>, order: &Order<'_>, effect: &Effect<'_>) -> bool {
+    let (field, service) = match effect.step {
+        "ship" => ("item", "inventory"),
+        "reserve" if effect.is_void => ("item", "inventory"),
+        "charge" if effect.is_void => ("customer", "payments"),
+        _ => return false,
+    };
+    order.field(field).and_then(Value::as_str).is_some_and(|own| own != effect.account)
+        && (effect.step == "ship" || facts.locking.contains(service))
+        && facts.audits.get(service).is_some_and(|it| it.accounts.contains_key(effect.account))
 }
 
 /// Returns the participle for a step.

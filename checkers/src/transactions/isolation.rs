@@ -86,7 +86,7 @@ fn table(history: &History) -> Option<(Table, bool)> {
         let has_lists = parse::shows(history, &[Workload::Append]);
         return Some((if has_lists { elements::as_registers(&table)? } else { table }, false));
     }
-    let operations = Operations::of(history).ok()?;
+    let operations = Operations::despite_clears(history).ok()?;
     let has_omissions = operations.has_omissions();
     Some((operations.table, has_omissions))
 }
@@ -95,7 +95,7 @@ fn table(history: &History) -> Option<(Table, bool)> {
 fn despite_omissions(history: &History, options: &serial::Options<'_>) -> Conclusion {
     let options = consistency::Options { stop: options.stop, ..Default::default() };
     let checker = ConsistencyChecker::new(history, options);
-    let why = "some compare-and-sets failed or crashed, and it is unclear which values they found";
+    let why = "it is unclear which values some compare-and-sets found, or which delete a read saw";
     match checker.for_all_models() {
         Some(all) => Conclusion { anomalies: all.anomaly.into_iter().collect(), undecided: None },
         None => Conclusion::unknown(why),

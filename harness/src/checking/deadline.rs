@@ -4,9 +4,10 @@
 //! not, and each of them could overlook the limit in a way of its own. So every step of a command
 //! runs on a thread that is abandoned if it is late. It ends with the process.
 
+use std::convert::Infallible;
 use std::panic::resume_unwind;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
+use std::sync::mpsc::{self, Receiver, RecvError, RecvTimeoutError, Sender};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 /// The beginning of the reason for "unknown" if a step was abandoned.
@@ -39,16 +40,44 @@ impl Deadline {
     /// Returns the result of a step, or `None` if it is late. The step then goes on in the
     /// background, so it must not print or write anything.
     pub fn run<T: Send + 'static>(self, step: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-        let left = self.limit.saturating_add(GRACE).checked_sub(self.begun.elapsed())?;
-        let (done, result) = mpsc::channel();
-        let thread =
-            thread::Builder::new().stack_size(STACK).spawn(move || drop(done.send(step())));
-        let thread = thread.expect("the system can start a thread");
-        match result.recv_timeout(left) {
+        self.with_grace()?;
+        self.wait(start(step))
+    }
+
+    /// Runs a first step like [`Deadline::run`], and returns the deadline with its result. The clock
+    /// starts when the step drops its [`Pause`].
+    pub(super) fn begin<T: Send + 'static>(
+        limit: Duration,
+        step: impl FnOnce(Pause) -> T + Send + 'static,
+    ) -> (Option<T>, Deadline) {
+        let (pause, resumed) = mpsc::channel();
+        let started = start(move || step(pause));
+        let Err(RecvError) = resumed.recv();
+        let deadline = Deadline::after(limit);
+        (deadline.wait(started), deadline)
+    }
+
+    fn with_grace(self) -> Option<Duration> {
+        self.limit.saturating_add(GRACE).checked_sub(self.begun.elapsed())
+    }
+
+    fn wait<T>(self, (thread, result): (JoinHandle<()>, Receiver<T>)) -> Option<T> {
+        match result.recv_timeout(self.with_grace()?) {
             Err(RecvTimeoutError::Disconnected) => resume_unwind(thread.join().err()?),
             other => other.ok(),
         }
     }
+}
+
+/// Keeps the clock of [`Deadline::begin`] from starting while it exists.
+pub(super) type Pause = Sender<Infallible>;
+
+fn start<T: Send + 'static>(
+    step: impl FnOnce() -> T + Send + 'static,
+) -> (JoinHandle<()>, Receiver<T>) {
+    let (done, result) = mpsc::channel();
+    let thread = thread::Builder::new().stack_size(STACK).spawn(move || drop(done.send(step())));
+    (thread.expect("the system can start a thread"), result)
 }
 
 #[cfg(test)]
@@ -61,5 +90,17 @@ mod tests {
         let (deadline, (_open, never)) = (Deadline::after(Duration::ZERO), mpsc::channel::<()>());
         assert_eq!(deadline.run(move || never.recv()), None);
         assert_eq!(deadline.run(|| 7), None);
+    }
+
+    #[test]
+    fn only_the_time_after_a_pause_counts() {
+        let wait = |_pause| thread::sleep(GRACE + Duration::from_secs(1));
+        assert_eq!(Deadline::begin(Duration::ZERO, wait).0, Some(()));
+        let (_open, never) = mpsc::channel::<()>();
+        let parse = move |pause| {
+            drop(pause);
+            never.recv()
+        };
+        assert_eq!(Deadline::begin(Duration::ZERO, parse).0, None);
     }
 }

@@ -1,5 +1,6 @@
 //! Loads a history from a run folder or a history file.
 
+use super::deadline::Pause;
 use super::{Deadline, Request, grep};
 use crate::errln;
 use crate::plan::Plan;
@@ -93,14 +94,14 @@ pub fn load(
         if !path.exists() && path != Path::new(STDIN) {
             return Err(usage_error(format!("{}: no such file or folder", path.display())));
         }
-        return load_file(path, format);
+        return load_file(path, format, None);
     }
     let other = named.filter(|path| !results::is_run(path));
     if let Some(ParsedHistory { history, notes }) = other.map(read_folder).transpose()?.flatten() {
         return Ok(LoadedHistory { history, plan: None, folder: None, notes, missing: Vec::new() });
     }
     if let Some(file) = other.and_then(jepsen_history) {
-        return load_file(&file, format);
+        return load_file(&file, format, None);
     }
     if let Some(report) = other.and_then(first_report) {
         let report = report.display();
@@ -125,26 +126,25 @@ pub fn to_check(
     format: Option<Format>,
     timeout: Duration,
 ) -> Result<Option<(LoadedHistory, Deadline)>> {
-    let is_stream = !path.is_file() && !path.is_dir();
+    let is_stream = path == Path::new(STDIN) || path.exists() && !path.is_file() && !path.is_dir();
     let (results_dir, path) = (results_dir.to_owned(), path.to_owned());
-    let step = move || -> Result<LoadedHistory> {
-        let mut loaded = load(&results_dir, Some(&path), format)?;
+    let (loaded, deadline) = Deadline::begin(timeout, move |pause| -> Result<LoadedHistory> {
+        // A pipe may come from a test that is still running, so the clock starts at its end.
+        let mut loaded = match is_stream.then_some(pause) {
+            None => load(&results_dir, Some(&path), format)?,
+            pause => load_file(&path, format, pause)?,
+        };
         loaded.history.apply_setup();
         Ok(loaded)
-    };
-    // A pipe may come from a test that is still running, so the clock starts at its end.
-    if is_stream {
-        return Ok(Some((step()?, Deadline::after(timeout))));
-    }
-    let deadline = Deadline::after(timeout);
-    Ok(deadline.run(step).transpose()?.map(|loaded| (loaded, deadline)))
+    });
+    Ok(loaded.transpose()?.map(|loaded| (loaded, deadline)))
 }
 
 /// Loads the run in exactly this folder.
 pub fn load_run(folder: &Path) -> Result<LoadedHistory> {
     // The last line of a run that crashed may be incomplete.
     let path = folder.join(file::HISTORY);
-    let ParsedHistory { history, notes } = read(&path, Some(Format::Jsonl), true)?;
+    let ParsedHistory { history, notes } = read(&path, Some(Format::Jsonl), true, None)?;
     let torn = notes.into_iter().map(|note| format!("{}: {note}", path.display()));
     let mut missing: Vec<String> = torn.collect();
     let plan = folder.join(file::PLAN);
@@ -161,11 +161,11 @@ pub fn load_run(folder: &Path) -> Result<LoadedHistory> {
 /// The consequence of a missing plan, for messages.
 const NO_PLAN: &str = "; reading the history without its plan";
 
-fn load_file(path: &Path, format: Option<Format>) -> Result<LoadedHistory> {
+fn load_file(path: &Path, format: Option<Format>, pause: Option<Pause>) -> Result<LoadedHistory> {
     let (plan, mut missing) = (path.with_file_name(file::PLAN), Vec::new());
     let is_of_run = path.ends_with(file::HISTORY) && plan.is_file();
     let plan = if is_of_run { load_plan(&plan, &mut missing) } else { None };
-    let ParsedHistory { history, notes } = read(path, format, false)?;
+    let ParsedHistory { history, notes } = read(path, format, false, pause)?;
     Ok(LoadedHistory { history, plan, folder: None, notes, missing })
 }
 
@@ -282,9 +282,9 @@ enum Source<'a> {
 
 impl Source<'_> {
     /// Opens a file or stdin, and returns it with its name for messages.
-    fn of(path: &Path) -> Result<(Source<'_>, String)> {
+    fn of(path: &Path, pause: Option<Pause>) -> Result<(Source<'_>, String)> {
         if path == Path::new(STDIN) {
-            return Ok((Source::Stream(Replay::new(io::stdin())), "stdin".to_owned()));
+            return Ok((Source::Stream(Replay::new(io::stdin(), pause)), "stdin".to_owned()));
         }
         let origin = path.display().to_string();
         let cannot = |error| file_error(error, format!("cannot read {origin}"));
@@ -292,7 +292,7 @@ impl Source<'_> {
         let source = if file.metadata().map_err(cannot)?.is_file() {
             Source::File(path)
         } else {
-            Source::Stream(Replay::new(file))
+            Source::Stream(Replay::new(file, pause))
         };
         Ok((source, origin))
     }
@@ -346,11 +346,13 @@ struct Replay {
     kept: Option<Vec<u8>>,
     /// The position of the reader in the stream.
     at: usize,
+    /// Ends with the input.
+    pause: Option<Pause>,
 }
 
 impl Replay {
-    fn new(input: impl Read + Send + 'static) -> Replay {
-        Replay { input: Box::new(input), kept: Some(Vec::new()), at: 0 }
+    fn new(input: impl Read + Send + 'static, pause: Option<Pause>) -> Replay {
+        Replay { input: Box::new(input), kept: Some(Vec::new()), at: 0, pause }
     }
 
     /// Rewinds to the beginning.
@@ -376,6 +378,7 @@ impl Read for Replay {
         }
         let count = self.input.read(into)?;
         self.at += count;
+        self.pause.take_if(|_| count == 0);
         self.kept.take_if(|_| self.at > TEXT_MAX);
         if let Some(kept) = &mut self.kept {
             kept.extend_from_slice(&into[..count]);
@@ -438,15 +441,20 @@ impl<R: BufRead> Read for GzipReader<R> {
 
 /// Reads a history file. Without a `format`, its name and first bytes decide. If `torn_allowed` is
 /// set, the last line may be incomplete. Also returns notes for the user on how the file was read.
-fn read(path: &Path, format: Option<Format>, torn_allowed: bool) -> Result<ParsedHistory> {
-    let (mut source, origin) = Source::of(path)?;
+fn read(
+    path: &Path,
+    format: Option<Format>,
+    torn_allowed: bool,
+    pause: Option<Pause>,
+) -> Result<ParsedHistory> {
+    let (mut source, origin) = Source::of(path, pause)?;
     let options = format::Options { allow_torn_tail: torn_allowed, ..format::Options::default() };
     let parsed = parse(&mut source, &origin, format, options);
     // The reader of logs may take the marks of grep for parts of its lines.
     let is_plain = torn_allowed || parsed.as_ref().is_ok_and(|(_, it)| *it != Format::JepsenLog);
     let text = if is_plain { None } else { source.as_text() };
     let mut loaded = if let Some(selection) = text.and_then(|text| grep::selection(&text)) {
-        let mut source = Source::Stream(Replay::new(io::Cursor::new(selection.text)));
+        let mut source = Source::Stream(Replay::new(io::Cursor::new(selection.text), None));
         let options = format::Options { has_gaps: selection.has_gaps, ..options };
         let (mut loaded, format) = parse(&mut source, &origin, format, options)?;
         loaded.notes.push("the marks of grep were removed from the lines".to_owned());

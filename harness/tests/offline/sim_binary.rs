@@ -269,6 +269,10 @@ fn correct_targets_recover_with_extreme_options() {
         "paxos-kv -n 3 -w append -t 60s -r 200 --nemesis partition,kill --nemesis-interval 12s \
          --seed 4 --target-opt accept-quorum=3 --target-opt election-timeout-ms=5000 \
          --target-opt heartbeat-ms=4000 --target-opt snapshot-every=100000",
+        "paxos-kv -n 3 -w append -t 45s -r 200 --nemesis kill --nemesis-aim leader --seed 2 \
+         --nemesis-interval 20s --recovery 10s --target-opt accept-quorum=3 \
+         --target-opt election-timeout-ms=2500 --target-opt heartbeat-ms=2000 \
+         --target-opt snapshot-every=100000",
         "shards -n 15 -c 15 -r 50 -t 5s --nemesis power --nemesis-interval 200ms --seed 4 \
          --target-opt commit=3pc --target-opt patience-ms=2000 --target-opt snapshot-every=4",
     ] {

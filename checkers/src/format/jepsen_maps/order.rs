@@ -61,9 +61,21 @@ fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
     }
 }
 
+/// Gives the index 0, which Go's `omitempty` drops, to each invocation just before an index 1.
+fn restore_zeros(drafts: &mut [Draft]) {
+    if drafts.iter().all(|draft| draft.index != Some(0)) {
+        for at in 1..drafts.len() {
+            if drafts[at].index == Some(1) && drafts[at - 1].kind == EventType::Invoke {
+                drafts[at - 1].index.get_or_insert(0);
+            }
+        }
+    }
+}
+
 /// Merges the parts of a file. Returns the fields that describe the whole history.
 pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(Name, Value)> {
     shift_times(drafts, notes);
+    restore_zeros(drafts);
     // What the first event says about the whole history also holds if another becomes the first.
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
     declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
@@ -135,7 +147,10 @@ fn has_unordered_parts(drafts: &[Draft]) -> bool {
     let begins = seams(drafts).map(|(_, at)| at);
     let bounds: Vec<_> = [0].into_iter().chain(begins).chain([drafts.len()]).collect();
     let clients = |part: &[usize]| -> BTreeSet<_> {
-        recorded_by_clients(&drafts[part[0]..part[1]]).map(|draft| draft.process).collect()
+        // The next part begins before its seam if it omits the index 0.
+        let indexed =
+            recorded_by_clients(&drafts[part[0]..part[1]]).filter(|it| it.index.is_some());
+        indexed.map(|draft| draft.process).collect()
     };
     let parts: Vec<_> = bounds.windows(2).map(clients).filter(|it| !it.is_empty()).collect();
     parts.windows(2).any(|pair| pair[0].is_disjoint(&pair[1]))

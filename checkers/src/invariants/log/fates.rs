@@ -92,8 +92,8 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     if unread > 0 {
         let unread = counted(unread, "acknowledged message");
         let has_aborts = steps.messages.iter().any(|it| it.reader.is_some() && !it.is_consumed);
-        let except = if has_aborts { " without failing" } else { "" };
-        findings.undecided(|| format!("consumers never polled {unread}{except}, {why}"));
+        let who = if has_aborts { "no committed operation" } else { "consumers never" };
+        findings.undecided(|| format!("{who} polled {unread}, {why}"));
     }
 }
 
@@ -311,7 +311,8 @@ fn find(
     }
     let mut report = |kind, by: u32, explain: &dyn Fn() -> String| {
         let log = &steps.keys[message.key as usize];
-        let ops = sent.into_iter().chain([steps.history.op(by as usize)]);
+        let failed = message.reader.filter(|_| !message.is_consumed).map(|txn| steps.op(txn));
+        let ops = sent.into_iter().chain(failed).chain([steps.history.op(by as usize)]);
         findings.add_about(kind, (Some(log), message.value), ops, explain);
     };
     let key = || name(&steps.keys[message.key as usize]);

@@ -65,6 +65,7 @@ impl<V: Data> Group<V> {
         self.record_votes(from, ..=has);
         if has < last {
             self.resend(from, has.next(), last);
+            self.resend_open(from, has, last);
         }
     }
 

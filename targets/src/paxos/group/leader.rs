@@ -213,6 +213,18 @@ impl<V: Data> Group<V> {
         self.send(to, GroupMessage::Accept { ballot, first, values });
     }
 
+    /// Resends the proposals that commits wait for, if the follower is too far behind to get them
+    /// with the next batch.
+    pub(super) fn resend_open(&mut self, to: NodeId, has: Slot, last: Slot) {
+        let Role::Leader(leader) = &self.role else { return };
+        if let Some((&open, votes)) = leader.votes.first_key_value()
+            && (has.plus(RESENT_MAX).next()..=last).contains(&open)
+            && !votes.contains(&to)
+        {
+            self.resend(to, open, last);
+        }
+    }
+
     /// Handles a refusal: another node has promised a higher ballot.
     pub(super) fn on_refuse(&mut self, promised: Ballot) {
         self.round = self.round.max(promised.round);
