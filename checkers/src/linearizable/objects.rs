@@ -179,8 +179,9 @@ pub(crate) fn unclear_tokens(
         ));
     }
     let are_bits = numbers().all(|number| matches!(number, 0 | 1));
-    let may_be_status = (are_bits || numbers().any(|number| number == -1) || has_codes(group))
-        && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
+    let may_be_status =
+        (are_bits || numbers().any(|number| number == -1) || has_codes(group, shared))
+            && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
     // No status needs more than 64 bits.
     let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
@@ -204,8 +205,9 @@ pub(super) fn hides_number(op: &OpView<'_>) -> bool {
 
 /// Returns whether one number seems to mean success, and all others errors: each client that went
 /// on to release the lock had got this number. It is 0, or some number repeats among three or more.
-/// If no release certainly succeeded, the first attempt counts.
-fn has_codes(group: &KeyGroup<'_>) -> bool {
+/// Those of other locks count if all are equal. If no release certainly succeeded, the first
+/// attempt counts.
+fn has_codes(group: &KeyGroup<'_>, shared: &SharedFacts) -> bool {
     let mut latest: BTreeMap<Process, i64> = BTreeMap::new();
     let (mut numbers, mut granted, mut tried) = (Vec::new(), None::<i64>, None::<i64>);
     for op in group.ops() {
@@ -225,7 +227,11 @@ fn has_codes(group: &KeyGroup<'_>) -> bool {
     }
     let has_repeats = BTreeSet::from_iter(&numbers).len() < numbers.len();
     let granted = granted.or(tried);
-    granted == Some(0) || granted.is_some() && has_repeats && numbers.len() > 2
+    let is_constant = || {
+        !have_two_answers(group, MutexInput::Acquire, shared)
+            && group.history().ops().filter_map(|op| token(&op)).nth(2).is_some()
+    };
+    granted == Some(0) || granted.is_some() && has_repeats && (numbers.len() > 2 || is_constant())
 }
 
 /// Returns why some of the acquires of a lock may have been refused although they count as
@@ -403,11 +409,21 @@ pub(crate) fn set_operation<'a>(
         (Contains, None, EventType::Ok) => {
             return Err(malformed_output(op, "true, false, or one of them after the element"));
         }
+        (_, None, EventType::Ok)
+            if op.output().is_some_and(|it| it != op.input() && is_error(it)) =>
+        {
+            return Err(malformed_output(op, "true or false"));
+        }
         (_, None, EventType::Ok) => Some(Done),
         (Contains | Remove, Some(true), _) | (Add, Some(false), _) => Some(Present),
         (Contains | Remove, Some(false), _) | (Add, Some(true), _) => Some(Absent),
     };
     Ok(Some((op.input(), (input, output))))
+}
+
+/// Returns whether a result is a negative number, which is neither a count nor a boolean.
+fn is_error(result: &Value) -> bool {
+    matches!(result, Value::Int(..0))
 }
 
 /// Returns whether an operation returned 1, if it returned 0 or 1.
@@ -428,8 +444,7 @@ fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, 
     let mut numeric: BTreeMap<&'a str, [bool; 2]> = BTreeMap::new();
     let (mut differing, mut others) = (BTreeSet::new(), BTreeSet::new());
     let recorded = ops.filter(|op| op.complete.is_some_and(|end| !end.is_synthetic()));
-    // A negative number is an error, and says nothing about the other results.
-    let counts = |result: &Value| !result.is_null() && result.as_int().is_none_or(|it| it >= 0);
+    let counts = |result: &Value| !result.is_null() && !is_error(result);
     let mut has_sizes = false;
     for op in recorded.filter(|op| op.output().is_some_and(counts)) {
         let Some(is_one) = bit(&op) else {

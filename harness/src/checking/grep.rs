@@ -1,5 +1,5 @@
 //! Removes what `grep` adds to the lines of a history: line numbers (`-n`), the names of files
-//! (`-H`), and the separators between groups of lines (`-A`, `-B`, `-C`).
+//! (`-H`), colours, and the separators between groups of lines (`-A`, `-B`, `-C`).
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -17,6 +17,7 @@ pub(super) struct Selection {
 
 /// Returns the lines of the history in the output of `grep`, or `None` if a text has no marks.
 pub(super) fn selection(text: &str) -> Option<Selection> {
+    let text = &without_colours(text);
     let lines = || text.lines().filter(|line| *line != SEPARATOR && !line.is_empty());
     // Lines that matched show where the name of a file ends, even if it has digits and dashes.
     let name = |line| Some(mark(line).strip_suffix(':')?.rsplit_once(':')?.0);
@@ -58,6 +59,12 @@ pub(super) fn selection(text: &str) -> Option<Selection> {
     (has_marks || has_gaps).then_some(Selection { text: rest, has_gaps })
 }
 
+/// Removes the escape sequences of `--color`, each of which is a colour and then `ESC [ K`.
+fn without_colours(text: &str) -> String {
+    let plain = |it| str::strip_suffix(it, "m\x1b[K").and_then(|it| it.rsplit_once('\x1b'));
+    text.split_inclusive("m\x1b[K").map(|it| plain(it).map_or(it, |(text, _)| text)).collect()
+}
+
 /// Returns the beginning `NAME-NUMBER-` of a line of context.
 fn context_mark<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     let (number, _) = line.strip_prefix(name)?.strip_prefix('-')?.split_once('-')?;
@@ -75,8 +82,9 @@ fn is_clock(text: &str) -> bool {
 /// extension of a log.
 fn mark(line: &str) -> &str {
     let before_map = line.find(['{', '\u{feff}']).map(|at| &line[..at]);
-    // Returns the line up to the character after the number at this place.
+    // Returns the line up to the character after the number at this place. `-T` aligns it.
     let numbered = |at: usize| {
+        let at = line.len() - line[at..].trim_start().len();
         let digits = line[at..].find(|c: char| !c.is_ascii_digit()).filter(|digits| *digits > 0)?;
         line.get(..=at + digits)
     };
@@ -107,18 +115,18 @@ fn mark(line: &str) -> &str {
     let name = rotated.or(first).or(other.filter(is_match)).map(|at| {
         // A date after the name of a file that matched is followed by `-`, not by `:`.
         numbered(at)
-            .filter(|it| it.ends_with(&line[at - 1..at]) && !is_clock(&line[at..]))
+            .filter(|it| it.ends_with(&line[at - 1..at]) && !is_clock(line[at..].trim_start()))
             .unwrap_or(&line[..at])
     });
-    // `grep -T` aligns the numbers.
-    let number = numbered(line.len() - line.trim_start().len());
+    let number = numbered(0);
     // A path may begin like the number of a line of context.
     let has_both = name.and_then(|it| it.strip_suffix(':')).is_some_and(|it| it.contains(".log:"));
     let marks = [before_map, name, number.filter(|it| !(has_both && it.ends_with('-')))]
         .into_iter()
         .flatten();
     let mut marks = marks.filter(|mark| mark.ends_with([':', '-']));
-    let is_word = |text: &&str| !text.trim_start().contains(char::is_whitespace);
+    let is_word =
+        |text: &&str| text.split(':').all(|it| !it.trim_start().contains(char::is_whitespace));
     // A path may have blanks before its extension.
     let is_path = |mark: &&str| {
         let extensions = [".edn", ".json", ".log", ".txt", "input)"].into_iter();
@@ -146,6 +154,9 @@ mod tests {
             ("a b/j.out:2:INFO\n2024-01-10/run1:1:INFO\n", Some(("INFO\nINFO\n", true))),
             ("j.out:7:INFO\nj.out-8-INFO\n", Some(("INFO\nINFO\n", true))),
             ("2024-01-10/a:1:INFO\n2024-01-10/a-2-INFO\n", Some(("INFO\nINFO\n", false))),
+            ("j.log:  1:\tINFO\nj.log:  3:\tINFO\n", Some(("\tINFO\n\tINFO\n", true))),
+            ("\x1b[32m\x1b[K2\x1b[m\x1b[K:0 :ok\n", Some(("0 :ok\n", true))),
+            ("j.log: 12:00:00 INFO\n", Some((" 12:00:00 INFO\n", false))),
             ("1/10/24 9:15:00 INFO\n", None),
             ("12:00:00 INFO\n12:00:01 INFO\n", None),
             ("2019-05-01 12:00:00 INFO\n", None),

@@ -160,7 +160,8 @@ fn has_unordered_parts(drafts: &[Draft]) -> bool {
 /// Sorts events by index if each has an index of its own, unless the times agree only with the
 /// order of the file.
 fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
-    let counts = |draft: &&Draft| draft.index.is_some() || draft.process != Some(Process::Nemesis);
+    let is_added = |it: &Draft| it.process == Some(Process::Nemesis) || it.kind == EventType::Info;
+    let counts = |draft: &&Draft| draft.index.is_some() || !is_added(draft);
     // Go's `omitempty` drops the index 0.
     let omitted = usize::from(drafts.first().is_some_and(|draft| draft.index.is_none()));
     let places = drafts[omitted..].iter().filter(counts).map(|it| Some((it.index?, it.time)));
@@ -168,8 +169,8 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     let is_done = places.is_sorted();
     places.sort_unstable();
     let agrees = places.is_sorted_by_key(|it| it.1);
-    // Times that agree with the indices also place a fault without one. Otherwise, it stays behind
-    // the previous line.
+    // Times that agree with the indices also place a fault or a timeout without one. Otherwise, it
+    // stays behind the previous line.
     let has_times = agrees && places.iter().all(|it| it.1.is_some());
     let is_needed = places.len() == drafts.len() || !has_times && !is_done;
     let fits = agrees || !drafts.is_sorted_by_key(|draft| draft.time);
