@@ -154,8 +154,8 @@ fn ending<'a, 'b>(group: &KeyGroup<'_>, reads: &'a [Read<'b>], phase: KeyPhase) 
         return result;
     }
     // A text or a map may list the same elements in another order, or mean the same as `null`.
-    let is_opaque = |value: &Value| value.as_str().is_some() || value.as_map().is_some();
-    if last.values().flatten().any(|read| is_opaque(&reads[*read].value))
+    let may_be_unordered = |value: &Value| value.as_str().is_some() || value.as_map().is_some();
+    if last.values().flatten().any(|read| may_be_unordered(&reads[*read].value))
         && (group.ops().any(|op| matches!(op.verb(), "add" | "broadcast"))
             || group.ops().all(|op| matches!(op.verb(), "read" | "remove")))
     {

@@ -54,6 +54,9 @@ pub(super) use explain::explain;
 /// The maximum number of observations of rows by reads. The check gives up if there are more.
 const OBSERVATIONS_MAX: usize = 10_000_000;
 
+/// The maximum number of possible writers that are stored for these observations, in 4 bytes each.
+const SOURCES_MAX: usize = 100_000_000;
+
 /// The value of a row, or `None` if the row is absent.
 type State = Option<ValueId>;
 

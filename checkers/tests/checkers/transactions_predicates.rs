@@ -505,3 +505,13 @@ fn undecidable_histories_are_not_valid() {
         assert_eq!(Workload::guess(&history(rows)), Ok(Workload::ClosedPredicate));
     }
 }
+
+#[test]
+fn a_row_with_too_many_possible_writers_is_unknown() {
+    // Each insertion may follow the delete of any other transaction.
+    let txn = |value| format!("0 ok [\"insert\",\"x\",{value}],[\"delete\",\"x\"]\n");
+    let text: String = (0..10_100).map(txn).collect();
+    let report = checked(&history(&text), "serializable", false);
+    assert_eq!(report.valid, Valid::Unknown);
+    assert!(report.why.unwrap().contains("possible writers"));
+}

@@ -1,6 +1,6 @@
 //! Lists each transaction's observations of rows that others wrote.
 
-use super::{OBSERVATIONS_MAX, State, Universe, written};
+use super::{OBSERVATIONS_MAX, SOURCES_MAX, State, Universe, written};
 use crate::FxMap;
 use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
@@ -111,7 +111,7 @@ impl Universe {
         // The possible versions of earlier observations. They are the same for every reader that
         // expects the same state of a row and did not leave such a state itself.
         let mut known = FxMap::<(KeyId, Expected), u32>::default();
-        let mut count = 0;
+        let (mut count, mut stored) = (0, 0);
         let is_ok = |txn: u32| table.txn(TxnId(txn)).outcome == Outcome::Ok;
         let mut readers: Vec<u32> = (0..table.len() as u32).rev().filter(|it| is_ok(*it)).collect();
         while let Some(txn) = readers.pop().filter(|_| !stop.now()) {
@@ -119,13 +119,13 @@ impl Universe {
             let mut observations = self.observations(table, txn);
             observations.retain(|it| is_ok(txn) || it.kind != ObservationKind::Insert);
             count += observations.len();
-            if count > OBSERVATIONS_MAX {
-                self.findings.record_unchecked(|| {
+            if count > OBSERVATIONS_MAX || stored > SOURCES_MAX {
+                return self.findings.record_unchecked(|| {
                     format!(
-                        "reads observe rows more than {OBSERVATIONS_MAX} times, which is the limit"
+                        "reads observe rows more than {OBSERVATIONS_MAX} times, or have more than \
+                         {SOURCES_MAX} possible writers in all, which are the limits"
                     )
                 });
-                return;
             }
             for observation in observations {
                 let own = self.last_write(observation.key, txn);
@@ -158,6 +158,7 @@ impl Universe {
                     // A later read must still show that the only source committed.
                     let is_shared =
                         sources.len() > 1 || observation.kind != ObservationKind::Insert;
+                    stored += sources.len();
                     let versions = self.facts.add_versions(observation.key, sources);
                     if !writes && is_shared {
                         known.insert(subject, versions);
