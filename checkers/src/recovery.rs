@@ -156,6 +156,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
     let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
     let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     let is_run = history.is_run();
+    let has_ended = nemesis_events(history, final_phase::RUN_ENDED).next().is_some();
     // The operation `crash` ends a client and sends no request.
     for op in history.ops().filter(|op| op.invoke.index > begun.index && op.f().as_str() != "crash")
     {
@@ -173,9 +174,8 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
             !is_run && may_answer && (metastable::is_unclear(&op) || metastable::is_answered(&op));
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
-        request
-            .sent
-            .extend((!texts.any(|text| text.starts_with(CLIENT_NOT_READY))).then_some(last));
+        let is_sent = !texts.any(|text| text.starts_with(CLIENT_NOT_READY));
+        request.sent.extend((is_sent && (has_ended || op.complete.is_some())).then_some(last));
     }
     // A try that names no node may have gone to any, but a node that was addressed must answer.
     requests.retain(|(node, key), request| {

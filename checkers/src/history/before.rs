@@ -7,6 +7,7 @@
 mod attempts;
 mod contents;
 
+use super::refusals::is_default;
 use super::{Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::FxSet;
 use crate::final_phase::MAIN_PHASE;
@@ -263,8 +264,8 @@ fn completion(invoke: Event) -> Event {
 }
 
 /// Returns the values that the first reads of a register may have got from before the history, and
-/// the usual initial values that stale reads and crashed compare-and-sets may have got: zero, the
-/// empty text, and those that are `known` from other registers.
+/// the usual initial values that stale reads and crashed compare-and-sets may have got: default
+/// values, and those that are `known` from other registers.
 fn old_values<'a>(
     accesses: &[Access<'a>],
     known: &BTreeSet<Value>,
@@ -308,15 +309,8 @@ fn old_values<'a>(
             let found = first().map(|read| read.value);
             values.extend(found.filter(|it| (repeats || known.contains(*it)) && !is_missed(it)));
         }
-        let is_usual = |value: &Value| {
-            let is_default = matches!(value, Value::Int(0) | Value::Bool(false));
-            known.contains(value) || is_default || value.as_str() == Some("")
-        };
-        // A crashed `cas` may have found a later write of a value that no other key shows.
-        let is_old = |read: &&&Access<'_>| {
-            let may_count = read.end.is_some() || known.contains(read.value);
-            !begun.contains_key(read.value) || may_count && is_unwritten(read)
-        };
+        let is_usual = |value: &Value| known.contains(value) || is_default(value);
+        let is_old = |read: &&&Access<'_>| !begun.contains_key(read.value) || is_unwritten(read);
         values.extend(tries.iter().filter(is_old).map(|it| it.value).filter(|it| is_usual(it)));
         // A refused `cas`, or a read of `null` beside a delete, may contradict the guess.
         if is_guess && !values.is_empty() {
@@ -398,7 +392,8 @@ fn collect<'a>(
             let Some([old, new]) = op.input().as_list() else { return (!may_read).then_some(()) };
             add(None, old, false);
             // One that replaces a value by itself cannot be the origin of that value.
-            if new != old {
+            // Nor is one that failed the origin of a usual initial value.
+            if new != old && !(op.outcome == EventType::Fail && is_default(new)) {
                 add(None, new, true);
             }
         }

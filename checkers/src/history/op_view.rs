@@ -105,7 +105,9 @@ pub(crate) fn verb<'a, 'v>(f: &'a str, input: impl Fn() -> &'v Value) -> &'a str
         "put" | "w" => "write",
         // Keys that do not exist are read as `null`.
         "delete" | "del" if input().is_null() => "write",
-        "init" if input().is_number() || matches!(input(), Value::Str(_)) => "write",
+        "init" if input().is_number() || matches!(input(), Value::Str(_) | Value::Bool(_)) => {
+            "write"
+        }
         "enq" | "offer" => "enqueue",
         "deq" | "take" => "dequeue",
         "lock" => "acquire",

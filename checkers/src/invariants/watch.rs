@@ -32,7 +32,7 @@ use super::Findings;
 use crate::history::{EventType, History, OpView, Process};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A change: its revision and its key.
 type Change<'a> = (i64, &'a Value);
@@ -195,6 +195,11 @@ impl<'a> Store<'a> {
         };
         let [revision, written] = output.as_list()? else { return None };
         let (revision, written) = (revision.as_int()?, pairs(written)?);
+        if let Some(asked) = pairs(op.input()).filter(|asked| !asked.is_empty()) {
+            BTreeSet::from_iter(asked)
+                .is_superset(&written.iter().copied().collect())
+                .then_some(())?;
+        }
         if !written.is_empty() {
             self.repeated = self.repeated.or(self.puts.insert(revision, op).and(Some(revision)));
         }

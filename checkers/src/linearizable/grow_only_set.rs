@@ -23,7 +23,7 @@
 use super::by_model::{ModelCalls, interval, malformed_output, unsupported};
 use super::describe::{describe, had_ended, success};
 use super::key::{Algorithm, KeyContext, KeyReport, Violation, decided};
-use super::objects::{bit, name, numeric_functions};
+use super::objects::{bit, has_error, name, no_errors, numeric_functions};
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::FxMap;
@@ -55,6 +55,9 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         let why = "an add returned false before its element was in the set; if false means that \
                    the add was refused, record it as fail";
         return Err(Unknown::Input(why.into()));
+    }
+    if found.is_some() && decide(context, has_error)?.is_none() {
+        no_errors(&context.group)?;
     }
     if found.is_some() && numeric_functions(context).get("add") == Some(&[true, true]) {
         let without_zeros = decide(context, |op| bit(op) == Some(false))?;

@@ -110,11 +110,9 @@ fn has_text(history: &History) -> bool {
 pub fn has_rows(history: &History) -> bool {
     let inserts = |op: OpView<'_>| op.verb() == "write" && op.input().as_list().is_none();
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
-    // If the initial list is declared, a write of null empties it.
-    let may_add = |op: OpView<'_>| !op.input().is_null() || history.initial().is_null();
     history.ops().all(|op| op.verb() == "read" || inserts(op))
         && history.ops().any(|op| op.verb() == "read" && has_list(op))
-        && history.ops().any(|op| op.verb() == "write" && may_add(op))
+        && history.ops().any(|op| op.verb() == "write" && !op.input().is_null())
 }
 
 const INITIAL_HINT: &str = ". If the register was not null at first, give its value with --initial";

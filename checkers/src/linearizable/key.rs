@@ -98,6 +98,8 @@ pub(crate) struct SharedFacts {
     pub(crate) has_one: OnceLock<bool>,
     /// Whether any lock has fencing tokens.
     pub(crate) has_tokens: OnceLock<bool>,
+    /// Whether the numbers that acquires return may be statuses.
+    pub(crate) has_codes: OnceLock<bool>,
     is_excerpt: OnceLock<bool>,
 }
 

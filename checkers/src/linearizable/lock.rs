@@ -130,10 +130,10 @@ fn overlapping_fall<'a>(
     Ok(Some((ops, text)))
 }
 
-/// Checks whether a result is a word or a number up to 0. Revisions and identifiers differ from
-/// each other without being refusals.
+/// Checks whether a result is `null`, a word or a number up to 0. Revisions and identifiers
+/// differ from each other without being refusals.
 fn is_code(result: &Value) -> bool {
-    matches!(result, Value::Int(..=0))
+    matches!(result, Value::Null | Value::Int(..=0))
         || result.as_str().is_some_and(|it| !it.contains(char::is_numeric))
 }
 

@@ -6,7 +6,7 @@ use super::by_model::{
 use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport, SharedFacts};
 use super::options::Unknown;
-use crate::history::{EventType, KeyGroup, OpView, Process};
+use crate::history::{EventType, History, KeyGroup, OpView, Process};
 use crate::model::{
     Counter, CounterInput, Membership, MembershipInput, MembershipOutput, Mutex, MutexInput,
     OwnedLock, PermitInput, Semaphore,
@@ -178,10 +178,9 @@ pub(crate) fn unclear_tokens(
             numbers().next()?
         ));
     }
-    let are_bits = numbers().all(|number| matches!(number, 0 | 1));
-    let may_be_status =
-        (are_bits || numbers().any(|number| number == -1) || has_codes(group, shared))
-            && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
+    let may_be_status = (numbers().any(|number| number == -1)
+        || *shared.has_codes.get_or_init(|| has_codes(group.history())))
+        && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
     // No status needs more than 64 bits.
     let is_big = |op: &OpView<'_>| matches!(op.output(), Some(Value::BigInt(_)));
@@ -203,35 +202,36 @@ pub(super) fn hides_number(op: &OpView<'_>) -> bool {
     op.output().is_some_and(|result| result != op.input() && success(op).is_none() && hides(result))
 }
 
-/// Returns whether one number seems to mean success, and all others errors: each client that went
-/// on to release the lock had got this number. It is 0, or some number repeats among three or more.
-/// Those of other locks count if all are equal. If no release certainly succeeded, the first
-/// attempt counts.
-fn has_codes(group: &KeyGroup<'_>, shared: &SharedFacts) -> bool {
-    let mut latest: BTreeMap<Process, i64> = BTreeMap::new();
+/// Returns whether the acquires of all locks return only 0 and 1, or one number that seems to mean
+/// success and others for errors: each client that went on to release a lock had got this number.
+/// It is 0, or some number repeats among three or more. If no release certainly succeeded, the
+/// first attempt counts.
+fn has_codes(history: &History) -> bool {
+    let acquires = history.ops().filter(|op| op.verb() == "acquire");
+    if acquires.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, 0 | 1)) {
+        return true;
+    }
+    let mut latest = BTreeMap::new();
     let (mut numbers, mut granted, mut tried) = (Vec::new(), None::<i64>, None::<i64>);
-    for op in group.ops() {
+    for op in history.ops() {
+        let client = (op.key(), op.process());
         if op.verb() == "release" && (op.output().is_none() || success(&op) == Some(false)) {
-            let number = latest.get(&op.process()).copied();
+            let number = latest.get(&client).copied();
             tried = number.filter(|number| *number == 0).or(tried).or(number);
         } else if op.verb() == "release" {
-            let number = latest.remove(&op.process());
+            let number = latest.remove(&client);
             if number.is_some_and(|number| *granted.get_or_insert(number) != number) {
                 return false;
             }
         } else if let Some(result) = op.output().filter(|_| op.verb() == "acquire") {
             let Some(number) = result.as_int() else { return false };
-            latest.insert(op.process(), number);
+            latest.insert(client, number);
             numbers.push(number);
         }
     }
     let has_repeats = BTreeSet::from_iter(&numbers).len() < numbers.len();
     let granted = granted.or(tried);
-    let is_constant = || {
-        !have_two_answers(group, MutexInput::Acquire, shared)
-            && group.history().ops().filter_map(|op| token(&op)).nth(2).is_some()
-    };
-    granted == Some(0) || granted.is_some() && has_repeats && (numbers.len() > 2 || is_constant())
+    granted == Some(0) || granted.is_some() && has_repeats && numbers.len() > 2
 }
 
 /// Returns why some of the acquires of a lock may have been refused although they count as
@@ -409,11 +409,6 @@ pub(crate) fn set_operation<'a>(
         (Contains, None, EventType::Ok) => {
             return Err(malformed_output(op, "true, false, or one of them after the element"));
         }
-        (_, None, EventType::Ok)
-            if op.output().is_some_and(|it| it != op.input() && is_error(it)) =>
-        {
-            return Err(malformed_output(op, "true or false"));
-        }
         (_, None, EventType::Ok) => Some(Done),
         (Contains | Remove, Some(true), _) | (Add, Some(false), _) => Some(Present),
         (Contains | Remove, Some(false), _) | (Add, Some(true), _) => Some(Absent),
@@ -421,9 +416,14 @@ pub(crate) fn set_operation<'a>(
     Ok(Some((op.input(), (input, output))))
 }
 
-/// Returns whether a result is a negative number, which is neither a count nor a boolean.
-fn is_error(result: &Value) -> bool {
-    matches!(result, Value::Int(..0))
+/// Returns whether an operation returned a negative number, which is neither a count nor a boolean.
+pub(super) fn has_error(op: &OpView<'_>) -> bool {
+    op.output().is_some_and(|result| matches!(result, Value::Int(..0)) && result != op.input())
+}
+
+/// Fails for a change of a set that [has an error](has_error) as its result.
+pub(super) fn no_errors(group: &KeyGroup<'_>) -> Result<(), Unknown> {
+    group.ops().find(has_error).map_or(Ok(()), |op| Err(malformed_output(&op, "true or false")))
 }
 
 /// Returns whether an operation returned 1, if it returned 0 or 1.
@@ -444,9 +444,8 @@ fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, 
     let mut numeric: BTreeMap<&'a str, [bool; 2]> = BTreeMap::new();
     let (mut differing, mut others) = (BTreeSet::new(), BTreeSet::new());
     let recorded = ops.filter(|op| op.complete.is_some_and(|end| !end.is_synthetic()));
-    let counts = |result: &Value| !result.is_null() && !is_error(result);
     let mut has_sizes = false;
-    for op in recorded.filter(|op| op.output().is_some_and(counts)) {
+    for op in recorded.filter(|op| op.output().is_some_and(|it| !it.is_null()) && !has_error(op)) {
         let Some(is_one) = bit(&op) else {
             has_sizes |= name(&op) == "add"
                 && op.output().is_some_and(|it| it.is_number() && it != op.input());

@@ -11,12 +11,12 @@ use super::Outcome;
 use super::by_model::{ModelCalls, malformed_output};
 use super::call::Call;
 use super::key::{Algorithm, KeyContext, KeyReport, decided, worst};
-use super::objects::{bit, name, numeric_functions, set_operation};
+use super::objects::{bit, has_error, name, no_errors, numeric_functions, set_operation};
 use super::options::Unknown;
 use super::values::Numbers;
 use crate::history::{EventView, OpView};
 use crate::model::{Membership, MembershipInput, MembershipOutput};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks one set. The results 1 and 0 mean true and false, as for `SADD`. But a violation must
 /// remain if a number that never changes is only an acknowledgement, and if 0 means success.
@@ -30,7 +30,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     };
     let report = check_with(context, likely)?;
     if report.outcome != Outcome::Violation {
-        return Ok(report);
+        return no_errors(&group).map(|()| report);
     }
     let Some(first) = group.ops().find(|op| likely(op).is_some()) else { return Ok(report) };
     // Only true and false show which elements an excerpt began with.
@@ -53,10 +53,14 @@ fn check_with(
     context: &mut KeyContext<'_, '_>,
     status: impl Fn(&OpView<'_>) -> Option<bool>,
 ) -> Result<KeyReport, Unknown> {
+    let unclear: BTreeSet<_> = context.group.ops().filter(has_error).map(|op| op.input()).collect();
     let mut numbers = Numbers::default();
     let mut elements: Vec<ModelCalls<Membership>> = Vec::new();
     for (at, op) in context.group.ops().enumerate() {
         let Some((element, call)) = set_operation(&op, status(&op))? else { continue };
+        if unclear.contains(element) {
+            continue;
+        }
         let number = numbers.id(element) as usize;
         elements.resize_with(numbers.values.len(), ModelCalls::new);
         elements[number].push(&context.group, at as u32, call);

@@ -177,8 +177,9 @@ impl Audit<'_> {
             let refused: i128 = changes.filter(|it| it.0).map(|it| it.1).sum();
             let left = self.accounts.get(account).map(|it| i128::from(*it));
             if refused == 0 || left != Some(i128::from(self.initial) + all) {
-                let attempts =
-                    entries.iter_mut().filter(|it| it.refused.is_some() && it.change != 0);
+                let attempts = entries
+                    .iter_mut()
+                    .filter(|it| it.refused.is_some() && (it.change != 0 || it.after < 0));
                 attempts.for_each(|it| (it.change, it.after) = (0, 0));
             }
         }

@@ -429,10 +429,12 @@ pub fn steps<'a>(op: &OpView<'a>) -> Option<&'a [Value]> {
 /// Returns the event that best describes what an operation did.
 pub fn best_event<'a>(op: &OpView<'a>) -> EventView<'a> {
     // Some clients record the steps only in the completion.
+    let requested = op.input().as_list().map_or(0, <[Value]>::len);
     let same = |event: &EventView<'_>| {
         op.outcome == EventType::Ok && !event.value().is_null()
             || event.value().as_list().is_some_and(|items| {
-                repeats(op.input(), items) && items.iter().all(|item| item.as_list().is_some())
+                (requested == 0 || requested == items.len())
+                    && items.iter().all(|item| item.as_list().is_some())
             })
     };
     op.complete.filter(same).unwrap_or(op.invoke)

@@ -194,7 +194,8 @@ pub(super) fn expect_transactions(history: &History) -> Result<()> {
         return Ok(());
     }
     let why = "the history contains no transactions (operations `txn`), so it cannot be checked \
-               for isolation in this way; record each read or write as a transaction";
+               for isolation in this way; record each read or write as a transaction, or \
+               check another model";
     Err(usage_error(why))
 }
 

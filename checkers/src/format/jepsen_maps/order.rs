@@ -61,13 +61,19 @@ fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
     }
 }
 
-/// Gives the index 0, which Go's `omitempty` drops, to each invocation just before an index 1.
+/// Restores the index 0, which Go's `omitempty` drops: for an invocation just before an index 1,
+/// and for the only one that lacks an index, if it is the first of its process.
 fn restore_zeros(drafts: &mut [Draft]) {
-    if drafts.iter().all(|draft| draft.index != Some(0)) {
-        for at in 1..drafts.len() {
-            if drafts[at].index == Some(1) && drafts[at - 1].kind == EventType::Invoke {
-                drafts[at - 1].index.get_or_insert(0);
-            }
+    if drafts.iter().filter_map(|draft| draft.index).min() != Some(1) {
+        return;
+    }
+    let is_bare = |it: &Draft| it.index.is_none() && it.kind == EventType::Invoke;
+    let bare: Vec<usize> = (0..drafts.len()).filter(|at| is_bare(&drafts[*at])).collect();
+    for &at in &bare {
+        if drafts.get(at + 1).is_some_and(|next| next.index == Some(1))
+            || bare.len() == 1 && drafts[..at].iter().all(|it| it.process != drafts[at].process)
+        {
+            drafts[at].index = Some(0);
         }
     }
 }
@@ -160,27 +166,32 @@ fn has_unordered_parts(drafts: &[Draft]) -> bool {
 /// Sorts events by index if each has an index of its own, unless the times agree only with the
 /// order of the file.
 fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
-    let is_added = |it: &Draft| it.process == Some(Process::Nemesis) || it.kind == EventType::Info;
-    let counts = |draft: &&Draft| draft.index.is_some() || !is_added(draft);
-    // Go's `omitempty` drops the index 0.
-    let omitted = usize::from(drafts.first().is_some_and(|draft| draft.index.is_none()));
-    let places = drafts[omitted..].iter().filter(counts).map(|it| Some((it.index?, it.time)));
+    // A timeout without an index may have been added at any time after the other events of its
+    // process.
+    let ends: BTreeMap<_, _> = drafts.iter().enumerate().map(|(at, it)| (it.process, at)).collect();
+    let is_fault = |it: &Draft| it.process == Some(Process::Nemesis);
+    let is_added = |at: usize, it: &Draft| {
+        it.index.is_none() && it.kind == EventType::Info && !is_fault(it) && ends[&it.process] == at
+    };
+    let counts =
+        |(at, it): &(usize, &Draft)| it.index.is_some() || !is_fault(it) && !is_added(*at, it);
+    let places = drafts.iter().enumerate().filter(counts).map(|(_, it)| Some((it.index?, it.time)));
     let Some(mut places) = places.collect::<Option<Vec<_>>>() else { return };
     let is_done = places.is_sorted();
     places.sort_unstable();
     let agrees = places.is_sorted_by_key(|it| it.1);
-    // Times that agree with the indices also place a fault or a timeout without one. Otherwise, it
-    // stays behind the previous line.
+    // Times that agree with the indices also place a fault without one. Otherwise, it stays behind
+    // the previous line.
     let has_times = agrees && places.iter().all(|it| it.1.is_some());
     let is_needed = places.len() == drafts.len() || !has_times && !is_done;
     let fits = agrees || !drafts.is_sorted_by_key(|draft| draft.time);
     if is_needed && fits && places.is_sorted_by(|a, b| a.0 < b.0) {
         let mut last = None;
-        let place = |draft: Draft| {
+        let place = |(at, draft): (usize, Draft)| {
             last = draft.index.or(last);
-            (last, draft)
+            (if is_added(at, &draft) { Some(u32::MAX) } else { last }, draft)
         };
-        let mut placed: Vec<_> = drafts.drain(..).map(place).collect();
+        let mut placed: Vec<_> = drafts.drain(..).enumerate().map(place).collect();
         placed.sort_by_key(|(place, _)| *place);
         drafts.extend(placed.into_iter().map(|(_, draft)| draft));
         notes.add("events were sorted by index");

@@ -294,7 +294,8 @@ fn collect_steps<'a>(op: OpView<'a>, all: &mut Collections<'a>) -> Option<()> {
     let steps = |event: EventView<'a>| {
         event.value().as_list().unwrap_or_default().iter().filter_map(Value::as_list)
     };
-    for step in steps(op.invoke) {
+    let is_late = op.outcome == EventType::Fail && steps(op.invoke).next().is_none();
+    for step in steps(op.complete.filter(|_| is_late).unwrap_or(op.invoke)) {
         if let [_, log, message] = step {
             Collection::of(all, (None, Some(log))).added.entry(message).or_insert(op.invoke.index);
         }

@@ -113,6 +113,15 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         let counts = Some(reading.until) > begin(log) || deciding.contains(&reading.begin);
         log.ended.extend(counts.then_some(number));
     }
+    // A crashed transaction that lists no steps may have sent to any log.
+    let is_blank = |op: &OpView<'_>| {
+        (op.f().as_str(), op.outcome, op.input().as_list()) == ("txn", EventType::Info, Some(&[]))
+    };
+    let blank = steps.history.ops().find(is_blank).map(|op| op.invoke.index);
+    for log in &mut logs {
+        let is_final = log.reading.is_some_and(|it| readings.all[it as usize].is_final);
+        log.open_from = blank.filter(|_| !is_final);
+    }
     for step in &steps.sent {
         let message = &steps.messages[step.message as usize];
         let log = &mut logs[message.key as usize];

@@ -255,6 +255,8 @@ impl<'a> Steps<'a> {
             _ if sent == value => None,
             // Kafka's clients report an unknown offset as -1 or -1001.
             Some([Value::Null | Value::Int(..0), same]) if same == value => None,
+            // Those in Go report 0 with an error.
+            Some([Value::Int(0), same]) if same == value && op.outcome != EventType::Ok => None,
             Some([offset, same]) if same == value => Some(offset.as_int()?),
             _ => return None,
         };
