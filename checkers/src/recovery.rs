@@ -100,6 +100,7 @@ pub fn check(history: &History) -> CheckerReport {
         None => in_doubt.first().map(|request| {
             let node = if request.node.is_empty() { "the cluster" } else { request.node };
             let why = match request.sent.len() {
+                sent if sent < request.tries && !history.is_run() => "not all its tries ended",
                 0 => "no client process was ready to send it",
                 1 => "it was sent only once",
                 _ => "it answered another one later",

@@ -191,6 +191,13 @@ impl Value {
         matches!(self, Int(_) | BigInt(_) | Float(_) | Decimal(_) | Ratio(_))
     }
 
+    /// Returns whether clients commonly get this value in place of a missing one.
+    pub(crate) fn is_default(&self) -> bool {
+        matches!(self, Value::Int(0) | Value::Bool(false))
+            || self.as_str() == Some("")
+            || self.as_map().is_some_and(<[_]>::is_empty)
+    }
+
     /// Returns whether Clojure printed only a part of the value: a Java object as `#object[...]`
     /// (or `#<...>` before version 1.7), or the rest of a long list as `...`.
     pub fn is_opaque(&self) -> bool {

@@ -7,7 +7,6 @@
 mod attempts;
 mod contents;
 
-use super::refusals::is_default;
 use super::{Event, EventType, History, OpIndex, OpView, Process, TAKES};
 use crate::FxSet;
 use crate::final_phase::MAIN_PHASE;
@@ -309,7 +308,9 @@ fn old_values<'a>(
             let found = first().map(|read| read.value);
             values.extend(found.filter(|it| (repeats || known.contains(*it)) && !is_missed(it)));
         }
-        let is_usual = |value: &Value| known.contains(value) || is_default(value);
+        let is_usual = |value: &Value| {
+            known.contains(value) || value.is_default() || value.as_items() == Some(&[])
+        };
         let is_old = |read: &&&Access<'_>| !begun.contains_key(read.value) || is_unwritten(read);
         values.extend(tries.iter().filter(is_old).map(|it| it.value).filter(|it| is_usual(it)));
         // A refused `cas`, or a read of `null` beside a delete, may contradict the guess.
@@ -393,7 +394,7 @@ fn collect<'a>(
             add(None, old, false);
             // One that replaces a value by itself cannot be the origin of that value.
             // Nor is one that failed the origin of a usual initial value.
-            if new != old && !(op.outcome == EventType::Fail && is_default(new)) {
+            if new != old && !(op.outcome == EventType::Fail && new.is_default()) {
                 add(None, new, true);
             }
         }

@@ -15,13 +15,6 @@ fn is_success(result: &Value) -> bool {
     result.is_ok() || *result == Value::Bool(true)
 }
 
-/// Returns whether clients commonly get this value for a key that does not exist.
-pub(super) fn is_default(value: &Value) -> bool {
-    matches!(value, Value::Int(0) | Value::Bool(false))
-        || value.as_str() == Some("")
-        || value.as_map().is_some_and(<[_]>::is_empty)
-}
-
 /// Gives a completed operation an unknown outcome, and a process that no client continues.
 fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
     let (Process::Client(own), Some(end)) = (op.process(), op.end()) else { return };
@@ -103,7 +96,7 @@ impl History {
         }
         let done = writes().filter(|op| op.outcome != EventType::Fail);
         let (mut written, mut holders) = (BTreeMap::new(), BTreeSet::new());
-        for op in done.filter(|op| is_default(op.written())) {
+        for op in done.filter(|op| op.written().is_default()) {
             holders.insert(op.written());
             if op.outcome == EventType::Ok {
                 let end = written.entry((op.key(), op.written())).or_insert(op.end());
@@ -126,7 +119,7 @@ impl History {
                 verb => op.output().filter(|_| verb == "read"),
             };
             found
-                .filter(|it| is_default(it))
+                .filter(|it| it.is_default())
                 .filter(|it| may_follow(&op) || creates && !was_written(&op, it))
         });
         defaults.collect()
@@ -161,6 +154,7 @@ impl History {
                     "write" if defaults.contains(op.input()) && is_success(value) => {
                         *value = Value::Null;
                     }
+                    "write" if value != op.input() => {}
                     "read" | "write" => clear(value),
                     "cas" => {
                         let found = error.as_mut().filter(|_| refusal(&op).flatten().is_some());

@@ -47,7 +47,11 @@ pub(crate) fn with_tokens(
             unclear_release(context, |_| true)
         }
         // A refused release may also hide a second holder.
-        None if fall.is_none() && kind != ModelKind::OwnedLock => unclear_release(context, is_code),
+        None if fall.is_none() && kind != ModelKind::OwnedLock => {
+            let mut releases = context.group.ops().filter(|op| op.verb() == "release");
+            let has_status = releases.any(|op| op.output().is_some_and(Value::is_ok));
+            unclear_release(context, |it| is_code(it) || has_status && it.is_null())
+        }
         _ => None,
     };
     if let Some(why) = why {
@@ -130,16 +134,19 @@ fn overlapping_fall<'a>(
     Ok(Some((ops, text)))
 }
 
-/// Checks whether a result is `null`, a word or a number up to 0. Revisions and identifiers
-/// differ from each other without being refusals.
+/// Checks whether a result is a word or a number up to 0. Revisions and identifiers differ from
+/// each other without being refusals.
 fn is_code(result: &Value) -> bool {
-    matches!(result, Value::Null | Value::Int(..=0))
+    matches!(result, Value::Int(..=0))
         || result.as_str().is_some_and(|it| !it.contains(char::is_numeric))
 }
 
 /// Returns why some release may have reported that it did nothing: the results of releases differ,
 /// or it returned 0 and an acquire 1, as with `RELEASE_LOCK`. Only the results that `matter` count.
-fn unclear_release(context: &KeyContext<'_, '_>, matter: fn(&Value) -> bool) -> Option<String> {
+fn unclear_release(
+    context: &KeyContext<'_, '_>,
+    matter: impl Fn(&Value) -> bool,
+) -> Option<String> {
     let status = |op: OpView<'_>| op.output().filter(|result| *result != op.input())?.as_int();
     // Among greater numbers, 1 is a fencing token.
     let has_one = || context.history.ops().filter_map(status).max() == Some(1);

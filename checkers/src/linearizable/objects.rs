@@ -6,7 +6,7 @@ use super::by_model::{
 use super::describe::{describe, on_key, success};
 use super::key::{KeyContext, KeyReport, SharedFacts};
 use super::options::Unknown;
-use crate::history::{EventType, History, KeyGroup, OpView, Process};
+use crate::history::{EventType, KeyGroup, OpView, Process};
 use crate::model::{
     Counter, CounterInput, Membership, MembershipInput, MembershipOutput, Mutex, MutexInput,
     OwnedLock, PermitInput, Semaphore,
@@ -178,8 +178,14 @@ pub(crate) fn unclear_tokens(
             numbers().next()?
         ));
     }
+    let all_have_codes = || {
+        let all = group.history().ops().filter(|op| op.verb() == "acquire");
+        all.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, 0 | 1))
+            || has_codes(group.history().ops())
+    };
     let may_be_status = (numbers().any(|number| number == -1)
-        || *shared.has_codes.get_or_init(|| has_codes(group.history())))
+        || has_codes(group.ops())
+        || *shared.has_codes.get_or_init(all_have_codes))
         && acquires().any(|op| op.output().is_some_and(|result| result != op.input()));
     let differ = || numbers().min() != numbers().max();
     // No status needs more than 64 bits.
@@ -202,18 +208,13 @@ pub(super) fn hides_number(op: &OpView<'_>) -> bool {
     op.output().is_some_and(|result| result != op.input() && success(op).is_none() && hides(result))
 }
 
-/// Returns whether the acquires of all locks return only 0 and 1, or one number that seems to mean
-/// success and others for errors: each client that went on to release a lock had got this number.
-/// It is 0, or some number repeats among three or more. If no release certainly succeeded, the
-/// first attempt counts.
-fn has_codes(history: &History) -> bool {
-    let acquires = history.ops().filter(|op| op.verb() == "acquire");
-    if acquires.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, 0 | 1)) {
-        return true;
-    }
+/// Returns whether one number seems to mean success, and all others errors: each client that went
+/// on to release a lock had got this number. It is 0, or some number repeats for one lock, among
+/// three or more. If no release certainly succeeded, the first attempt counts.
+fn has_codes<'a>(ops: impl Iterator<Item = OpView<'a>>) -> bool {
     let mut latest = BTreeMap::new();
     let (mut numbers, mut granted, mut tried) = (Vec::new(), None::<i64>, None::<i64>);
-    for op in history.ops() {
+    for op in ops {
         let client = (op.key(), op.process());
         if op.verb() == "release" && (op.output().is_none() || success(&op) == Some(false)) {
             let number = latest.get(&client).copied();
@@ -223,10 +224,12 @@ fn has_codes(history: &History) -> bool {
             if number.is_some_and(|number| *granted.get_or_insert(number) != number) {
                 return false;
             }
-        } else if let Some(result) = op.output().filter(|_| op.verb() == "acquire") {
+        } else if let Some(result) =
+            op.output().filter(|_| op.verb() == "acquire" && success(&op) != Some(false))
+        {
             let Some(number) = result.as_int() else { return false };
             latest.insert(client, number);
-            numbers.push(number);
+            numbers.push((op.key(), number));
         }
     }
     let has_repeats = BTreeSet::from_iter(&numbers).len() < numbers.len();

@@ -84,7 +84,8 @@ fn mark(line: &str) -> &str {
     let before_map = line.find(['{', '\u{feff}']).map(|at| &line[..at]);
     // Returns the line up to the character after the number at this place. `-T` aligns it.
     let numbered = |at: usize| {
-        let at = line.len() - line[at..].trim_start().len();
+        let is_aligned = at == 0 || line.contains(":\t") || line.contains("-\t");
+        let at = if is_aligned { line.len() - line[at..].trim_start().len() } else { at };
         let digits = line[at..].find(|c: char| !c.is_ascii_digit()).filter(|digits| *digits > 0)?;
         line.get(..=at + digits)
     };

@@ -31,9 +31,11 @@ fn recorded_by_clients(drafts: &[Draft]) -> impl Iterator<Item = &Draft> {
     })
 }
 
-/// Returns whether indices show the order of all operations. A fault may lack its index.
+/// Returns whether indices show the order of all operations. Faults and timeouts may lack one.
 fn has_rising_indices(drafts: &[Draft]) -> bool {
-    recorded_by_clients(drafts).map(|draft| draft.index).is_sorted_by(|a, b| a.is_some() && a < b)
+    let events =
+        recorded_by_clients(drafts).filter(|it| it.index.is_some() || it.kind != EventType::Info);
+    events.map(|draft| draft.index).is_sorted_by(|a, b| a.is_some() && a < b)
 }
 
 /// Returns the positions of the neighbours among the events with an index, where that goes back.
@@ -67,8 +69,12 @@ fn restore_zeros(drafts: &mut [Draft]) {
     if drafts.iter().filter_map(|draft| draft.index).min() != Some(1) {
         return;
     }
-    let is_bare = |it: &Draft| it.index.is_none() && it.kind == EventType::Invoke;
-    let bare: Vec<usize> = (0..drafts.len()).filter(|at| is_bare(&drafts[*at])).collect();
+    let may_be_first = |at: usize| match drafts[at].kind {
+        EventType::Ok | EventType::Fail => at == 0,
+        kind => kind == EventType::Invoke,
+    };
+    let bare = (0..drafts.len()).filter(|at| drafts[*at].index.is_none() && may_be_first(*at));
+    let bare: Vec<usize> = bare.collect();
     for &at in &bare {
         if drafts.get(at + 1).is_some_and(|next| next.index == Some(1))
             || bare.len() == 1 && drafts[..at].iter().all(|it| it.process != drafts[at].process)
@@ -180,9 +186,9 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     let is_done = places.is_sorted();
     places.sort_unstable();
     let agrees = places.is_sorted_by_key(|it| it.1);
-    // Times that agree with the indices also place a fault without one. Otherwise, it stays behind
+    // Times that rise with the indices also place a fault without one. Otherwise, it stays behind
     // the previous line.
-    let has_times = agrees && places.iter().all(|it| it.1.is_some());
+    let has_times = places.is_sorted_by(|a, b| a.1.is_some() && a.1 < b.1);
     let is_needed = places.len() == drafts.len() || !has_times && !is_done;
     let fits = agrees || !drafts.is_sorted_by_key(|draft| draft.time);
     if is_needed && fits && places.is_sorted_by(|a, b| a.0 < b.0) {

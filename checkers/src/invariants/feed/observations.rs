@@ -138,8 +138,7 @@ impl<'a> Feed<'a> {
         let expected = optional(op.input().get("expected"))?;
         let result = op.output().unwrap_or(&Value::Null);
         let is_new = self.numbers.insert(event, self.appends.len()).is_none();
-        let is_error = result.get("error").is_some_and(|it| !it.is_null())
-            && optional(result.get("position"))?.is_none_or(|position| position <= 0);
+        let is_error = result.get("error").is_some_and(|it| !it.is_null() && !it.is_default());
         if !is_new || is_error || !result.is_null() && result.as_map().is_none() {
             return Err(Malformed);
         }
