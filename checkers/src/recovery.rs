@@ -97,18 +97,7 @@ pub fn check(history: &History) -> CheckerReport {
     let why = match anomalies.first() {
         Some(anomaly) => Some(anomaly.explanation.clone()),
         None if begun.is_none() => disturbance.or_else(|| Some(NO_FINAL_PHASE.to_owned())),
-        None => in_doubt.first().map(|request| {
-            let node = if request.node.is_empty() { "the cluster" } else { request.node };
-            let why = match request.sent.len() {
-                sent if sent < request.tries && !history.is_run() => "not all its tries ended",
-                0 => "no client process was ready to send it",
-                1 => "it was sent only once",
-                _ => "it answered another one later",
-            };
-            let key = history.op_at(request.last).and_then(|op| op.key());
-            let key = key.map(|key| format!(" for key {key}")).unwrap_or_default();
-            format!("{node} did not answer a final request{key}, but {why}")
-        }),
+        None => in_doubt.first().map(|request| doubt(history, request)),
     };
     CheckerReport { details, anomalies, ..CheckerReport::new(valid, why) }
 }
@@ -185,6 +174,20 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         !(node.is_empty() || by.contains(node) || !is_addressed && by.contains(""))
     });
     requests.into_values().collect()
+}
+
+/// Explains why an unanswered request is no violation.
+fn doubt(history: &History, request: &Request<'_>) -> String {
+    let node = if request.node.is_empty() { "the cluster" } else { request.node };
+    let why = match request.sent.len() {
+        sent if sent < request.tries && !history.is_run() => "not all its tries ended",
+        0 => "no client process was ready to send it",
+        1 => "it was sent only once",
+        _ => "it answered another one later",
+    };
+    let key = history.op_at(request.last).and_then(|op| op.key());
+    let key = key.map(|key| format!(" for key {key}")).unwrap_or_default();
+    format!("{node} did not answer a final request{key}, but {why}")
 }
 
 fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<Anomaly> {

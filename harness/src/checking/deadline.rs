@@ -44,8 +44,8 @@ impl Deadline {
         self.wait(start(step))
     }
 
-    /// Runs a first step like [`Deadline::run`], and returns the deadline with its result. The clock
-    /// starts when the step drops its [`Pause`].
+    /// Runs a first step like [`Deadline::run`], and returns the deadline with its result. The
+    /// clock starts when the step drops its [`Pause`].
     pub(super) fn begin<T: Send + 'static>(
         limit: Duration,
         step: impl FnOnce(Pause) -> T + Send + 'static,
