@@ -38,7 +38,8 @@ pub fn check(history: &History) -> CheckerReport {
     let granted: Vec<_> = inserts().filter(is_granted).filter_map(|op| op.output()).collect();
     let statuses = BTreeSet::from_iter(&granted);
     let are_ids = statuses.len() == granted.len() && granted.iter().all(|it| it.as_int() > Some(0));
-    let are_counts = granted.iter().all(|it| it.as_int() <= Some(1));
+    let are_counts =
+        results(history.ops(), "insert").all(|(op, it)| it.as_int() <= Some(1) || it == op.input());
     let returns_rows = returns_rows(inserts());
     let ((short, refusals), mut inserted) = (missed(&groups, &read, &last_reads), 0);
     for (key, ops) in &groups {

@@ -92,6 +92,7 @@ struct Attempts<'a> {
     /// The number of these that explain a change already.
     used: usize,
     failed: Option<OpView<'a>>,
+    has_succeeded: bool,
 }
 
 /// Checks whether watches report each change once, in order and without gaps.
@@ -204,6 +205,7 @@ impl<'a> Store<'a> {
             self.repeated = self.repeated.or(self.puts.insert(revision, op).and(Some(revision)));
         }
         for (key, value) in written {
+            self.attempts.entry((key, value)).or_default().has_succeeded = true;
             let before = self.changes.insert((revision, key), (value, op));
             let rival = before.filter(|(other, by)| *other != value && by.position != op.position);
             self.rivals.extend(rival.map(|rival| ((revision, key), rival)));
@@ -243,9 +245,11 @@ impl<'a> Store<'a> {
             });
             return;
         }
-        let Attempts { crashed, used, failed } = self.attempts.entry((key, value)).or_default();
+        let Attempts { crashed, used, failed, has_succeeded } =
+            self.attempts.entry((key, value)).or_default();
         let is_early = self.puts.first_key_value().is_none_or(|(first, _)| revision < *first);
-        if !is_early || self.is_complete || failed.is_some() && crashed.is_empty() {
+        let is_refused = failed.is_some() && crashed.is_empty() && !*has_succeeded;
+        if !is_early || self.is_complete || is_refused {
             let next = crashed.get(*used).copied();
             let Some(put) = next.filter(|put| !by.precedes(put)) else {
                 let explain = || format!("{}, but no put can have written it.", what());

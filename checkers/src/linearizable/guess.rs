@@ -8,7 +8,6 @@
 //! for all of these objects.
 
 use super::describe::success;
-use super::objects::has_error;
 use super::objects::{holder_names, lock_client, lock_input, permits_were_available};
 use super::report::check;
 use super::variant::crash;
@@ -50,7 +49,7 @@ pub fn guess(history: &History) -> Vec<ModelKind> {
         Some(ModelKind::Set)
             if may_return_sums(history) && history.initial().as_items().is_none() =>
         {
-            let is_count = history.initial().is_number() || is_signed(history);
+            let is_count = history.initial().is_number();
             [ModelKind::Counter].into_iter().chain((!is_count).then_some(ModelKind::Set)).collect()
         }
         Some(ModelKind::AppendList) if !names.contains("read") && is_feed(history) => Vec::new(),
@@ -97,11 +96,6 @@ fn may_return_sums(history: &History) -> bool {
     };
     history.ops().all(|op| op.verb() == "add" && (op.input().is_number() || op.input().is_null()))
         && history.ops().any(is_sum)
-}
-
-/// Returns whether a negative number is added and another one returned, as by a counter.
-fn is_signed(history: &History) -> bool {
-    history.ops().any(|op| matches!(op.input(), Value::Int(..0)) && has_error(&op))
 }
 
 /// Returns whether a string was read or written as a whole.

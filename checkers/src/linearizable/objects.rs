@@ -450,8 +450,8 @@ fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, 
     let mut has_sizes = false;
     for op in recorded.filter(|op| op.output().is_some_and(|it| !it.is_null()) && !has_error(op)) {
         let Some(is_one) = bit(&op) else {
-            has_sizes |= name(&op) == "add"
-                && op.output().is_some_and(|it| it.is_number() && it != op.input());
+            has_sizes |= matches!(name(&op), "add" | "insert")
+                && op.output().is_some_and(|it| *it == Value::Int(2) && it != op.input());
             others.insert(name(&op));
             continue;
         };
@@ -461,7 +461,7 @@ fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, 
         }
     }
     numeric.retain(|f, _| differing.contains(f) && !others.contains(f));
-    if let Some([zero, _]) = numeric.get_mut("remove") {
+    for (_, [zero, _]) in numeric.iter_mut().filter(|it| matches!(*it.0, "remove" | "delete")) {
         *zero &= !has_sizes;
     }
     numeric.into_iter().map(|(f, returned)| (f.to_owned(), returned)).collect()

@@ -30,7 +30,9 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     };
     let report = check_with(context, likely)?;
     if report.outcome != Outcome::Violation {
-        return no_errors(&group).map(|()| report);
+        // Adds alone may be those of a counter, whose sums can be negative.
+        let has_others = group.ops().any(|op| name(&op) != "add");
+        return if has_others { no_errors(&group).map(|()| report) } else { Ok(report) };
     }
     let Some(first) = group.ops().find(|op| likely(op).is_some()) else { return Ok(report) };
     // Only true and false show which elements an excerpt began with.

@@ -117,7 +117,8 @@ fn partial(
         {
             return None;
         }
-        let what = format!("was {}, but there is no such order", done(unbalanced(counts)?));
+        let step = unbalanced(counts).or(FINAL_STEPS.into_iter().find(|it| count(it) > 0))?;
+        let what = format!("was {}, but there is no such order", done(step));
         return Some(violation("orphan-effect", id, order, &what));
     }
     if !facts.is_settled(order) {

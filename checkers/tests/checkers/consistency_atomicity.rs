@@ -54,7 +54,7 @@ fn go(left: &mut Vec<Op>, written: &mut Vec<i64>, k: usize) -> bool {
 #[test]
 fn smallest_k_agrees_with_exhaustive_search() {
     let mut seen = [0_u32; 5];
-    for round in 0..6_000 {
+    for round in 0..crate::rounds(6_000, 120_000) {
         let shape = Shape {
             ops: 8,
             processes: 1 + round % 4,

@@ -186,16 +186,28 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     let is_done = places.is_sorted();
     places.sort_unstable();
     let agrees = places.is_sorted_by_key(|it| it.1);
-    // Times that rise with the indices also place a fault without one. Otherwise, it stays behind
-    // the previous line.
-    let has_times = places.is_sorted_by(|a, b| a.1.is_some() && a.1 < b.1);
-    let is_needed = places.len() == drafts.len() || !has_times && !is_done;
+    let has_times = agrees && places.iter().all(|it| it.1.is_some());
+    let is_needed = places.len() == drafts.len() || !is_done;
     let fits = agrees || !drafts.is_sorted_by_key(|draft| draft.time);
     if is_needed && fits && places.is_sorted_by(|a, b| a.0 < b.0) {
-        let mut last = None;
+        let (mut last, mut own) = (None, BTreeMap::new());
         let place = |(at, draft): (usize, Draft)| {
             last = draft.index.or(last);
-            (if is_added(at, &draft) { Some(u32::MAX) } else { last }, draft)
+            let before = *own
+                .entry(draft.process)
+                .and_modify(|it| *it = draft.index.or(*it))
+                .or_insert(draft.index);
+            // Times that agree with the indices place an event without one. Otherwise, a fault
+            // stays behind the previous line.
+            let place = if draft.index.is_none() && has_times && draft.time.is_some() {
+                let earlier = places.partition_point(|it| it.1 <= draft.time);
+                earlier.checked_sub(1).map(|at| places[at].0).max(before)
+            } else if is_added(at, &draft) {
+                Some(u32::MAX)
+            } else {
+                last
+            };
+            ((place, draft.index.is_none()), draft)
         };
         let mut placed: Vec<_> = drafts.drain(..).enumerate().map(place).collect();
         placed.sort_by_key(|(place, _)| *place);

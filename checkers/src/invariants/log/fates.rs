@@ -7,6 +7,7 @@ use super::steps::{Message, Step, Steps};
 use super::{describe, name};
 use crate::history::{EventType, OpIndex, OpView};
 use crate::linearizable::describe::counted;
+use crate::transactions;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The known facts about a log.
@@ -113,14 +114,17 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         let counts = Some(reading.until) > begin(log) || deciding.contains(&reading.begin);
         log.ended.extend(counts.then_some(number));
     }
-    // A crashed transaction that lists no steps may have sent to any log.
+    // A transaction that lists no steps may have sent to any log.
     let is_blank = |op: &OpView<'_>| {
-        (op.f().as_str(), op.outcome, op.input().as_list()) == ("txn", EventType::Info, Some(&[]))
+        op.f().as_str() == "txn" && transactions::steps(op).is_some_and(<[_]>::is_empty)
     };
-    let blank = steps.history.ops().find(is_blank).map(|op| op.invoke.index);
+    let blank =
+        |outcome| steps.history.ops().filter(move |op| op.outcome == outcome).filter(is_blank);
+    let crashed = blank(EventType::Info).next().map(|op| op.invoke.index);
+    let aborted = blank(EventType::Fail).filter_map(|op| op.end()).max();
     for log in &mut logs {
         let is_final = log.reading.is_some_and(|it| readings.all[it as usize].is_final);
-        log.open_from = blank.filter(|_| !is_final);
+        (log.open_from, log.sent_until) = (crashed.filter(|_| !is_final), aborted);
     }
     for step in &steps.sent {
         let message = &steps.messages[step.message as usize];
