@@ -106,7 +106,8 @@ pub fn check(history: &History) -> CheckerReport {
 /// `assign` on its own, so such answers count only under `true`.
 fn last_answers(history: &History) -> BTreeMap<(&str, bool), Option<OpIndex>> {
     let mut answers = BTreeMap::new();
-    for op in history.ops().filter(is_answer) {
+    let is_run = history.is_run();
+    for op in history.ops().filter(|op| is_answer(op) || !is_run && may_be_answer(op)) {
         for node in [final_phase::node(&op), ""] {
             for key in [(node, true), (node, is_local(&op))] {
                 answers.insert(key, op.end().max(answers.get(&key).copied().flatten()));
@@ -114,6 +115,12 @@ fn last_answers(history: &History) -> BTreeMap<(&str, bool), Option<OpIndex>> {
         }
     }
     answers
+}
+
+/// Returns whether a failure may be an answer, such as that a lock is held.
+fn may_be_answer(op: &OpView<'_>) -> bool {
+    (op.verb() != "read" || op.complete.and_then(EventView::error).is_some())
+        && (metastable::is_unclear(op) || metastable::is_answered(op))
 }
 
 fn is_local(op: &OpView<'_>) -> bool {
@@ -130,6 +137,8 @@ struct Request<'a> {
     sent: Vec<OpIndex>,
     /// Whether a try failed. Other tools also record answers so, such as that of an empty queue.
     is_unclear: bool,
+    /// Whether a try has no completion.
+    is_open: bool,
 }
 
 fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = EventView<'a>> {
@@ -159,9 +168,8 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         let new = Request { node, last, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
         (request.tries, request.last) = (request.tries + 1, last);
-        let may_answer = op.verb() != "read" || op.complete.and_then(EventView::error).is_some();
-        request.is_unclear |=
-            !is_run && may_answer && (metastable::is_unclear(&op) || metastable::is_answered(&op));
+        request.is_unclear |= !is_run && may_be_answer(&op);
+        request.is_open |= op.complete.is_none();
         let error = op.complete.and_then(|event| event.error()?.as_list());
         let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
         let is_sent = !texts.any(|text| text.starts_with(CLIENT_NOT_READY));
@@ -180,7 +188,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
 fn doubt(history: &History, request: &Request<'_>) -> String {
     let node = if request.node.is_empty() { "the cluster" } else { request.node };
     let why = match request.sent.len() {
-        sent if sent < request.tries && !history.is_run() => "not all its tries ended",
+        _ if request.is_open && !history.is_run() => "not all its tries ended",
         0 => "no client process was ready to send it",
         1 => "it was sent only once",
         _ => "it answered another one later",

@@ -246,7 +246,7 @@ fn likely_beginnings(
         let mut assumed = history.clone();
         assumed.set_initial(value.clone());
         let word = crate::plan::command::quote(&value.to_string());
-        likely.push((assumed, format!("assumed --initial {word}, as some reads suggest")));
+        likely.push((assumed, format!("assumed --initial {word}, as some operations suggest")));
     }
     let note = format!("ignored the reads of values that may be initial ones, such as {value}");
     likely.extend(rest.filter(|_| !needs_reads).map(|rest| (rest, note)));

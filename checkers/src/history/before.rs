@@ -308,9 +308,7 @@ fn old_values<'a>(
             let found = first().map(|read| read.value);
             values.extend(found.filter(|it| (repeats || known.contains(*it)) && !is_missed(it)));
         }
-        let is_usual = |value: &Value| {
-            known.contains(value) || value.is_default() || value.as_items() == Some(&[])
-        };
+        let is_usual = |value: &Value| known.contains(value) || is_blank(value);
         let is_old = |read: &&&Access<'_>| !begun.contains_key(read.value) || is_unwritten(read);
         values.extend(tries.iter().filter(is_old).map(|it| it.value).filter(|it| is_usual(it)));
         // A refused `cas`, or a read of `null` beside a delete, may contradict the guess.
@@ -321,6 +319,11 @@ fn old_values<'a>(
     let mut seen = BTreeSet::new();
     values.retain(|value| seen.insert(*value));
     values
+}
+
+/// Returns whether a register commonly has this value before its first write.
+fn is_blank(value: &Value) -> bool {
+    value.is_default() || value.as_items() == Some(&[])
 }
 
 /// The key of an operation, and the object that it accesses within a transaction.
@@ -393,8 +396,8 @@ fn collect<'a>(
             let Some([old, new]) = op.input().as_list() else { return (!may_read).then_some(()) };
             add(None, old, false);
             // One that replaces a value by itself cannot be the origin of that value.
-            // Nor is one that failed the origin of a usual initial value.
-            if new != old && !(op.outcome == EventType::Fail && new.is_default()) {
+            // Nor is one that may have failed the origin of a usual initial value.
+            if new != old && (op.outcome == EventType::Ok || !is_blank(new)) {
                 add(None, new, true);
             }
         }

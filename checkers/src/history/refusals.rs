@@ -77,7 +77,7 @@ impl History {
         (1..1 << bits.len().min(STATUSES_MAX)).filter_map(history).collect()
     }
 
-    /// Returns 0 and `""` if they may have been found in a missing key, and no read returned `null`.
+    /// Returns the default values that may mean a missing key, unless a read returned `null`.
     /// A key may be missing after a delete, or if a `cas` expects `null` and nobody wrote that.
     pub fn default_values(&self) -> BTreeSet<&Value> {
         let writes = || self.ops().filter(|op| matches!(op.verb(), "write" | "cas"));

@@ -16,6 +16,7 @@
 //! | `defragment` | none | none |
 //! | `watch` | `[id,"key" or "prefix",key,start]` | one message: `[revision,changes]` |
 //!
+//! The ids of watches must differ, also between clients.
 //! Steps are arguments of the first three, without `at`. Fields that are zero or empty are omitted.
 //! An answer is `{"revision":n,"else":true,"results":[...]}` with one result per step: `null` for a
 //! put, the number of keys deleted, or `[count,[[key,value,revision,version],...]]`. A change is

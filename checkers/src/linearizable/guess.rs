@@ -16,7 +16,8 @@ use crate::history::{EventType, History, OpView, Process};
 use crate::invariants::feed::is_feed;
 use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Object types, each with all its operations.
 const OPERATIONS: [(ModelKind, &[&str]); 7] = [
@@ -110,9 +111,13 @@ fn has_text(history: &History) -> bool {
 pub fn has_rows(history: &History) -> bool {
     let inserts = |op: OpView<'_>| op.verb() == "write" && op.input().as_list().is_none();
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
+    // A delete empties a list, unless it names a row and no list.
+    let lists = || history.ops().filter(|op| op.verb() == "read").map(|op| op.key()).collect();
+    let lists: LazyCell<BTreeSet<_>, _> = LazyCell::new(lists);
+    let changes_row = |op: OpView<'_>| !op.input().is_null() || !lists.contains(&op.key());
     history.ops().all(|op| op.verb() == "read" || inserts(op))
         && history.ops().any(|op| op.verb() == "read" && has_list(op))
-        && history.ops().any(|op| op.verb() == "write" && !op.input().is_null())
+        && history.ops().any(|op| op.verb() == "write" && changes_row(op))
 }
 
 const INITIAL_HINT: &str = ". If the register was not null at first, give its value with --initial";

@@ -180,7 +180,7 @@ pub(crate) fn unclear_tokens(
     }
     let all_have_codes = || {
         let all = group.history().ops().filter(|op| op.verb() == "acquire");
-        all.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, 0 | 1))
+        all.filter_map(|op| op.output()?.as_int()).all(|number| matches!(number, -1..=1))
             || has_codes(group.history().ops())
     };
     let may_be_status = (numbers().any(|number| number == -1)

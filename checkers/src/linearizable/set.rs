@@ -16,6 +16,7 @@ use super::options::Unknown;
 use super::values::Numbers;
 use crate::history::{EventView, OpView};
 use crate::model::{Membership, MembershipInput, MembershipOutput};
+use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks one set. The results 1 and 0 mean true and false, as for `SADD`. But a violation must
@@ -28,11 +29,15 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     let likely = |op: &OpView<'_>| {
         bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one || name(op) == "contains"))
     };
-    let report = check_with(context, likely)?;
+    let report = check_with(context, likely, &BTreeSet::new())?;
     if report.outcome != Outcome::Violation {
-        // Adds alone may be those of a counter, whose sums can be negative.
-        let has_others = group.ops().any(|op| name(&op) != "add");
-        return if has_others { no_errors(&group).map(|()| report) } else { Ok(report) };
+        return Ok(report);
+    }
+    // A change that returned an error may have been refused, so its element proves nothing.
+    let unclear: BTreeSet<_> = group.ops().filter(has_error).map(|op| op.input()).collect();
+    let report = if unclear.is_empty() { report } else { check_with(context, likely, &unclear)? };
+    if report.outcome != Outcome::Violation {
+        return no_errors(&group).map(|()| report);
     }
     let Some(first) = group.ops().find(|op| likely(op).is_some()) else { return Ok(report) };
     // Only true and false show which elements an excerpt began with.
@@ -43,19 +48,20 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
             Some(is_one) if numeric[name(op)] == [true, true] => Some(is_one == success),
             _ => None,
         };
-        if check_with(context, certain)?.outcome != Outcome::Violation {
+        if check_with(context, certain, &unclear)?.outcome != Outcome::Violation {
             return Err(malformed_output(&first, "true or false, on which the verdict depends"));
         }
     }
     Ok(report)
 }
 
-/// Checks one set. `status` returns the meaning of a result other than true and false.
+/// Checks one set, except its `unclear` elements. `status` returns the meaning of a result other
+/// than true and false.
 fn check_with(
     context: &mut KeyContext<'_, '_>,
     status: impl Fn(&OpView<'_>) -> Option<bool>,
+    unclear: &BTreeSet<&Value>,
 ) -> Result<KeyReport, Unknown> {
-    let unclear: BTreeSet<_> = context.group.ops().filter(has_error).map(|op| op.input()).collect();
     let mut numbers = Numbers::default();
     let mut elements: Vec<ModelCalls<Membership>> = Vec::new();
     for (at, op) in context.group.ops().enumerate() {

@@ -147,7 +147,7 @@ fn partial(
     Some(violation("missing-effect", id, order, &what))
 }
 
-/// Returns whether a parcel or a hold is for another known account than that of its order. Sums
+/// Returns whether a parcel or a hold is for another account than that of its order. Sums
 /// show neither.
 fn is_misplaced(facts: &OrderHistory<'_>, order: &Order<'_>, effect: &Effect<'_>) -> bool {
     let (field, service) = match effect.step {
@@ -157,8 +157,13 @@ fn is_misplaced(facts: &OrderHistory<'_>, order: &Order<'_>, effect: &Effect<'_>
         _ => return false,
     };
     order.field(field).and_then(Value::as_str).is_some_and(|own| own != effect.account)
-        && (effect.step == "ship" || facts.locking.contains(service))
-        && facts.audits.get(service).is_some_and(|it| it.accounts.contains_key(effect.account))
+        && match effect.step {
+            // Other accounts of shipping are carriers.
+            "ship" => {
+                facts.audits.get(service).is_some_and(|it| it.accounts.contains_key(effect.account))
+            }
+            _ => facts.locking.contains(service),
+        }
 }
 
 /// Returns the participle for a step.

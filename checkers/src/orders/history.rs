@@ -452,7 +452,8 @@ fn not_an_integer(op: OpView<'_>, name: &str, value: &Value) -> String {
 
 /// Returns a list from a result; an empty one if it is missing.
 fn items<'h>(op: OpView<'_>, value: &'h Value, name: &str) -> Result<&'h [Value], String> {
-    let items = value.as_map().and(value.get(name).map_or(Some(&[][..]), Value::as_items));
+    let items = value.get(name).filter(|it| !it.is_null());
+    let items = value.as_map().and(items.map_or(Some(&[][..]), Value::as_items));
     items.ok_or_else(|| malformed(op, &format!("a map with a list of {name}")))
 }
 

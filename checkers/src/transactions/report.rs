@@ -459,6 +459,8 @@ impl Report<'_, '_> {
             IncompatibleOrder => has(DuplicateElements),
             // A row that a read by predicate did not return is not compared with other reads.
             Internal => has_rows,
+            // One that misses its transaction's own row counts only as internal.
+            AnomalyKind::PredicateReadMiss if has_rows && has(Internal) => true,
             // A read of a row counts only as aborted if it is intermediate, too.
             G1b => has_rows && has(G1a),
             // Only the version order of a list shows what a write builds on.

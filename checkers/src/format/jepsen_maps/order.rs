@@ -92,14 +92,14 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
     declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
     let mut is_excerpt = false;
-    if !drafts.is_sorted_by(|a, b| a.index < b.index) {
+    if !drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index) {
         is_excerpt = skips_indices(drafts);
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
         // If only faults lack a fitting index, times place them, unless those of clients go back.
-        let is_ordered =
-            has_rising_indices(drafts) && !drafts.is_sorted_by(|a, b| a.index < b.index);
+        let is_ordered = has_rising_indices(drafts)
+            && !drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index);
         let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
         let has_ties = !is_ordered && merge_by_time(drafts, false, notes);
         if is_ordered && !is_skewed {
@@ -187,7 +187,9 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     places.sort_unstable();
     let agrees = places.is_sorted_by_key(|it| it.1);
     let has_times = agrees && places.iter().all(|it| it.1.is_some());
-    let is_needed = places.len() == drafts.len() || !is_done;
+    let is_needed = places.len() == drafts.len()
+        || !is_done
+        || has_times && !drafts.is_sorted_by_key(|draft| draft.time);
     let fits = agrees || !drafts.is_sorted_by_key(|draft| draft.time);
     if is_needed && fits && places.is_sorted_by(|a, b| a.0 < b.0) {
         let (mut last, mut own) = (None, BTreeMap::new());

@@ -1,7 +1,7 @@
 //! Derives dependencies from reads that can have seen only one version.
 
 use super::observations::Observation;
-use super::{Row, RowWrite, Universe, is_visible};
+use super::{Row, RowWrite, State, Universe, is_visible};
 use crate::history::OpIndex;
 use crate::transactions::graph::{DependencyKind, RangeTree};
 use crate::transactions::kind::{AnomalyKind, KindSet};
@@ -55,13 +55,17 @@ impl Universe {
     /// Forgets the updates whose read may have been a dirty one: an aborted or intermediate write
     /// of a third transaction left the row in the same state.
     pub(super) fn forget_dirty_updates(&mut self, table: &Table) {
+        let mut dirty: BTreeMap<(KeyId, State), Vec<u32>> = BTreeMap::new();
+        for (key, row) in (0..).map(KeyId).zip(&self.rows) {
+            for write in row.written.iter().filter(|write| !is_visible(table, write)) {
+                dirty.entry((key, write.state)).or_default().push(write.txn);
+            }
+        }
         let mut updates = std::mem::take(&mut self.updates);
         for ((key, writer), txns) in &mut updates {
             let Some(left) = self.last_write(*key, *writer) else { continue };
-            let others = self.row(*key).written.iter().filter(|other| other.txn != *writer);
-            let same = others.filter(|other| other.state == left.state);
-            let dirty = same.filter(|other| !is_visible(table, other));
-            txns.retain(|txn| dirty.clone().all(|other| other.txn == *txn));
+            let Some(others) = dirty.get(&(*key, left.state)) else { continue };
+            txns.retain(|txn| others.iter().all(|other| other == writer || other == txn));
         }
         self.updates = updates;
     }
