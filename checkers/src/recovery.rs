@@ -45,17 +45,18 @@ pub fn check(history: &History) -> CheckerReport {
     let dead: Vec<EventView<'_>> = nemesis_events(history, NODE_DIED).collect();
     let disturbance = final_phase::disturbance(history);
     let begun = nemesis_events(history, FINAL_PHASE).next().filter(|_| disturbance.is_none());
-    let unanswered = begun.map(|begun| unanswered_requests(history, begun)).unwrap_or_default();
+    let has_ended = nemesis_events(history, final_phase::RUN_ENDED).next().is_some();
+    let unanswered = begun.map_or_else(Vec::new, |it| unanswered_requests(history, it, has_ended));
     if !unanswered.is_empty()
         && let Some(event) = nemesis_events(history, MANUAL_RECOVERY).next()
     {
         let how = final_phase::key_text(event.value());
         return CheckerReport::unknown(format!("the database may need a person to recover: {how}"));
     }
-    let is_open = |it: &Request<'_>| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
-    if unanswered.iter().any(is_open)
-        && unanswered.iter().all(|it| is_open(it) || it.sent.len() <= 1 || it.is_unclear)
-        && nemesis_events(history, final_phase::RUN_ENDED).next().is_none()
+    let is_cut = |it: &Request<'_>| history.op_at(it.last).is_some_and(|op| op.complete.is_none());
+    if !has_ended
+        && unanswered.iter().any(is_cut)
+        && unanswered.iter().all(|it| is_cut(it) || it.sent.len() <= 1 || it.is_unclear)
     {
         return CheckerReport::unknown("the history ends before its final requests do".to_owned());
     }
@@ -120,7 +121,14 @@ fn last_answers(history: &History) -> BTreeMap<(&str, bool), Option<OpIndex>> {
 /// Returns whether a failure may be an answer, such as that a lock is held.
 fn may_be_answer(op: &OpView<'_>) -> bool {
     (op.verb() != "read" || op.complete.and_then(EventView::error).is_some())
+        && is_sent(op)
         && (metastable::is_unclear(op) || metastable::is_answered(op))
+}
+
+/// Returns whether a client was ready for an operation.
+fn is_sent(op: &OpView<'_>) -> bool {
+    let error = op.complete.and_then(|event| event.error()?.as_list()).unwrap_or_default();
+    !error.iter().filter_map(Value::as_str).any(|text| text.starts_with(CLIENT_NOT_READY))
 }
 
 fn is_local(op: &OpView<'_>) -> bool {
@@ -151,11 +159,14 @@ fn is_answer(op: &OpView<'_>) -> bool {
         || op.verb() == "cas" && metastable::is_answered(op)
 }
 
-fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Request<'a>> {
+fn unanswered_requests<'a>(
+    history: &'a History,
+    begun: EventView<'_>,
+    has_ended: bool,
+) -> Vec<Request<'a>> {
     let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
     let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     let is_run = history.is_run();
-    let has_ended = nemesis_events(history, final_phase::RUN_ENDED).next().is_some();
     // The operation `crash` ends a client and sends no request.
     for op in history.ops().filter(|op| op.invoke.index > begun.index && op.f().as_str() != "crash")
     {
@@ -170,10 +181,7 @@ fn unanswered_requests<'a>(history: &'a History, begun: EventView<'_>) -> Vec<Re
         (request.tries, request.last) = (request.tries + 1, last);
         request.is_unclear |= !is_run && may_be_answer(&op);
         request.is_open |= op.complete.is_none();
-        let error = op.complete.and_then(|event| event.error()?.as_list());
-        let mut texts = error.into_iter().flatten().filter_map(Value::as_str);
-        let is_sent = !texts.any(|text| text.starts_with(CLIENT_NOT_READY));
-        request.sent.extend((is_sent && (has_ended || op.complete.is_some())).then_some(last));
+        request.sent.extend((is_sent(&op) && (has_ended || op.complete.is_some())).then_some(last));
     }
     // A try that names no node may have gone to any, but a node that was addressed must answer.
     requests.retain(|(node, key), request| {
@@ -191,7 +199,7 @@ fn doubt(history: &History, request: &Request<'_>) -> String {
         _ if request.is_open && !history.is_run() => "not all its tries ended",
         0 => "no client process was ready to send it",
         1 => "it was sent only once",
-        _ => "it answered another one later",
+        _ => "it may have answered another one later",
     };
     let key = history.op_at(request.last).and_then(|op| op.key());
     let key = key.map(|key| format!(" for key {key}")).unwrap_or_default();

@@ -273,10 +273,7 @@ fn old_values<'a>(
     let (writes, tries): (Vec<_>, Vec<_>) = accesses.iter().partition(|access| access.writes);
     let reads: Vec<&Access<'a>> = tries.iter().copied().filter(|read| read.end.is_some()).collect();
     let first_end = writes.iter().filter_map(|write| write.end).min();
-    let mut begun: BTreeMap<&Value, OpIndex> = BTreeMap::new();
-    for write in &writes {
-        begun.entry(write.value).or_insert(write.begin);
-    }
+    let begun = first_writes(accesses);
     // A stale read may return the empty list at any time.
     let is_first = |read: &&&Access<'_>| {
         first_end.is_none_or(|end| read.begin < end) || matches!(read.value.as_items(), Some([]))
@@ -319,6 +316,27 @@ fn old_values<'a>(
     let mut seen = BTreeSet::new();
     values.retain(|value| seen.insert(*value));
     values
+}
+
+/// Returns the event from which each value may have been written. A crashed `cas` explains a usual
+/// initial value only once the register may have had the value that it expected.
+fn first_writes<'a>(accesses: &[Access<'a>]) -> BTreeMap<&'a Value, OpIndex> {
+    let mut seen = BTreeMap::from([(&Value::Null, OpIndex(0))]);
+    for access in accesses.iter().filter(|it| it.writes || it.end.is_some()) {
+        seen.entry(access.value).or_insert(access.begin);
+    }
+    let mut begun: BTreeMap<&Value, OpIndex> = BTreeMap::new();
+    for (at, write) in accesses.iter().enumerate().filter(|(_, it)| it.writes) {
+        let is_try = |it: &&Access<'_>| it.begin == write.begin && !it.writes && it.end.is_none();
+        let since = match accesses[..at].last().filter(is_try) {
+            Some(old) if is_blank(write.value) => seen.get(old.value).copied(),
+            _ => Some(write.begin),
+        };
+        if let Some(since) = since.map(|since| since.max(write.begin)) {
+            begun.entry(write.value).and_modify(|it| *it = since.min(*it)).or_insert(since);
+        }
+    }
+    begun
 }
 
 /// Returns whether a register commonly has this value before its first write.
@@ -396,8 +414,8 @@ fn collect<'a>(
             let Some([old, new]) = op.input().as_list() else { return (!may_read).then_some(()) };
             add(None, old, false);
             // One that replaces a value by itself cannot be the origin of that value.
-            // Nor is one that may have failed the origin of a usual initial value.
-            if new != old && (op.outcome == EventType::Ok || !is_blank(new)) {
+            // Nor is one that failed the origin of a usual initial value.
+            if new != old && (op.outcome != EventType::Fail || !is_blank(new)) {
                 add(None, new, true);
             }
         }

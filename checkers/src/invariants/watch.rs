@@ -102,7 +102,11 @@ pub fn check(history: &History) -> CheckerReport {
     let mut store = Store { is_complete: history.is_declared_empty(), ..Store::default() };
     for op in history.ops().filter(|op| op.f().as_str() == "put") {
         if store.put(op).is_none() {
-            malformed(&op, &mut findings);
+            findings.give_up(format!(
+                "the `put` at index {} must take [[key,value],...], and return a revision with \
+                 those of these pairs that it wrote, as in [7,[[key,value]]]",
+                op.invoke.index
+            ));
         }
     }
     if let Some(revision) = store.repeated {
@@ -197,9 +201,8 @@ impl<'a> Store<'a> {
         let [revision, written] = output.as_list()? else { return None };
         let (revision, written) = (revision.as_int()?, pairs(written)?);
         if let Some(asked) = pairs(op.input()).filter(|asked| !asked.is_empty()) {
-            BTreeSet::from_iter(asked)
-                .is_superset(&written.iter().copied().collect())
-                .then_some(())?;
+            let asked = BTreeSet::from_iter(asked);
+            written.iter().all(|pair| asked.contains(pair)).then_some(())?;
         }
         if !written.is_empty() {
             self.repeated = self.repeated.or(self.puts.insert(revision, op).and(Some(revision)));

@@ -56,7 +56,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
                    the add was refused, record it as fail";
         return Err(Unknown::Input(why.into()));
     }
-    if found.is_some() && decide(context, has_error)?.is_none() {
+    if found.is_none() || decide(context, has_error)?.is_none() {
         no_errors(&context.group)?;
     }
     if found.is_some() && numeric_functions(context).get("add") == Some(&[true, true]) {

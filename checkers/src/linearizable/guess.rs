@@ -16,7 +16,6 @@ use crate::history::{EventType, History, OpView, Process};
 use crate::invariants::feed::is_feed;
 use crate::value::Value;
 use crate::verdict::{CheckerReport, Valid};
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Object types, each with all its operations.
@@ -86,14 +85,16 @@ fn counters_and_sets(history: &History) -> Vec<ModelKind> {
 
 /// Returns whether all operations add numbers, and one returns neither its argument nor 0 or 1.
 /// That may be the sum of a counter, or something that a set does not define, such as a revision.
-/// If a negative number is added, 0 and 1 are likely sums, too.
+/// If a negative number or a fraction is added, 0 and 1 are likely sums, too.
 fn may_return_sums(history: &History) -> bool {
     let is_sum = |op: OpView<'_>| {
         let result = op.output().filter(|result| *result != op.input());
-        let is_negative = matches!(op.input(), Value::Int(..0));
+        let may_sum_to_bit =
+            !matches!(op.input(), Value::Int(0..) | Value::BigInt(_) | Value::Null);
         let is_number =
             |it: &Value| it.is_number() || it.as_str().is_some_and(|it| it.parse::<i64>().is_ok());
-        result.is_some_and(|it| is_number(it) && (is_negative || !matches!(it, Value::Int(0 | 1))))
+        result
+            .is_some_and(|it| is_number(it) && (may_sum_to_bit || !matches!(it, Value::Int(0 | 1))))
     };
     history.ops().all(|op| op.verb() == "add" && (op.input().is_number() || op.input().is_null()))
         && history.ops().any(is_sum)
@@ -111,13 +112,16 @@ fn has_text(history: &History) -> bool {
 pub fn has_rows(history: &History) -> bool {
     let inserts = |op: OpView<'_>| op.verb() == "write" && op.input().as_list().is_none();
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
-    // A delete empties a list, unless it names a row and no list.
-    let lists = || history.ops().filter(|op| op.verb() == "read").map(|op| op.key()).collect();
-    let lists: LazyCell<BTreeSet<_>, _> = LazyCell::new(lists);
-    let changes_row = |op: OpView<'_>| !op.input().is_null() || !lists.contains(&op.key());
+    let scans = || history.ops().filter(|op| op.verb() == "read" && has_list(*op));
+    let writes = || history.ops().filter(|op| op.verb() == "write");
+    // Deletes empty lists, unless they name only other keys, which are those of rows.
+    let deletes_rows = || {
+        let lists: BTreeSet<_> = scans().map(|op| op.key()).collect();
+        writes().next().is_some() && writes().all(|op| !lists.contains(&op.key()))
+    };
     history.ops().all(|op| op.verb() == "read" || inserts(op))
-        && history.ops().any(|op| op.verb() == "read" && has_list(op))
-        && history.ops().any(|op| op.verb() == "write" && changes_row(op))
+        && scans().next().is_some()
+        && (writes().any(|op| !op.input().is_null()) || deletes_rows())
 }
 
 const INITIAL_HINT: &str = ". If the register was not null at first, give its value with --initial";

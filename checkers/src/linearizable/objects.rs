@@ -424,9 +424,12 @@ pub(super) fn has_error(op: &OpView<'_>) -> bool {
     op.output().is_some_and(|result| matches!(result, Value::Int(..0)) && result != op.input())
 }
 
-/// Fails for a change of a set that [has an error](has_error) as its result.
+/// Fails for a change of a set that [has an error](has_error) as its result, unless no operation
+/// can show whether it took effect.
 pub(super) fn no_errors(group: &KeyGroup<'_>) -> Result<(), Unknown> {
-    group.ops().find(has_error).map_or(Ok(()), |op| Err(malformed_output(&op, "true or false")))
+    let looks = || group.ops().any(|op| name(&op) != "add" || success(&op).is_some());
+    let error = group.ops().find(has_error).filter(|_| looks());
+    error.map_or(Ok(()), |op| Err(malformed_output(&op, "true or false")))
 }
 
 /// Returns whether an operation returned 1, if it returned 0 or 1.
@@ -456,7 +459,7 @@ fn numeric_among<'a>(ops: impl Iterator<Item = OpView<'a>>) -> BTreeMap<String, 
             continue;
         };
         numeric.entry(name(&op)).or_default()[usize::from(is_one)] = true;
-        if op.output() != Some(op.input()) {
+        if op.output() != Some(op.input()) || name(&op) == "contains" {
             differing.insert(name(&op));
         }
     }

@@ -29,13 +29,9 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     let likely = |op: &OpView<'_>| {
         bit(op).filter(|_| numeric.contains_key(name(op)) && (has_one || name(op) == "contains"))
     };
-    let report = check_with(context, likely, &BTreeSet::new())?;
-    if report.outcome != Outcome::Violation {
-        return Ok(report);
-    }
     // A change that returned an error may have been refused, so its element proves nothing.
     let unclear: BTreeSet<_> = group.ops().filter(has_error).map(|op| op.input()).collect();
-    let report = if unclear.is_empty() { report } else { check_with(context, likely, &unclear)? };
+    let report = check_with(context, likely, &unclear)?;
     if report.outcome != Outcome::Violation {
         return no_errors(&group).map(|()| report);
     }

@@ -142,7 +142,16 @@ fn partial(
         return Some(violation(kind, id, order, &what));
     }
     let mut accepted = order.effects.iter().filter(|it| it.refused.is_none());
-    let other = accepted.find(|it| last == Stage::Confirmed && is_misplaced(facts, order, it))?;
+    if last != Stage::Confirmed {
+        // Only a compensation that gives the amount back can undo a final step.
+        let changes = |service| accepted.clone().filter(move |it| it.service == service);
+        let keeps = |service| changes(service).map(|it| i128::from(it.change)).sum::<i128>() < 0;
+        let kept =
+            accepted.clone().find(|it| FINAL_STEPS.contains(&it.step) && keeps(it.service))?;
+        let what = format!("is {}, but it was {}", last.name(), done(kept.step));
+        return Some(violation("leftover-effect", id, order, &what));
+    }
+    let other = accepted.find(|it| is_misplaced(facts, order, it))?;
     let what = format!("is confirmed, but {} was {} instead", other.account, done(other.step));
     Some(violation("missing-effect", id, order, &what))
 }
@@ -150,20 +159,16 @@ fn partial(
 /// Returns whether a parcel or a hold is for another account than that of its order. Sums
 /// show neither.
 fn is_misplaced(facts: &OrderHistory<'_>, order: &Order<'_>, effect: &Effect<'_>) -> bool {
-    let (field, service) = match effect.step {
-        "ship" => ("item", "inventory"),
-        "reserve" if effect.is_void => ("item", "inventory"),
-        "charge" if effect.is_void => ("customer", "payments"),
+    let is_item =
+        || facts.audits.get("inventory").is_some_and(|it| it.accounts.contains_key(effect.account));
+    let field = match effect.step {
+        // Other accounts of shipping are carriers.
+        "ship" if is_item() => "item",
+        "reserve" if effect.is_void && facts.locking.contains("inventory") => "item",
+        "charge" if effect.is_void && facts.locking.contains("payments") => "customer",
         _ => return false,
     };
     order.field(field).and_then(Value::as_str).is_some_and(|own| own != effect.account)
-        && match effect.step {
-            // Other accounts of shipping are carriers.
-            "ship" => {
-                facts.audits.get(service).is_some_and(|it| it.accounts.contains_key(effect.account))
-            }
-            _ => facts.locking.contains(service),
-        }
 }
 
 /// Returns the participle for a step.

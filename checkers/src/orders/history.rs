@@ -1,5 +1,6 @@
 //! Collects the facts about orders from a history, once for all checks.
 
+use super::effects::amount;
 use crate::final_phase::still_open;
 use crate::history::{EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
@@ -267,8 +268,13 @@ impl<'h> OrderHistory<'h> {
         let (holds, changes): (Vec<_>, Vec<_>) =
             effects().filter(is_hold).partition(|it| it.is_void);
         let changing: BTreeSet<_> = changes.iter().map(|it: &&Effect<'_>| it.service).collect();
-        let is_early = self.orders.values().all(|it| it.last != Some(Stage::Confirmed));
-        let holds = holds.into_iter().filter(|it| is_early && !changing.contains(it.service));
+        // An order without an amount needs no final step.
+        let confirmed = || self.orders.values().filter(|it| it.last == Some(Stage::Confirmed));
+        let due = ["charge", "reserve"].into_iter();
+        let due: Vec<_> =
+            due.filter(|step| confirmed().any(|it| amount(it, step) != Some(0))).collect();
+        let is_early = |it: &&Effect<'_>| !due.contains(&it.step) && !changing.contains(it.service);
+        let holds = holds.into_iter().filter(is_early);
         let finals = effects().filter(|it| FINAL_STEPS.contains(&it.step));
         finals.chain(holds).map(|it| it.service).collect()
     }
@@ -339,7 +345,8 @@ impl<'h> OrderHistory<'h> {
         let Some(value) = op.output() else { return Ok(()) };
         let service = text(value, "service").ok_or_else(|| malformed(op, "an audit"))?;
         let offset = offset(op, value)?;
-        let pairs = value.get("accounts").map_or(Some(&[][..]), Value::as_map);
+        let pairs = value.get("accounts").filter(|it| !it.is_null());
+        let pairs = pairs.map_or(Some(&[][..]), Value::as_map);
         let mut accounts = BTreeMap::new();
         for (name, left) in pairs.ok_or_else(|| malformed(op, "a map of accounts"))? {
             let (Some(name), Some(left)) = (name.as_str(), left.as_int()) else {

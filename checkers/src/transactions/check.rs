@@ -140,8 +140,9 @@ fn try_check(
     let is_claimed =
         options.keys.linearizable && options.if_order_unknown == IfOrderUnknown::Search;
     if workload == Workload::Append && is_claimed && report.valid != Valid::False {
-        let CheckerReport { valid, why, anomalies, .. } =
-            check(&table.split_by_operation(), &Options::default());
+        let committed = Committed::with_results(&table);
+        let split = table.split_by_operation(|txn| committed.contains(txn));
+        let CheckerReport { valid, why, anomalies, .. } = check(&split, &Options::default());
         if valid < report.valid {
             report = CheckerReport { valid, why, anomalies, ..report };
         }

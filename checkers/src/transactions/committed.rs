@@ -42,11 +42,12 @@ impl Committed {
         committed
     }
 
-    /// Returns transactions that count, among them all of those whose reads of registers have
-    /// results. Few recorders keep results if the outcome is unknown, so this is usually one pass.
+    /// Returns transactions that count, among them all of those whose reads have results.
+    /// Few recorders keep results if the outcome is unknown, so this is usually one pass.
     pub(super) fn with_results(table: &Table) -> Committed {
         let unknown = table.ids().filter(|id| table.txn(*id).outcome == Outcome::Info);
-        if unknown.flat_map(|id| table.ops(id)).any(|op| matches!(op.action, Action::Read(_))) {
+        let mut actions = unknown.flat_map(|id| table.ops(id)).map(|op| op.action);
+        if actions.any(|action| matches!(action, Action::Read(_) | Action::ReadList(_))) {
             Committed::of(table, &Accesses::of(table), &mut Scratch::new(table.values()))
         } else {
             Committed::certain(table)

@@ -12,7 +12,7 @@ use super::weak::{self, Conclusion, Level};
 use super::{Action, AnomalyKind, KindSet, Table, ValueId, Workload, elements, parse};
 use crate::consistency::{self, ConsistencyChecker, Operations};
 use crate::history::History;
-use crate::linearizable::same_initial;
+use crate::linearizable::{self, ModelKind, same_initial};
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use serde_json::json;
@@ -65,16 +65,19 @@ pub fn is_registers(history: &History) -> bool {
     if parse::shows(history, &others) || parse::has_initial_rows(history) {
         return false;
     }
-    table(history).is_some_and(|(table, _)| {
-        let register = |action: &Action| match action {
-            Action::Write(_) | Action::ReadUnknown => true,
-            Action::Read(value) => {
-                *value == ValueId::NIL || table.value(*value).as_items().is_none()
-            }
-            _ => false,
-        };
-        !table.is_empty() && table.all_ops().iter().all(|op| register(&op.action))
-    })
+    let Some((table, _)) = table(history) else { return flaw_of_registers(history).is_some() };
+    let register = |action: &Action| match action {
+        Action::Write(_) | Action::ReadUnknown => true,
+        Action::Read(value) => *value == ValueId::NIL || table.value(*value).as_items().is_none(),
+        _ => false,
+    };
+    !table.is_empty() && table.all_ops().iter().all(|op| register(&op.action))
+}
+
+/// Returns what is wrong with single operations on registers.
+fn flaw_of_registers(history: &History) -> Option<String> {
+    let is_single = linearizable::guess(history).contains(&ModelKind::Register);
+    is_single.then(|| Operations::despite_clears(history).err())?
 }
 
 /// Returns the transactions of a history, or its single operations if it has no transactions,
@@ -122,7 +125,8 @@ pub fn check(history: &History, models: &[Model], options: &serial::Options<'_>)
             "the lists are too large, or not all operations are appends and reads of lists".into()
         } else {
             let mixed = "the operations are neither all transactions nor all reads and writes";
-            table_of(history, Workload::Register).err().unwrap_or_else(|| mixed.into())
+            let flaw = flaw_of_registers(history);
+            flaw.or_else(|| table_of(history, Workload::Register).err()).unwrap_or(mixed.into())
         };
         return CheckerReport::unknown(why);
     };

@@ -425,6 +425,9 @@ impl Report<'_, '_> {
                 kind,
                 "a read returned a value that nobody wrote (if it is the first, give --initial)",
             ),
+            Some(kind) if self.kinds.contains(AnomalyKind::LostUpdate) && misses.contains(kind) => {
+                (kind, "a lost update shows it only together with --anomaly G1")
+            }
             Some(kind) if has_no_rule => (kind, "the order of versions is open without --wfr-keys"),
             Some(kind) => (kind, "the reads leave the order of versions open"),
             None => (

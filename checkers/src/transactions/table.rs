@@ -471,8 +471,9 @@ impl Table {
     }
 
     /// Splits each transaction into one for each of its micro-operations. Those on the same key
-    /// share a session, which keeps their order. The others may take effect in any order.
-    pub(super) fn split_by_operation(mut self) -> Table {
+    /// share a session, which keeps their order. The others may take effect in any order. The reads
+    /// of a transaction that `has_committed` succeed, even if it is unknown when.
+    pub(super) fn split_by_operation(mut self, has_committed: impl Fn(u32) -> bool) -> Table {
         let mut txns = Vec::new();
         for id in self.ids() {
             let mut sessions: FxMap<KeyId, Session> = FxMap::default();
@@ -481,7 +482,13 @@ impl Table {
             for at in self.op_range(id) {
                 let session = sessions.entry(self.ops[at].key);
                 txn.session = *session.or_insert_with(|| self.add_session(process));
-                txns.push(txn);
+                let is_read = matches!(self.ops[at].action, Action::ReadList(_));
+                let counts = is_read && txn.outcome == Outcome::Info && has_committed(id.0);
+                txns.push(if counts {
+                    Txn { outcome: Outcome::Ok, complete: None, ..txn }
+                } else {
+                    txn
+                });
                 txn.start += 1;
             }
         }

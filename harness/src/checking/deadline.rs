@@ -94,8 +94,12 @@ mod tests {
 
     #[test]
     fn only_the_time_after_a_pause_counts() {
-        let wait = |_pause| thread::sleep(GRACE + Duration::from_secs(1));
-        assert_eq!(Deadline::begin(Duration::ZERO, wait).0, Some(()));
+        let wait = |_pause| {
+            thread::sleep(Duration::from_millis(50));
+            Instant::now()
+        };
+        let (resumed, deadline) = Deadline::begin(Duration::MAX, wait);
+        assert!(deadline.begun >= resumed.unwrap());
         let (_open, never) = mpsc::channel::<()>();
         let parse = move |pause| {
             drop(pause);

@@ -187,7 +187,7 @@ pub(super) fn doubt(
 pub(super) fn lacks_steps(op: OpView<'_>) -> bool {
     let lacks_rows = op.outcome == EventType::Info && matches!(op.input().as_map(), Some([]));
     op.f().as_str() == "init" && lacks_rows
-        || op.f().as_str() == "txn"
+        || matches!(op.f().as_str(), "txn" | "send")
             && op.output().is_none_or(Value::is_null)
             && matches!(transactions::steps(&op), Some([]))
 }

@@ -29,8 +29,8 @@ pub fn as_recorded(given: &Value, typed: &str, history: &History) -> Value {
         let counts = matches!(op.verb(), "write" | "delete")
             || op.short_result().is_some()
                 && !matches!(op.verb(), "dequeue" | "peek" | "poll" | "pop");
-        let result =
-            op.output().filter(|it| !(counts && (it.is_number() || **it == Value::Bool(true))));
+        let is_status = |it: &Value| op.verb() == "add" || it.is_number() || *it == true.into();
+        let result = op.output().filter(|it| !(counts && is_status(it)));
         for value in [Some(request(&op)), result, refusal].into_iter().flatten() {
             visit("", value, &mut |_, part| {
                 let is_plain = part.is_null() || part.is_number();

@@ -92,14 +92,15 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
     declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
     let mut is_excerpt = false;
-    if !drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index) {
+    let is_numbered =
+        |drafts: &[Draft]| drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index);
+    if !is_numbered(drafts) {
         is_excerpt = skips_indices(drafts);
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
         // If only faults lack a fitting index, times place them, unless those of clients go back.
-        let is_ordered = has_rising_indices(drafts)
-            && !drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index);
+        let is_ordered = has_rising_indices(drafts) && !is_numbered(drafts);
         let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
         let has_ties = !is_ordered && merge_by_time(drafts, false, notes);
         if is_ordered && !is_skewed {
@@ -191,31 +192,33 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
         || !is_done
         || has_times && !drafts.is_sorted_by_key(|draft| draft.time);
     let fits = agrees || !drafts.is_sorted_by_key(|draft| draft.time);
-    if is_needed && fits && places.is_sorted_by(|a, b| a.0 < b.0) {
-        let (mut last, mut own) = (None, BTreeMap::new());
-        let place = |(at, draft): (usize, Draft)| {
-            last = draft.index.or(last);
-            let before = *own
-                .entry(draft.process)
-                .and_modify(|it| *it = draft.index.or(*it))
-                .or_insert(draft.index);
-            // Times that agree with the indices place an event without one. Otherwise, a fault
-            // stays behind the previous line.
-            let place = if draft.index.is_none() && has_times && draft.time.is_some() {
-                let earlier = places.partition_point(|it| it.1 <= draft.time);
-                earlier.checked_sub(1).map(|at| places[at].0).max(before)
-            } else if is_added(at, &draft) {
-                Some(u32::MAX)
-            } else {
-                last
-            };
-            ((place, draft.index.is_none()), draft)
-        };
-        let mut placed: Vec<_> = drafts.drain(..).enumerate().map(place).collect();
-        placed.sort_by_key(|(place, _)| *place);
-        drafts.extend(placed.into_iter().map(|(_, draft)| draft));
-        notes.add("events were sorted by index");
+    if !is_needed || !fits || !places.is_sorted_by(|a, b| a.0 < b.0) {
+        return;
     }
+    let (mut last, mut latest) = (None, BTreeMap::new());
+    let place = |(at, draft): (usize, Draft)| {
+        if draft.index.is_some() {
+            last = draft.index;
+            latest.insert(draft.process, (draft.index, draft.time));
+            return ((last, false), draft);
+        }
+        // Times that agree with the indices place an event, unless that of a timeout is only a
+        // placeholder. Otherwise, a fault stays behind the previous line.
+        let (before, since) = latest.get(&draft.process).copied().unwrap_or_default();
+        let place = if has_times && draft.time > since.filter(|_| !is_fault(&draft)) {
+            let earlier = places.partition_point(|it| it.1 <= draft.time);
+            earlier.checked_sub(1).map(|at| places[at].0).max(before)
+        } else if is_added(at, &draft) {
+            Some(u32::MAX)
+        } else {
+            last
+        };
+        ((place, true), draft)
+    };
+    let mut placed: Vec<_> = drafts.drain(..).enumerate().map(place).collect();
+    placed.sort_by_key(|(place, _)| *place);
+    drafts.extend(placed.into_iter().map(|(_, draft)| draft));
+    notes.add("events were sorted by index");
 }
 
 /// The new name of a `final-phase` if nothing shows when it began. No checker knows this name.

@@ -88,12 +88,19 @@ fn optional(value: Option<&Value>) -> Result<Option<i64>, Malformed> {
     value.filter(|value| !value.is_null()).map(number).transpose()
 }
 
+fn is_error(result: &Value) -> bool {
+    result.get("error").is_some_and(|it| !it.is_null() && !it.is_default())
+}
+
 impl<'a> Feed<'a> {
     pub(super) fn of(ops: impl Iterator<Item = OpView<'a>>) -> Result<Feed<'a>, String> {
         let mut feed = Feed::default();
         for op in ops.filter(|op| op.outcome != EventType::Fail) {
             feed.key = op.key();
             let (added, form) = match (op.f().as_str(), op.output()) {
+                ("append", Some(result)) if is_error(result) => {
+                    (Err(Malformed), "be recorded as `fail` or `info` if it returned an error")
+                }
                 ("append", _) => (
                     feed.add_append(op),
                     r#"take {"event":N} with a new number N, and return {"position":P} with P > 0"#,
@@ -138,8 +145,7 @@ impl<'a> Feed<'a> {
         let expected = optional(op.input().get("expected"))?;
         let result = op.output().unwrap_or(&Value::Null);
         let is_new = self.numbers.insert(event, self.appends.len()).is_none();
-        let is_error = result.get("error").is_some_and(|it| !it.is_null() && !it.is_default());
-        if !is_new || is_error || !result.is_null() && result.as_map().is_none() {
+        if !is_new || !result.is_null() && result.as_map().is_none() {
             return Err(Malformed);
         }
         let implied = op.output().and(expected).map(|expected| expected.saturating_add(1));

@@ -258,7 +258,10 @@ impl<'a> Consumers<'_, 'a> {
     }
 
     fn assign(&mut self, client: &mut Client, op: &OpView<'a>) {
+        // A reading that has not reached the end goes on if its position is kept.
+        let mut open = client.readings.clone();
         self.end_readings(client);
+        open.retain(|_, reading| !self.groups && !self.readings.all[*reading as usize].ended);
         let to_beginning = op.invoke.has_flag("seek-to-beginning?");
         let by = op.position as u32;
         (client.subscribed, client.assigned) = (false, Some(by));
@@ -268,7 +271,7 @@ impl<'a> Consumers<'_, 'a> {
             let Some(from) = from else {
                 let before = before.get(&key).filter(|_| !self.groups);
                 client.positions.extend(before.map(|position| (key, *position)));
-                return;
+                return client.readings.extend(open.remove_entry(&key));
             };
             let highest = self.highest.entry(key).or_insert(from);
             *highest = from.max(*highest);

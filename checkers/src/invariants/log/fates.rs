@@ -115,11 +115,11 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
         log.ended.extend(counts.then_some(number));
     }
     // A transaction that lists no steps may have sent to any log.
-    let is_blank = |op: &OpView<'_>| {
+    let lacks_steps = |op: &OpView<'_>| {
         op.f().as_str() == "txn" && transactions::steps(op).is_some_and(<[_]>::is_empty)
     };
     let blank =
-        |outcome| steps.history.ops().filter(move |op| op.outcome == outcome).filter(is_blank);
+        |outcome| steps.history.ops().filter(move |op| op.outcome == outcome).filter(lacks_steps);
     let crashed = blank(EventType::Info).next().map(|op| op.invoke.index);
     let aborted = blank(EventType::Fail).filter_map(|op| op.end()).max();
     for log in &mut logs {

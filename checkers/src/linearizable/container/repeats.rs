@@ -3,10 +3,11 @@
 //! A container does not look into its items, so a linearization remains one if all calls with some
 //! item are removed. A contradiction among the unique items is therefore a violation.
 //!
-//! If items repeat only because crashed adds were retried, each add gets its own copy of the item.
-//! A crashed add may take effect at any later time, so the main question is which take got the copy
-//! of the acknowledged add. At first, it is the last take. Whenever a contradiction involves the
-//! item, the next one is tried. This can find a linearization, but no violation.
+//! Otherwise, each add gets its own copy of the item, and the takes get the acknowledged copies in
+//! their order. If an item repeats because crashed adds were retried, these may take effect at any
+//! later time, so the main question is which take got the copy of the acknowledged add. At first,
+//! it is the last take. Whenever a contradiction involves the item, the next one is tried. This can
+//! find a linearization, but no violation.
 
 use super::calls::{Action, ContainerCall, ContainerCalls, Item, OPEN};
 use super::{by_lifetimes, explain::explain};
@@ -50,7 +51,7 @@ pub(super) fn excess(
     Some(context.anomaly("duplicated", &ops, &text))
 }
 
-/// Returns whether retries explain the repeated items. The result `false` proves nothing.
+/// Returns whether copies of the repeated items have a linearization. `false` proves nothing.
 pub(super) fn fit(
     context: &KeyContext<'_, '_>,
     container: &ContainerCalls<'_>,
@@ -64,9 +65,9 @@ pub(super) fn fit(
     }
     for (adds, takes) in adds.iter_mut().zip(count(container, Action::Take)) {
         adds.sort_by_key(|add| calls[*add].complete == OPEN);
-        if adds.get(1).is_some_and(|add| calls[*add].complete != OPEN) {
-            return false;
-        } else if let taken @ 1.. = adds.len().min(takes as usize) {
+        if adds.get(1).is_some_and(|add| calls[*add].complete == OPEN)
+            && let taken @ 1.. = adds.len().min(takes as usize)
+        {
             adds[..taken].rotate_left(1);
         }
     }

@@ -119,13 +119,14 @@ impl Universe {
             let mut observations = self.observations(table, txn);
             observations.retain(|it| is_ok(txn) || it.kind != ObservationKind::Insert);
             count += observations.len();
-            if count > OBSERVATIONS_MAX || stored > SOURCES_MAX {
-                return self.findings.record_unchecked(|| {
-                    format!(
-                        "reads observe rows more than {OBSERVATIONS_MAX} times, or have more than \
-                         {SOURCES_MAX} possible writers in all, which are the limits"
-                    )
-                });
+            let sizes = [
+                (count, OBSERVATIONS_MAX, "observations of rows"),
+                (stored, SOURCES_MAX, "possible writers"),
+            ];
+            if let Some((_, max, what)) = sizes.into_iter().find(|(size, max, _)| size > max) {
+                let millions = max / 1_000_000;
+                let why = || format!("the reads exceed the limit of {millions} million {what}");
+                return self.findings.record_unchecked(why);
             }
             for observation in observations {
                 let own = self.last_write(observation.key, txn);
