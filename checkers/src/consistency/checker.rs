@@ -66,7 +66,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         let (object, operations) = if lists::is_lists(history) {
             (ModelKind::AppendList, Err("it is not checked for lists".to_owned()))
         } else {
-            (ModelKind::Register, Operations::despite_clears(history))
+            (ModelKind::Register, Operations::of(history))
         };
         ConsistencyChecker { history, object, operations, options }
     }
@@ -195,7 +195,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     fn assumption(&self, registers: &ReadsFrom<'_>) -> Option<String> {
         let refusals = self.operations.as_ref().map_or(0, |ops| ops.refusals_without_value);
         match (registers.ambiguous(), refusals) {
-            (0, 0) => self.operations.as_ref().ok().filter(|ops| ops.omits_reads)?.cleared.clone(),
+            (0, 0) => None,
             (0, 1) => Some(
                 "one compare-and-set failed without reporting the value that it found".to_owned(),
             ),

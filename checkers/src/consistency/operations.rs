@@ -30,10 +30,6 @@ pub struct Operations {
     pub contradiction: Option<usize>,
     /// The positions of crashed compare-and-sets that expect a value that nobody can have written.
     pub(crate) impossible: BTreeSet<usize>,
-    /// Names the first write of the initial value, such as a delete.
-    pub(super) cleared: Option<String>,
-    /// Whether the table lacks reads of the initial value, because they may have seen such a write.
-    pub(super) omits_reads: bool,
 }
 
 /// An operation before it is decided whether it counts.
@@ -51,12 +47,6 @@ struct Row {
 impl Operations {
     /// Converts `read`, `write` and `cas`. An error names any other operation. Takes linear time.
     pub fn of(history: &History) -> Result<Operations, String> {
-        let mut operations = Operations::despite_clears(history)?;
-        operations.cleared.take().map_or(Ok(operations), Err)
-    }
-
-    /// Like [`Operations::of`], but a write of the initial value is no error.
-    pub(crate) fn despite_clears(history: &History) -> Result<Operations, String> {
         same_initial(history)?;
         let table = Table::with_initial(history.initial());
         let mut operations = Operations { table, ..Operations::default() };
@@ -64,7 +54,6 @@ impl Operations {
         for op in history.ops() {
             operations.read(&op, &mut rows)?;
         }
-        operations.omits_reads = remove_cleared(&mut rows);
         remove_impossible(&mut rows, &mut operations.impossible);
         promote(&mut rows);
         let is_open = |row: &&Row| row.outcome == Outcome::Info && row.seen && row.read.is_some();
@@ -76,9 +65,7 @@ impl Operations {
     /// Returns whether the table lacks something that the history shows. It can then prove a
     /// violation, but not that a model holds.
     pub(crate) fn has_omissions(&self) -> bool {
-        self.refusals_without_value + self.crashed_cas > 0
-            || self.contradiction.is_some()
-            || self.omits_reads
+        self.refusals_without_value + self.crashed_cas > 0 || self.contradiction.is_some()
     }
 
     fn read(&mut self, op: &OpView<'_>, rows: &mut Vec<Row>) -> Result<(), String> {
@@ -94,17 +81,17 @@ impl Operations {
             }
             "write" => {
                 no_other_value(op)?;
-                rows.push(Row { write: self.written(op, op.input()), ..row });
+                rows.push(Row { write: Some(self.table.value_id(op.input())), ..row });
             }
             "cas" => {
                 let (old, new) = old_and_new(op).map_err(|why| why.to_string())?;
                 no_other_value(op)?;
-                let (old, new) = (self.table.value_id(old), self.written(op, new));
+                let (old, new) = (self.table.value_id(old), self.table.value_id(new));
                 if outcome == Outcome::Fail {
                     self.refused(op, old, &row, rows);
                 }
                 // One that replaces a value by itself only reads; but see `rewrite`.
-                let write = new.filter(|new| *new != old);
+                let write = (new != old).then_some(new);
                 rows.push(Row { read: Some(old), write, ..row });
             }
             f => {
@@ -113,21 +100,6 @@ impl Operations {
             }
         }
         Ok(())
-    }
-
-    fn written(&mut self, op: &OpView<'_>, value: &Value) -> Option<ValueId> {
-        match self.table.value_id(value) {
-            ValueId::NIL if op.outcome == EventType::Fail => None,
-            ValueId::NIL if self.cleared.is_none() => {
-                self.cleared = Some(format!(
-                    "event {} writes {value}, which reads cannot distinguish from a register that \
-                     was never written",
-                    op.invoke.index
-                ));
-                Some(ValueId::NIL)
-            }
-            id => Some(id),
-        }
     }
 
     /// Adds the information that a refused compare-and-set gives about the register.
@@ -194,19 +166,6 @@ pub(crate) fn rewrite(history: &History, events: &[OpIndex]) -> Option<String> {
     ))
 }
 
-/// Removes the reads of the initial value of keys to which it was written again. Returns whether
-/// there were any.
-fn remove_cleared(rows: &mut [Row]) -> bool {
-    let clears = rows.iter().filter(|row| row.write == Some(ValueId::NIL));
-    let keys: BTreeSet<KeyId> = clears.map(|row| row.key).collect();
-    let mut any = false;
-    for row in rows.iter_mut().filter(|row| keys.contains(&row.key)) {
-        let read = row.read.take_if(|value| *value == ValueId::NIL);
-        any |= read.is_some() && row.outcome != Outcome::Fail;
-    }
-    any
-}
-
 /// Removes the writes of crashed compare-and-sets that expect a value that nobody can have written.
 fn remove_impossible(rows: &mut [Row], positions: &mut BTreeSet<usize>) {
     let mut writers: FxMap<(KeyId, ValueId), usize> = FxMap::default();
@@ -234,8 +193,8 @@ fn remove_impossible(rows: &mut [Row], positions: &mut BTreeSet<usize>) {
 }
 
 /// Treats each crashed operation whose value was read as successful. If several operations may
-/// have written the value, none is known to have taken effect; they keep their unknown outcome
-/// and are marked as possibly read.
+/// have written the value, or it is the initial one, none is known to have taken effect; they keep
+/// their unknown outcome and are marked as possibly read.
 fn promote(rows: &mut [Row]) {
     let mut writers: FxMap<(KeyId, ValueId), Vec<u32>> = FxMap::default();
     let mut crashed = false;
@@ -258,7 +217,7 @@ fn promote(rows: &mut [Row]) {
         for at in &writers {
             let row = &mut rows[*at as usize];
             row.seen = true;
-            if row.outcome == Outcome::Info && writers.len() == 1 {
+            if row.outcome == Outcome::Info && writers.len() == 1 && seen.1 != ValueId::NIL {
                 row.outcome = Outcome::Ok;
                 open.extend(row.read.map(|old| (row.key, old)));
             }

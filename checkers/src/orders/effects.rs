@@ -52,22 +52,12 @@ fn unbalanced(counts: &BTreeMap<&str, usize>) -> Option<&'static str> {
     Some(if counts.get(step) > counts.get(undo) { step } else { undo })
 }
 
-/// Returns how much money or how many goods a step or its compensation must move.
-pub(super) fn amount(order: &Order<'_>, step: &str) -> Option<i64> {
-    let name = match step {
-        "charge" | "refund" => "amount",
-        "reserve" | "release" => "quantity",
-        _ => return None,
-    };
-    order.field(name)?.as_int()
-}
-
 /// Counts how often each step took effect. A compensation that found nothing to undo did not, nor
 /// did a step that left money or goods unchanged although the order has some.
 fn counts<'h>(facts: &OrderHistory<'_>, order: &Order<'h>) -> BTreeMap<&'h str, usize> {
     let has_amount = |effect: &Effect<'_>| {
         !facts.locking.contains(effect.service)
-            && amount(order, effect.step).is_some_and(|it| it != 0)
+            && order.amount(effect.step).is_some_and(|it| it != 0)
     };
     let mut counts = BTreeMap::new();
     let accepted = order.effects.iter().filter(|effect| effect.refused.is_none());
@@ -129,7 +119,7 @@ fn partial(
         let (end, did, undid) = (last.name(), done(step), done(undo));
         let (kind, what) = match (last == Stage::Confirmed, count(step).cmp(&count(undo))) {
             (true, Greater) | (false, Equal) => continue,
-            _ if amount(order, step) == Some(0) => continue,
+            _ if order.amount(step) == Some(0) => continue,
             (true, _) if count(step) > 0 => {
                 ("missing-effect", format!("is {end}, but it was {undid}"))
             }

@@ -1,6 +1,5 @@
 //! Collects the facts about orders from a history, once for all checks.
 
-use super::effects::amount;
 use crate::final_phase::still_open;
 use crate::history::{EventType, History, Nanos, OpIndex, OpView};
 use crate::value::Value;
@@ -129,6 +128,16 @@ impl<'h> Order<'h> {
             let mut given = self.places().map(|op| op.input().get(name));
             given.next()?.filter(|first| given.all(|other| other == Some(first)))
         })
+    }
+
+    /// Returns how much money or how many goods a step or its compensation must move.
+    pub(super) fn amount(&self, step: &str) -> Option<i64> {
+        let name = match step {
+            "charge" | "refund" => "amount",
+            "reserve" | "release" => "quantity",
+            _ => return None,
+        };
+        self.field(name)?.as_int()
     }
 
     /// Returns how the order ended, according to the book.
@@ -272,7 +281,7 @@ impl<'h> OrderHistory<'h> {
         let confirmed = || self.orders.values().filter(|it| it.last == Some(Stage::Confirmed));
         let due = ["charge", "reserve"].into_iter();
         let due: Vec<_> =
-            due.filter(|step| confirmed().any(|it| amount(it, step) != Some(0))).collect();
+            due.filter(|step| confirmed().any(|it| it.amount(step) != Some(0))).collect();
         let is_early = |it: &&Effect<'_>| !due.contains(&it.step) && !changing.contains(it.service);
         let holds = holds.into_iter().filter(is_early);
         let finals = effects().filter(|it| FINAL_STEPS.contains(&it.step));

@@ -8,7 +8,6 @@
 //! the one before it.
 
 use super::Violation;
-use super::effects::amount;
 use super::history::{Audit, Effect, OrderHistory, Stage};
 use crate::figures::OrderCounts;
 use serde_json::{Value as Json, json};
@@ -74,7 +73,7 @@ fn trace<'h>(
             found.lost_updates.push(Violation::of("lost-update", entry.order, words, ops));
         }
         before = after;
-        let needed = facts.orders.get(entry.order).and_then(|order| amount(order, entry.step));
+        let needed = facts.orders.get(entry.order).and_then(|order| order.amount(entry.step));
         if entry.refused.is_some()
             && ["charge", "reserve"].contains(&entry.step)
             && needed.is_some_and(|needed| {

@@ -59,7 +59,7 @@ impl<'a> Sessions<'a> {
         let mut sessions =
             Sessions { history, keys, origins, steps, horizons, impossible, unclear };
         if history.ops().any(|op| op.outcome == EventType::Info && op.verb() == "cas")
-            && let Ok(operations) = Operations::despite_clears(history)
+            && let Ok(operations) = Operations::of(history)
         {
             sessions.impossible = operations.impossible;
         }

@@ -57,8 +57,9 @@ impl Accesses {
 
     /// Records in `scratch` which access wrote or appended each value of a key. Returns for each
     /// access whether the same transaction wrote the key again later. Fails with the value if one
-    /// value was written twice. A transaction that aborted does not count if another one, such as
-    /// a retry, wrote the same value. Of several that aborted, one that left the value counts.
+    /// value was written twice, or the initial one again. A transaction that aborted does not count
+    /// if another one, such as a retry, wrote the same value. Of several that aborted, one that
+    /// left the value counts.
     pub(super) fn find_writers(
         table: &Table,
         accesses: &[Access],
@@ -71,6 +72,13 @@ impl Accesses {
             let mut later = accesses[at + 1..].iter().take_while(|it| it.txn == access.txn);
             intermediate[at] =
                 later.any(|it| matches!(it.action, Action::Write(_) | Action::Append(_)));
+            // The initial value has a writer already.
+            if access.action == Action::Write(ValueId::NIL) {
+                if aborted(at) {
+                    continue;
+                }
+                return Err(value);
+            }
             let entry = scratch.entry(value);
             let rank = |at: usize| (!aborted(at), !intermediate[at]);
             if entry.writer != NONE && !aborted(entry.writer as usize) && !aborted(at) {

@@ -81,7 +81,9 @@ fn unsure_writes(
     if having(Outcome::Info).next().is_none() {
         return Vec::new();
     }
-    // A value that several transactions wrote does not show which of them committed.
+    // A value that several transactions wrote does not show which of them committed, nor does the
+    // initial value.
+    scratch.entry(ValueId::NIL).writer = NONE - 1;
     for access in having(Outcome::Ok).chain(having(Outcome::Info)) {
         if let Action::Write(value) | Action::Append(value) = access.action {
             let writer = &mut scratch.entry(value).writer;

@@ -165,9 +165,10 @@ impl Findings {
         written: &str,
     ) {
         self.ambiguous.insert(key);
+        let again = if value == ValueId::NIL { "although it was there at first" } else { "twice" };
         let (key, value) = (table.key_text(key), table.value_text(value));
         self.record_unchecked(|| {
-            format!("{value} was {written} to {key} twice, so its reads are ambiguous")
+            format!("{value} was {written} to {key} {again}, so its reads are ambiguous")
         });
     }
 

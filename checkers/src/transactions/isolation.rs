@@ -77,7 +77,7 @@ pub fn is_registers(history: &History) -> bool {
 /// Returns what is wrong with single operations on registers.
 fn flaw_of_registers(history: &History) -> Option<String> {
     let is_single = linearizable::guess(history).contains(&ModelKind::Register);
-    is_single.then(|| Operations::despite_clears(history).err())?
+    is_single.then(|| Operations::of(history).err())?
 }
 
 /// Returns the transactions of a history, or its single operations if it has no transactions,
@@ -89,7 +89,7 @@ fn table(history: &History) -> Option<(Table, bool)> {
         let has_lists = parse::shows(history, &[Workload::Append]);
         return Some((if has_lists { elements::as_registers(&table)? } else { table }, false));
     }
-    let operations = Operations::despite_clears(history).ok()?;
+    let operations = Operations::of(history).ok()?;
     let has_omissions = operations.has_omissions();
     Some((operations.table, has_omissions))
 }
@@ -98,7 +98,7 @@ fn table(history: &History) -> Option<(Table, bool)> {
 fn despite_omissions(history: &History, options: &serial::Options<'_>) -> Conclusion {
     let options = consistency::Options { stop: options.stop, ..Default::default() };
     let checker = ConsistencyChecker::new(history, options);
-    let why = "it is unclear which values some compare-and-sets found, or which delete a read saw";
+    let why = "it is unclear which values some compare-and-sets found";
     match checker.for_all_models() {
         Some(all) => Conclusion { anomalies: all.anomaly.into_iter().collect(), undecided: None },
         None => Conclusion::unknown(why),

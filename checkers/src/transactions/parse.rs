@@ -60,6 +60,8 @@ const REPLY: &str = "the micro-operations of the invocation, with the values tha
 const NAME: &str = "the micro-operation \"r\", \"w\" or \"append\"";
 const ROW_NAME: &str = "the micro-operation \"insert\", \"w\", \"delete\", \"r\" or \"rp\"";
 const ELEMENT: &str = "a value other than that of a key that was never written";
+const WRITTEN: &str =
+    "the written value (null counts only if such a write succeeds, and a read returns null)";
 const PREDICATE: &str = "a predicate: true, [\"=\", value] or [\"mod\", n, r] with 0 <= r < n";
 const ROWS: &str = "a map of keys to values, none of them null";
 const NO_KEY: &str = "no key outside the micro-operations";
@@ -95,7 +97,8 @@ impl Table {
         }
         let rows = (workload == Workload::ClosedPredicate).then(|| row_keys(history));
         let count = history.operations().len();
-        let part = |start: usize| part(history, start..count.min(start + PART), rows.as_ref());
+        let has_clears = rows.is_none() && has_clears(history);
+        let part = |at: usize| part(history, at..count.min(at + PART), rows.as_ref(), has_clears);
         let mut table: Option<Table> = None;
         in_order::map((0..count).step_by(PART), part, |part| {
             match (&mut table, part?) {
@@ -114,6 +117,19 @@ impl Table {
     }
 }
 
+/// Returns whether a write of `null` clears a register, and is no placeholder for a value: such a
+/// write succeeds, and a read returns `null`.
+fn has_clears(history: &History) -> bool {
+    let has_null = |name: &str| {
+        let steps = history.ops().filter_map(|op| op.output()?.as_list()).flatten();
+        let mut steps = steps.filter_map(Value::as_list);
+        steps.any(|it| matches!(it, [f, _, Value::Null] if f.as_str() == Some(name)))
+    };
+    history.may_have_step(&NAMES, |name, value| name == "w" && value.is_null())
+        && has_null("w")
+        && has_null("r")
+}
+
 fn too_large(part: &Table) -> Malformed {
     let at = part.txns().iter().find_map(|txn| txn.invoke).unwrap_or_default();
     Malformed::new(at, "value", SPACE, &Value::str("more"))
@@ -130,6 +146,7 @@ fn part(
     history: &History,
     positions: Range<usize>,
     rows: Option<&RowKeys<'_>>,
+    has_clears: bool,
 ) -> Result<Table, Malformed> {
     // A list that is empty at first may also be read as `null`.
     let is_empty = rows.is_some() || matches!(history.initial().as_list(), Some([]));
@@ -147,7 +164,7 @@ fn part(
             table.begin(session, outcome(&op), Some(op.invoke.index), complete);
             match initial_rows {
                 Some(keys) => add_initial_rows(&mut table, &op, keys)?,
-                None => add_micro_ops(&mut table, &op, rows, &mut lists)?,
+                None => add_micro_ops(&mut table, &op, rows, has_clears, &mut lists)?,
             }
         }
     }
@@ -254,6 +271,7 @@ fn add_micro_ops<'h>(
     table: &mut Table,
     op: &OpView<'h>,
     rows: Option<&RowKeys<'_>>,
+    has_clears: bool,
     lists: &mut Vec<&'h [Value]>,
 ) -> Result<(), Malformed> {
     let event = best_event(op);
@@ -300,13 +318,15 @@ fn add_micro_ops<'h>(
                     rows_of(table, value, keys).map_err(|of| malformed("[2]", of, value))?;
                 Action::ReadWhere(table.add_rows(found))
             }
+            ("w", ..)
+                if !value.is_null() || has_clears && matches!(item.as_list(), Some([_, _, _])) =>
+            {
+                Action::Write(table.value_id(value))
+            }
+            ("w", _, None) => return Err(malformed("[2]", WRITTEN, value)),
             ("w" | "append" | "insert", Value::Null, _) => {
                 return Err(malformed("[2]", ELEMENT, value));
             }
-            ("w", ..) => match table.value_id(value) {
-                ValueId::NIL => return Err(malformed("[2]", ELEMENT, value)),
-                value => Action::Write(value),
-            },
             ("append", _, None) => Action::Append(table.value_id(value)),
             ("insert", _, Some(_)) => Action::Insert(table.value_id(value)),
             ("delete", _, Some(_)) => Action::Delete,

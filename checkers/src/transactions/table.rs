@@ -412,11 +412,12 @@ impl Table {
     }
 
     /// Returns a copy without the results of reads that may have seen either an aborted write or
-    /// its retry, or `None` if no write was retried.
+    /// its retry, or `None` if no write was retried. The initial value is like a retry.
     pub(super) fn without_reads_of_retries(&self) -> Option<Table> {
         let mut seen: BTreeSet<_> = self.writes_if(|it| it != Outcome::Fail).collect();
         let aborted = self.writes_if(|it| it == Outcome::Fail);
-        let retried: BTreeSet<_> = aborted.filter(|it| !seen.insert(*it)).collect();
+        let retried: BTreeSet<_> =
+            aborted.filter(|it| !seen.insert(*it) || it.1 == ValueId::NIL).collect();
         (!retried.is_empty()).then(|| self.without_reads_of(&retried))
     }
 

@@ -47,6 +47,26 @@ fn checkers_agree_with_the_definitions_on_small_histories() {
     assert!(seen.iter().flatten().all(|count| *count > 1_000), "{seen:?}");
 }
 
+/// Every other write is a delete. Models that need the source of each read may be undecided.
+#[test]
+fn checkers_agree_with_the_definitions_if_writes_are_deletes() {
+    let mut seen = [0_u32; 2];
+    for round in 0..crate::rounds(8_000, 200_000) {
+        let mut ops = draw(&mut rng(round), &Shape { cas: 0, ..shape(round) });
+        for value in ops.iter_mut().flat_map(|op| op.read.iter_mut().chain(&mut op.write)) {
+            *value *= *value % 2;
+        }
+        for model in [Model::Sequential, Model::Pram] {
+            let (found, expected) = (checked(&ops, model).valid, oracle::holds(&ops, model));
+            let is_right = found == if expected { Valid::True } else { Valid::False };
+            let is_open = (model, found) == (Model::Pram, Valid::Unknown);
+            assert!(is_right || is_open, "round {round}, {model}: {found:?}{}", show(&ops));
+            seen[usize::from(expected)] += u32::from(model == Model::Sequential);
+        }
+    }
+    assert!(seen.iter().all(|count| *count > 1_000), "{seen:?}");
+}
+
 /// Returns the operations of an anomaly.
 fn named(ops: &[Op], result: &ModelResult) -> Vec<Op> {
     let history = record(ops);

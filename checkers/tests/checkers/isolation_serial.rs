@@ -13,6 +13,9 @@ use quorate_checkers::verdict::Valid;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+/// With this number of values, the last one is the initial value again.
+const CLEAR: i64 = 3;
+
 /// Compares the results for small histories with a search through all orders. Returns for each
 /// goal how many histories had an order and how many had none. The checker also gets the
 /// `padding`, which cannot change a verdict.
@@ -34,7 +37,10 @@ fn compare(
             uncertain: (round % 2 == 0).then_some(4),
             wild: 2 + (round % 9) as u32,
         };
-        let txns = history(&mut rng, &shape);
+        let mut txns = history(&mut rng, &shape);
+        for op in txns.iter_mut().flat_map(|tx| &mut tx.ops).filter(|_| values == Some(CLEAR)) {
+            op.value %= CLEAR;
+        }
         let table = table(&[&txns[..], padding].concat());
         let registers = ReadsFrom::new(&table);
         for goal in Goal::ALL {
@@ -70,6 +76,12 @@ fn agrees_with_all_orders_for_unique_values() {
 #[test]
 fn agrees_with_all_orders_for_repeated_values() {
     let seen = compare(12, crate::rounds(4_000, 100_000), Some(2), &[]);
+    assert!(seen.iter().flatten().all(|count| *count > 500), "{seen:?}");
+}
+
+#[test]
+fn agrees_with_all_orders_if_the_initial_value_is_written_again() {
+    let seen = compare(14, crate::rounds(4_000, 100_000), Some(CLEAR), &[]);
     assert!(seen.iter().flatten().all(|count| *count > 500), "{seen:?}");
 }
 

@@ -5,10 +5,10 @@
 //! interpretations of the definition differ.
 
 use crate::transactions_support::phenomena::{self, LEVELS};
-use crate::transactions_support::random::{Shape, World, draw};
+use crate::transactions_support::random::{Op, Row, Shape, Txn, World, draw};
 use crate::transactions_support::visible::{MODELS, holds};
 use quorate_checkers::models::Family;
-use quorate_checkers::transactions::{IfOrderUnknown, Options, Workload, check};
+use quorate_checkers::transactions::{IfOrderUnknown, Options, Outcome, Workload, check};
 use quorate_checkers::verdict::{CheckerReport, Valid};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -90,6 +90,36 @@ fn registers() {
 #[test]
 fn registers_with_repeated_values() {
     by_visibility(Workload::Register, Some(3));
+}
+
+/// The value 1 becomes `null`. A last transaction on a key of its own shows that this is a value.
+#[test]
+fn registers_that_are_cleared() {
+    let mut counts = Counts::default();
+    for seed in 0..crate::rounds(1_500, 50_000) {
+        let mut world = random(seed, Workload::Register, Some(4), 4);
+        for op in world.txns.iter_mut().flat_map(|txn| &mut txn.ops) {
+            match op {
+                Op::Write(key, 1) => *op = Op::Delete(*key),
+                Op::Read(_, row) => row.0.retain(|value| *value != 1),
+                _ => {}
+            }
+        }
+        let ops = vec![Op::Read(world.keys, Row::default()), Op::Delete(world.keys)];
+        world.txns.push(Txn { process: 77, begin: 900, end: 901, outcome: Outcome::Ok, ops });
+        world.keys += 1;
+        for (model, axioms) in MODELS {
+            let (strict, lax) = (holds(&world, axioms, true), holds(&world, axioms, false));
+            counts.note(model, &world, strict, lax);
+        }
+        for (model, level) in LEVELS.into_iter().filter(|(model, _)| *model != "repeatable-read") {
+            let Some(allows) = phenomena::allows(&world, level) else { continue };
+            let wrong = if allows { Valid::False } else { Valid::True };
+            let report = checked(&world, model, Options::default().steps);
+            assert_ne!(report.valid, wrong, "{model}: {report:#?}\n{}", world.text());
+        }
+    }
+    counts.check(MODELS.len());
 }
 
 /// Without any steps, the search for an order of versions gives up, as it may on long histories.

@@ -138,14 +138,17 @@ impl<'t> ReadsFrom<'t> {
         reads.retain_mut(|(reader, read)| {
             let (reader, key, value) = (*reader, read.key, ValueId(read.source));
             let (written, writer) = unique[value.0 as usize];
-            if value == ValueId::NIL || (written == key && writer != reader) {
-                read.source = if value == ValueId::NIL { INITIAL } else { writer };
+            let is_initial = value == ValueId::NIL;
+            let is_only = if is_initial { writer == INITIAL } else { written == key };
+            if is_only && writer != reader {
+                read.source = writer;
                 return true;
             }
             let same = with_key(versions.of(value.0), &key);
             let own = same.binary_search(&(key, reader)).is_ok();
-            let mut others = same.iter().map(|(_, node)| *node).filter(|node| *node != reader);
-            read.source = match same.len() - usize::from(own) {
+            let others = same.iter().map(|(_, node)| *node).filter(|node| *node != reader);
+            let mut others = is_initial.then_some(INITIAL).into_iter().chain(others);
+            read.source = match same.len() + usize::from(is_initial) - usize::from(own) {
                 0 => {
                     wrong.push((key, reader, read.op, value));
                     return false;

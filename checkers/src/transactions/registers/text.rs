@@ -111,6 +111,8 @@ impl ReadsFrom<'_> {
         }
         let key = self.table.key(op.key);
         match op.action {
+            Action::Read(value) if key.is_null() => format!("r {}", self.table.value(value)),
+            Action::Write(value) if key.is_null() => format!("w {}", self.table.value(value)),
             Action::Read(value) => format!("r {key} {}", self.table.value(value)),
             Action::Write(value) => format!("w {key} {}", self.table.value(value)),
             Action::ReadUnknown => format!("r {key} ?"),
@@ -122,7 +124,8 @@ impl ReadsFrom<'_> {
 
     /// Returns a key as it is written in the history.
     pub fn key_text(&self, key: u32) -> String {
-        self.table.key(KeyId(key)).to_string()
+        let key = self.table.key(KeyId(key));
+        if key.is_null() { "the register".to_owned() } else { key.to_string() }
     }
 
     /// Returns the last value that a transaction wrote to a key.

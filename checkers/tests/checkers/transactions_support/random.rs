@@ -84,9 +84,11 @@ impl Op {
 
     /// Returns the operation as in a history. The results of reads are included only if `known` is
     /// set.
-    fn json(&self, known: bool, lists: bool) -> Json {
+    fn json(&self, known: bool, workload: Workload) -> Json {
         match self {
-            Op::Read(key, row) if known && lists => json!(["r", format!("x{key}"), row.0]),
+            Op::Read(key, row) if known && workload == Workload::Append => {
+                json!(["r", format!("x{key}"), row.0])
+            }
             Op::Read(key, row) => {
                 json!(["r", format!("x{key}"), row.one().filter(|_| known)])
             }
@@ -97,6 +99,9 @@ impl Op {
             }
             Op::Write(key, value) => json!(["w", format!("x{key}"), value]),
             Op::Insert(key, value) => json!(["insert", format!("x{key}"), value]),
+            Op::Delete(key) if workload == Workload::Register => {
+                json!(["w", format!("x{key}"), null])
+            }
             Op::Delete(key) => json!(["delete", format!("x{key}"), null]),
             Op::Append(key, value) => json!(["append", format!("x{key}"), value]),
         }
@@ -154,9 +159,9 @@ impl World {
             add(0, 99, "invoke", "init", Json::Object(rows.clone()));
             add(1, 99, "ok", "init", Json::Object(rows));
         }
-        let lists = self.workload == Workload::Append;
         for txn in &self.txns {
-            let value = |known: bool| txn.ops.iter().map(|op| op.json(known, lists)).collect();
+            let value =
+                |known: bool| txn.ops.iter().map(|op| op.json(known, self.workload)).collect();
             add(txn.begin, txn.process, "invoke", "txn", value(false));
             let (kind, known) = match txn.outcome {
                 Outcome::Ok => ("ok", true),
