@@ -108,7 +108,7 @@ pub(crate) struct KeyPhase {
     pub(crate) from: Option<OpIndex>,
     /// Whether they do. Otherwise, an event begins it for all keys at once, or there is none.
     has_flags: bool,
-    /// That event.
+    /// The event `final-phase`.
     mark: Option<OpIndex>,
 }
 
@@ -125,10 +125,12 @@ impl KeyPhase {
         begin: Option<EventView<'_>>,
     ) -> KeyPhase {
         let over = change.max(begin.map(|event| event.index));
-        let has_flags = begin.is_some_and(|event| event.f().as_str() != FINAL_PHASE);
+        let mark = begin.filter(|it| it.f().as_str() == FINAL_PHASE).map(|event| event.index);
+        // Outside a run, ordinary reads may go on between that event and the marked ones.
+        let may_have_flags = begin.is_some() && (mark.is_none() || !group.history().is_run());
         let mut later = group.ops().filter(|op| Some(op.invoke.index) > over);
-        let first = has_flags.then(|| later.find(is_final)).flatten();
-        let mark = begin.filter(|_| !has_flags).map(|event| event.index);
+        let first = may_have_flags.then(|| later.find(is_final)).flatten();
+        let has_flags = may_have_flags && (mark.is_none() || first.is_some());
         KeyPhase { over, from: first.map(|op| op.invoke.index), has_flags, mark }
     }
 

@@ -203,12 +203,12 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
                 "{refusals} compare-and-sets failed without reporting the values that they found"
             )),
             (1, _) => Some(
-                "one read returns a value that was written several times, so it is unclear which \
+                "one read returns a value that its key had several times, so it is unclear which \
                  write it saw"
                     .to_owned(),
             ),
             (reads, _) => Some(format!(
-                "{reads} reads return a value that was written several times, so it is unclear \
+                "{reads} reads return a value that their key had several times, so it is unclear \
                  which write they saw"
             )),
         }

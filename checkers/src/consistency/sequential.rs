@@ -37,7 +37,8 @@ pub(super) fn keys_broken(
     anomalies: &[Anomaly],
     options: &Options<'_>,
 ) -> u64 {
-    let table = registers.table();
+    let certain = serial::is_ambiguous(registers).then(|| registers.without_ambiguous_reads());
+    let table = certain.as_ref().unwrap_or(registers.table());
     let mut broken = keys_of(table, anomalies);
     let mut checked = 2 * registers.len();
     while checked <= OPERATIONS_MAX {

@@ -319,11 +319,11 @@ fn old_values<'a>(
 }
 
 /// Returns the event from which each value may have been written. A crashed `cas` explains a usual
-/// initial value only once the register may have had the value that it expected.
+/// initial value only once the register is known to have had what it expected.
 fn first_writes<'a>(accesses: &[Access<'a>]) -> BTreeMap<&'a Value, OpIndex> {
     let mut seen = BTreeMap::from([(&Value::Null, OpIndex(0))]);
-    for access in accesses.iter().filter(|it| it.writes || it.end.is_some()) {
-        seen.entry(access.value).or_insert(access.begin);
+    for (value, end) in accesses.iter().filter_map(|it| Some((it.value, it.end?))) {
+        seen.entry(value).or_insert(end);
     }
     let mut begun: BTreeMap<&Value, OpIndex> = BTreeMap::new();
     for (at, write) in accesses.iter().enumerate().filter(|(_, it)| it.writes) {

@@ -78,6 +78,8 @@ struct Store<'a> {
     puts: BTreeMap<i64, OpView<'a>>,
     /// Whether no put is missing from the history.
     is_complete: bool,
+    /// Whether a put wrote only some of its pairs.
+    has_parts: bool,
     /// The first revision that two puts returned.
     repeated: Option<i64>,
     /// The puts that wrote each pair without returning a revision.
@@ -203,6 +205,7 @@ impl<'a> Store<'a> {
         if let Some(asked) = pairs(op.input()).filter(|asked| !asked.is_empty()) {
             let asked = BTreeSet::from_iter(asked);
             written.iter().all(|pair| asked.contains(pair)).then_some(())?;
+            self.has_parts |= (1..asked.len()).contains(&written.len());
         }
         if !written.is_empty() {
             self.repeated = self.repeated.or(self.puts.insert(revision, op).and(Some(revision)));
@@ -261,7 +264,7 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            if crashed.iter().all(|it| it.input() == put.input()) {
+            if !self.has_parts && crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
                 for pair in pairs(put.input()).unwrap_or_default() {

@@ -114,10 +114,12 @@ pub fn has_rows(history: &History) -> bool {
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
     let scans = || history.ops().filter(|op| op.verb() == "read" && has_list(*op));
     let writes = || history.ops().filter(|op| op.verb() == "write");
-    // Deletes empty lists, unless they name only other keys, which are those of rows.
+    // Deletes empty lists, unless their keys are items, or some lists have no key.
     let deletes_rows = || {
-        let lists: BTreeSet<_> = scans().map(|op| op.key()).collect();
-        writes().next().is_some() && writes().all(|op| !lists.contains(&op.key()))
+        let keys: BTreeSet<_> = writes().filter_map(|op| op.key()).collect();
+        let mut items = scans().filter_map(|op| op.output()?.as_list()).flatten();
+        !keys.is_empty()
+            && (scans().any(|op| op.key().is_none()) || items.any(|it| keys.contains(it)))
     };
     history.ops().all(|op| op.verb() == "read" || inserts(op))
         && scans().next().is_some()

@@ -121,8 +121,9 @@ impl Table {
 /// write succeeds, and a read returns `null`.
 fn has_clears(history: &History) -> bool {
     let has_null = |name: &str| {
-        let steps = history.ops().filter_map(|op| op.output()?.as_list()).flatten();
-        let mut steps = steps.filter_map(Value::as_list);
+        let done =
+            history.ops().filter(|op| op.output().is_some_and(|it| name == "w" || !it.is_null()));
+        let mut steps = done.filter_map(|op| steps(&op)).flatten().filter_map(Value::as_list);
         steps.any(|it| matches!(it, [f, _, Value::Null] if f.as_str() == Some(name)))
     };
     history.may_have_step(&NAMES, |name, value| name == "w" && value.is_null())
@@ -283,6 +284,7 @@ fn add_micro_ops<'h>(
         return Err(Malformed::new(at, "value", REPLY, whole));
     }
     let has_results = op.outcome == EventType::Ok && at != op.invoke.index;
+    let may_clear = has_clears || op.outcome == EventType::Fail && rows.is_none();
     let invoked = op.input().as_list().unwrap_or_default();
     for (position, item) in items.iter().enumerate() {
         let malformed = |inner: &str, expected, found: &Value| {
@@ -319,7 +321,7 @@ fn add_micro_ops<'h>(
                 Action::ReadWhere(table.add_rows(found))
             }
             ("w", ..)
-                if !value.is_null() || has_clears && matches!(item.as_list(), Some([_, _, _])) =>
+                if !value.is_null() || may_clear && matches!(item.as_list(), Some([_, _, _])) =>
             {
                 Action::Write(table.value_id(value))
             }

@@ -23,6 +23,7 @@ mod text;
 pub use text::{CHECKER, CycleStep};
 
 use super::{Table, TxnId, ValueId};
+use crate::FxSet;
 use crate::grouped::Grouped;
 use crate::verdict::Anomaly;
 use std::sync::OnceLock;
@@ -187,6 +188,13 @@ impl<'t> ReadsFrom<'t> {
     /// Counts the reads that have several possible writers.
     pub fn ambiguous(&self) -> usize {
         self.reads.items().iter().filter(|read| read.writer().is_none()).count()
+    }
+
+    /// Returns the table without the results of the reads that have several possible writers.
+    pub(crate) fn without_ambiguous_reads(&self) -> Table {
+        let reads = self.reads.items().iter().filter(|read| read.writer().is_none());
+        let ambiguous: FxSet<_> = reads.map(|it| self.table.all_ops()[it.op as usize]).collect();
+        self.table.without_reads(|op| ambiguous.contains(op))
     }
 
     /// Returns the nodes that can have written what a read returned.

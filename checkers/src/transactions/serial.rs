@@ -208,10 +208,16 @@ pub fn check_with_effort(
     }
     let mut is_untried = true;
     let mut strict = || take(&mut is_untried).then(|| strict_order(registers, goal, options))?;
-    if is_ambiguous(registers)
-        && let Some(effort) = strict()
-    {
-        return (Conclusion::default(), effort);
+    if is_ambiguous(registers) {
+        // Each choice of a writer is expensive, and a violation may need none.
+        let certain = registers.without_ambiguous_reads();
+        let (refuted, effort) =
+            check_with_effort(&ReadsFrom::new(&certain), goal, &few_steps(registers, options));
+        if !refuted.anomalies.is_empty() {
+            return (refuted, effort);
+        } else if let Some(effort) = strict() {
+            return (Conclusion::default(), effort);
+        }
     }
     // An order that respects sessions satisfies the goal too, and is quicker to find.
     let stronger = goal.with_sessions().unwrap_or(goal);
@@ -264,7 +270,7 @@ fn few_steps<'a>(registers: &ReadsFrom<'_>, options: &Options<'a>) -> Options<'a
 }
 
 /// Returns whether reads have so many possible writers that real time is the best first guide.
-fn is_ambiguous(registers: &ReadsFrom<'_>) -> bool {
+pub(crate) fn is_ambiguous(registers: &ReadsFrom<'_>) -> bool {
     let reads = || (1..registers.len() as Node).flat_map(|node| registers.reads(node));
     reads().map(|read| registers.sources(read).len()).sum::<usize>()
         > SOURCES_MANY * reads().count()

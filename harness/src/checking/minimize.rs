@@ -5,6 +5,7 @@ use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
 use quorate_checkers::checker::{BANK, Claims, ORDERS, TIMESTAMPS, WATCH};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
+use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use quorate_checkers::{linearizable, reduce};
@@ -256,7 +257,8 @@ fn writers<'a>(history: &'a History, part: &'a History) -> BTreeMap<KeyedValue<'
     }
     let mut counts = BTreeMap::new();
     for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
-        let writes = accesses(&op, op.written()).filter(|it| !matches!(it.0, "r" | "read"));
+        let written = if op.verb() == "txn" { request(&op) } else { op.written() };
+        let writes = accesses(&op, written).filter(|it| !matches!(it.0, "r" | "read"));
         for value in writes.map(|it| (op.key(), it.1, it.2)).filter(|it| found.contains(it)) {
             *counts.entry(value).or_insert(0) += 1;
         }

@@ -54,7 +54,8 @@ fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
     // The time of a timeout may be a placeholder, which then counts as missing.
     let certain = drafts.iter().filter(|draft| draft.kind != EventType::Info);
     let least = certain.filter_map(time).min().unwrap_or(0);
-    if least < 0 && !has_rising_indices(drafts) {
+    let is_placed = || has_rising_indices(drafts) && drafts.iter().all(|it| it.index.is_some());
+    if least < 0 && !is_placed() {
         notes.add("some times are negative, so all times now count from the earliest");
         for draft in drafts {
             draft.time = time(draft).and_then(|time| u64::try_from(time - least).ok()).map(Nanos);
@@ -99,16 +100,19 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
-        // If only faults lack a fitting index, times place them, unless those of clients go back.
+        // If only faults lack a fitting index, times place them.
         let is_ordered = has_rising_indices(drafts) && !is_numbered(drafts);
-        let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
         let has_ties = !is_ordered && merge_by_time(drafts, false, notes);
-        if is_ordered && !is_skewed {
-            if drafts.iter().all(|draft| draft.time.is_some()) {
-                drafts.sort_by_key(|draft| draft.time);
-            } else {
-                merge_by_time(drafts, true, notes);
-            }
+        if is_ordered && drafts.iter().all(|draft| draft.time.is_some()) {
+            // The clients keep their order, even if their times go back.
+            let mut latest = None;
+            drafts.sort_by_cached_key(|draft| {
+                let is_fault = draft.process == Some(Process::Nemesis);
+                latest = latest.max(draft.time.filter(|_| !is_fault));
+                if is_fault { draft.time } else { latest }
+            });
+        } else if is_ordered && recorded_by_clients(drafts).filter_map(|it| it.time).is_sorted() {
+            merge_by_time(drafts, true, notes);
         }
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
@@ -232,8 +236,13 @@ const UNTIMED: &str = "final-phase-without-time";
 fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) -> bool {
     // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
     let (mut last, mut marks) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
+    let mut begun = BTreeMap::new();
     for (at, draft) in drafts.iter_mut().enumerate() {
-        if draft.kind == EventType::Info && draft.time.is_none() && last.is_some() {
+        // A time before that of the invocation is a placeholder.
+        let since =
+            begun.insert(draft.process, draft.time.filter(|_| draft.kind == EventType::Invoke));
+        let is_untimed = draft.time.is_none() || draft.time < since.flatten();
+        if draft.kind == EventType::Info && is_untimed && last.is_some() {
             notes.count(NO_TIME);
             draft.time = last;
             draft.keep(ORIGINAL_TIME, Value::Null);

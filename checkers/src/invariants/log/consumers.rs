@@ -129,7 +129,7 @@ struct Consumers<'s, 'a> {
     /// Whether some clients are members of a group. Then others may continue where the group was.
     groups: bool,
     /// Whether the history lacks its beginning, where clients may have subscribed. Finding out
-    /// takes a pass, so it waits for the first anomaly.
+    /// takes a pass, so it waits until it is needed.
     is_excerpt: OnceCell<bool>,
 }
 
@@ -248,6 +248,10 @@ fn has_unclear_names(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> b
 }
 
 impl<'a> Consumers<'_, 'a> {
+    fn may_have_groups(&self) -> bool {
+        self.groups || *self.is_excerpt.get_or_init(|| self.steps.history.lacks_beginning())
+    }
+
     /// Ends the current readings of a process.
     fn end_readings(&mut self, client: &mut Client) {
         for (_, reading) in client.readings.drain() {
@@ -261,7 +265,7 @@ impl<'a> Consumers<'_, 'a> {
         // A reading that has not reached the end goes on if its position is kept.
         let mut open = client.readings.clone();
         self.end_readings(client);
-        open.retain(|_, reading| !self.groups && !self.readings.all[*reading as usize].ended);
+        open.retain(|_, it| !self.readings.all[*it as usize].ended && !self.may_have_groups());
         let to_beginning = op.invoke.has_flag("seek-to-beginning?");
         let by = op.position as u32;
         (client.subscribed, client.assigned) = (false, Some(by));

@@ -11,6 +11,8 @@ use crate::verdict::Anomaly;
 
 /// The maximum depth of nested cases in an explanation.
 const DEPTH_MAX: usize = 4;
+/// The maximum number of transactions that an explanation lists.
+const TRANSACTIONS_MAX: usize = 100;
 
 /// Reports two transactions that read what `writer` wrote to `key` and both overwrite it.
 pub(super) fn lost_update(
@@ -42,7 +44,9 @@ pub(super) fn impossible(
 ) -> Anomaly {
     let mut problem = Problem::new(part, model);
     let proof = prove(&mut problem, model, 0, options);
-    let transactions: Vec<String> = part.by_row().iter().map(|node| part.describe(*node)).collect();
+    let (shown, rest) = part.by_row().split_at(rows.len().min(TRANSACTIONS_MAX));
+    let mut transactions: Vec<String> = shown.iter().map(|node| part.describe(*node)).collect();
+    transactions.extend((!rest.is_empty()).then(|| format!("and {} more", rest.len())));
     let subject = match model {
         Goal::SnapshotIsolation => "No order of snapshots and commits",
         Goal::SessionSnapshotIsolation => {
@@ -57,7 +61,7 @@ pub(super) fn impossible(
     };
     let explanation = format!(
         "{subject} explains what {} transactions read. {}. {}",
-        transactions.len(),
+        rows.len(),
         transactions.join("; "),
         proof.text
     );
@@ -136,7 +140,7 @@ fn split(
     let mut solver = Solver::default();
     solver.solve(&mut Search::new(problem, Options { steps: 10_000, ..*options }));
     let (first, second) = solver.choices.iter().find_map(|choice| match choice {
-        Choice::Before(first, second) => Some((*first, *second)),
+        Choice::Before(first, second) if *first.min(second) != INITIAL => Some((*first, *second)),
         _ => None,
     })?;
     let mut texts = Vec::new();

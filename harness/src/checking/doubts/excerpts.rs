@@ -230,7 +230,7 @@ fn may_lack_takes(history: &History, objects: &[ModelKind]) -> bool {
     };
     // These take whatever they find, so even one from before the excerpt may take what it added.
     let takes_blindly = is_any(&[PriorityQueue, Queue, Stack, UnorderedQueue])
-        || history.ops().any(|op| accesses(&op, op.input()).any(clears))
+        || history.ops().any(|op| accesses(&op, request(&op)).any(clears))
         || Workload::guess(history) == Ok(Workload::ClosedPredicate);
     // Without the invocation, the value may be a message or a status instead of what was removed.
     let hides_item =
