@@ -52,7 +52,7 @@ enum Ending<'a, 'b> {
 /// Checks whether all replicas agreed in the end.
 pub fn check(history: &History) -> CheckerReport {
     let unfinished = final_phase::unfinished(history);
-    let begin = final_phase::begin(history);
+    let begin = final_phase::begin_of_reads(history);
     let is_final = begin.is_some() && unfinished.is_none();
     let named: BTreeSet<&str> = history.ops().map(|op| final_phase::node(&op)).collect();
     let why = unfinished.as_deref().unwrap_or("the history has no final phase");

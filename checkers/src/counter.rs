@@ -46,7 +46,7 @@ struct Possible {
 
 /// Checks every counter of a history.
 pub fn check(history: &History) -> CheckerReport {
-    let begin = final_phase::begin(history);
+    let begin = final_phase::begin_of_reads(history);
     let unfinished = final_phase::unfinished(history)
         .or_else(|| begin.is_none().then(|| "the history has no final phase".to_owned()));
     let (mut findings, mut totals) = (Findings::new("counter"), Totals::default());

@@ -96,6 +96,16 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
     })
 }
 
+/// Like [`begin`], for the final reads. Outside a run, ordinary reads may go on after the healing,
+/// so the field `final?` has precedence.
+pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {
+    let begin = begin(history)?;
+    let flagged = || history.ops().find(|op| op.invoke.index > begin.index && is_final(op));
+    let first = (history.may_have_fields() && !history.is_run()).then(flagged).flatten();
+    let before = (0..first.map_or(0, |op| op.invoke.index.0)).map(|at| history.event(OpIndex(at)));
+    before.rev().find(|event| event.f().as_str() != FINAL_PHASE).or(Some(begin))
+}
+
 /// The reason why nothing is final for a key that [`KeyPhase::is_left_out`].
 pub(crate) const LEFT_OUT: &str = "no final read was answered after the last change";
 
@@ -108,12 +118,12 @@ pub(crate) struct KeyPhase {
     pub(crate) from: Option<OpIndex>,
     /// Whether they do. Otherwise, an event begins it for all keys at once, or there is none.
     has_flags: bool,
-    /// The event `final-phase`.
+    /// That event.
     mark: Option<OpIndex>,
 }
 
 impl KeyPhase {
-    /// Finds the final phase of a key. `begin` is the result of [`begin`].
+    /// Finds the final phase of a key. `begin` is the result of [`begin_of_reads`].
     pub(crate) fn of(group: &KeyGroup<'_>, begin: Option<EventView<'_>>) -> KeyPhase {
         KeyPhase::after(last_change(group.ops()), group, begin)
     }
@@ -125,12 +135,10 @@ impl KeyPhase {
         begin: Option<EventView<'_>>,
     ) -> KeyPhase {
         let over = change.max(begin.map(|event| event.index));
-        let mark = begin.filter(|it| it.f().as_str() == FINAL_PHASE).map(|event| event.index);
-        // Outside a run, ordinary reads may go on between that event and the marked ones.
-        let may_have_flags = begin.is_some() && (mark.is_none() || !group.history().is_run());
+        let has_flags = begin.is_some_and(|event| event.f().as_str() != FINAL_PHASE);
         let mut later = group.ops().filter(|op| Some(op.invoke.index) > over);
-        let first = may_have_flags.then(|| later.find(is_final)).flatten();
-        let has_flags = may_have_flags && (mark.is_none() || first.is_some());
+        let first = has_flags.then(|| later.find(is_final)).flatten();
+        let mark = begin.filter(|_| !has_flags).map(|event| event.index);
         KeyPhase { over, from: first.map(|op| op.invoke.index), has_flags, mark }
     }
 
@@ -250,7 +258,7 @@ fn replaced<'a>(
 
 /// Like [`begin`], but only if the final phase has waited for everything that may lag.
 pub(crate) fn complete(history: &History) -> Option<EventView<'_>> {
-    begin(history).filter(|_| unfinished(history).is_none())
+    begin_of_reads(history).filter(|_| unfinished(history).is_none())
 }
 
 /// Returns whether an operation has the field `final?`.

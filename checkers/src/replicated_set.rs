@@ -122,7 +122,7 @@ struct Tally {
 
 /// Checks every set of a history.
 pub fn check(history: &History) -> CheckerReport {
-    let begin = final_phase::begin(history);
+    let begin = final_phase::begin_of_reads(history);
     let unfinished = final_phase::unfinished(history);
     let mut findings = Findings::new("set").only(history, &["add", "broadcast", "remove", "read"]);
     findings.need_real_time(history);

@@ -264,7 +264,8 @@ impl<'a> Store<'a> {
                 return findings.add_about("unexpected-change", subject, ops, explain);
             };
             *used += 1;
-            if !self.has_parts && crashed.iter().all(|it| it.input() == put.input()) {
+            let is_whole = !self.has_parts || matches!(put.input().as_list(), Some([_]));
+            if is_whole && crashed.iter().all(|it| it.input() == put.input()) {
                 // Only this put or its retry made the change, so the other changes are known too.
                 self.puts.insert(revision, put);
                 for pair in pairs(put.input()).unwrap_or_default() {

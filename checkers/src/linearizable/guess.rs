@@ -109,17 +109,23 @@ fn has_text(history: &History) -> bool {
 }
 
 /// Returns whether writes insert rows, which reads return as a list. These are no registers.
-pub fn has_rows(history: &History) -> bool {
+pub fn has_rows<'h>(history: &'h History) -> bool {
     let inserts = |op: OpView<'_>| op.verb() == "write" && op.input().as_list().is_none();
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
     let scans = || history.ops().filter(|op| op.verb() == "read" && has_list(*op));
     let writes = || history.ops().filter(|op| op.verb() == "write");
-    // Deletes empty lists, unless their keys are items, or some lists have no key.
+    // Deletes empty lists, unless some lists have no key, or change in another way.
     let deletes_rows = || {
         let keys: BTreeSet<_> = writes().filter_map(|op| op.key()).collect();
-        let mut items = scans().filter_map(|op| op.output()?.as_list()).flatten();
-        !keys.is_empty()
-            && (scans().any(|op| op.key().is_none()) || items.any(|it| keys.contains(it)))
+        let (mut first, initial) = (BTreeMap::new(), history.initial().as_list());
+        let is_table = |op: OpView<'h>| {
+            let (Some(key), list) = (op.key(), op.output().and_then(Value::as_list)) else {
+                return true;
+            };
+            let is_cleared = keys.contains(key) && list == Some(&[]);
+            !is_cleared && *first.entry(key).or_insert(initial.or(list)) != list
+        };
+        !keys.is_empty() && scans().any(is_table)
     };
     history.ops().all(|op| op.verb() == "read" || inserts(op))
         && scans().next().is_some()

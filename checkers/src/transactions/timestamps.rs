@@ -399,6 +399,7 @@ impl<'t> Replay<'t> {
     }
 
     fn wrong_read(&mut self, id: TxnId, key: KeyId, value: ValueId, there: ValueId, mine: bool) {
+        let is_unwritten = !mine && self.state[key.0 as usize].2.is_none();
         let key = self.table.key(key);
         let (value, there) = (self.table.value(value), self.table.value(there));
         let (kind, place) = if mine {
@@ -407,7 +408,7 @@ impl<'t> Replay<'t> {
             ("stale-snapshot-read", "its snapshot contains")
         };
         // Another initial value of this key may explain it.
-        let subject = (!mine && there.is_null()).then(|| (key.into(), value.into()));
+        let subject = (is_unwritten && there.is_null()).then(|| (key.into(), value.into()));
         let there = if subject.is_some() { "no write of it".into() } else { there.to_string() };
         let text = format!("{} reads {key} = {value}, but {place} {there}", self.table.name(id));
         self.anomaly_about(subject, kind, text, &[id]);

@@ -103,16 +103,8 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         // If only faults lack a fitting index, times place them.
         let is_ordered = has_rising_indices(drafts) && !is_numbered(drafts);
         let has_ties = !is_ordered && merge_by_time(drafts, false, notes);
-        if is_ordered && drafts.iter().all(|draft| draft.time.is_some()) {
-            // The clients keep their order, even if their times go back.
-            let mut latest = None;
-            drafts.sort_by_cached_key(|draft| {
-                let is_fault = draft.process == Some(Process::Nemesis);
-                latest = latest.max(draft.time.filter(|_| !is_fault));
-                if is_fault { draft.time } else { latest }
-            });
-        } else if is_ordered && recorded_by_clients(drafts).filter_map(|it| it.time).is_sorted() {
-            merge_by_time(drafts, true, notes);
+        if is_ordered {
+            place_faults(drafts, notes);
         }
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
@@ -136,6 +128,25 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         set_field(&mut declared, EXCERPT, Some(true.into()));
     }
     declared
+}
+
+/// Places faults by their times among the clients' events, which keep their order. If the times of
+/// these go back, only the lines of a separate file of the nemesis are less reliable.
+fn place_faults(drafts: &mut Vec<Draft>, notes: &mut Notes) {
+    let is_fault = |draft: &Draft| draft.process == Some(Process::Nemesis);
+    let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
+    let is_separate = drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count() == 2;
+    if drafts.iter().all(|draft| draft.time.is_some()) && (is_separate || !is_skewed) {
+        let mut latest = None;
+        drafts.sort_by_cached_key(|draft| {
+            // The time of a timeout may be a placeholder.
+            let counts = !is_fault(draft) && (draft.kind != EventType::Info || !is_skewed);
+            latest = latest.max(draft.time.filter(|_| counts));
+            if is_fault(draft) { draft.time } else { latest }
+        });
+    } else if !is_skewed {
+        merge_by_time(drafts, true, notes);
+    }
 }
 
 /// Returns whether an event with an index above 1 lacks its predecessor. The parts of the file may
@@ -236,12 +247,13 @@ const UNTIMED: &str = "final-phase-without-time";
 fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) -> bool {
     // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
     let (mut last, mut marks) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
-    let mut begun = BTreeMap::new();
+    let certain = drafts.iter().filter(|draft| draft.kind != EventType::Info);
+    let (goes_back, mut begun) = (!certain.filter_map(|it| it.time).is_sorted(), BTreeMap::new());
     for (at, draft) in drafts.iter_mut().enumerate() {
-        // A time before that of the invocation is a placeholder.
+        // Nor does a placeholder, which is before the time of the invocation.
         let since =
             begun.insert(draft.process, draft.time.filter(|_| draft.kind == EventType::Invoke));
-        let is_untimed = draft.time.is_none() || draft.time < since.flatten();
+        let is_untimed = draft.time.is_none() || goes_back && draft.time < since.flatten();
         if draft.kind == EventType::Info && is_untimed && last.is_some() {
             notes.count(NO_TIME);
             draft.time = last;
