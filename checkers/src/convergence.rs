@@ -56,7 +56,8 @@ pub fn check(history: &History) -> CheckerReport {
     let is_final = begin.is_some() && unfinished.is_none();
     let named: BTreeSet<&str> = history.ops().map(|op| final_phase::node(&op)).collect();
     let why = unfinished.as_deref().unwrap_or("the history has no final phase");
-    let is_healed = begin.is_some_and(|event| event.f().as_str() == final_phase::FINAL_PHASE);
+    let first = final_phase::begin(history);
+    let is_healed = first.is_some_and(|event| event.f().as_str() == final_phase::FINAL_PHASE);
     let when = if is_healed { "After all faults had ended" } else { "At the end" };
     let (mut findings, mut latencies) = (Findings::new("convergence"), Vec::new());
     findings.need_real_time(history);
@@ -78,9 +79,10 @@ pub fn check(history: &History) -> CheckerReport {
             }
             match ending(&group, &reads, phase) {
                 Ending::Agreed(agreed) => {
-                    let since = phase.over.map_or(0, |over| history.event(over).time().0);
-                    let since = begin.map_or(since, |event| event.time().0);
-                    latencies.push(latency(since, &reads, agreed));
+                    let over = KeyPhase::of(&group, first).over;
+                    let since =
+                        first.or(over.map(|at| history.event(at))).map_or(0, |it| it.time().0);
+                    latencies.push(latency(since, &final_reads(&group, over), agreed));
                 }
                 Ending::Undecided(why) => findings.undecided(|| why),
                 Ending::Diverged(..) if phase.is_left_out(&group, reads.iter().map(|it| it.op)) => {

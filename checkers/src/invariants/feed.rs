@@ -34,7 +34,7 @@ mod observations;
 
 pub use observations::{Feed, Poll, Sighting, View};
 
-use crate::final_phase::{self, KeyPhase};
+use crate::final_phase::{self, FINAL_PHASE, KeyPhase};
 use crate::findings::Findings;
 use crate::history::{History, OpIndex, OpView};
 use crate::verdict::CheckerReport;
@@ -61,7 +61,9 @@ pub fn check(history: &History) -> CheckerReport {
     findings.need_empty_start(history);
     let (begin, mut polls) = (final_phase::complete(history), 0);
     let final_phase = begin.map(|event| event.index);
-    let flag = begin.filter(|event| event.f().as_str() != final_phase::FINAL_PHASE);
+    let mark = begin.and(final_phase::begin(history)).filter(|it| it.f().as_str() == FINAL_PHASE);
+    let mark = mark.map(|event| event.index);
+    let flag = begin.filter(|event| event.f().as_str() != FINAL_PHASE);
     let open = flag.map(|_| deliveries::OpenAppends::of(history));
     let count = |findings: &Findings| findings.figures.found.values().sum::<u64>();
     for group in history.by_key().groups() {
@@ -71,7 +73,7 @@ pub fn check(history: &History) -> CheckerReport {
         };
         // The field `final?` holds for one feed, and may come again after further appends.
         let round = |over: Option<OpIndex>| match begin? {
-            mark if mark.f().as_str() == final_phase::FINAL_PHASE => Some(mark.index),
+            mark if mark.f().as_str() == FINAL_PHASE => Some(mark.index),
             _ => Some(OpIndex(KeyPhase::after(over, &group, begin).from?.0.saturating_sub(1))),
         };
         let last_poll = feed.polls.iter().map(|it| it.op.end()).max().flatten();
@@ -88,7 +90,8 @@ pub fn check(history: &History) -> CheckerReport {
         let rounds = rounds.into_iter().flatten();
         deliveries::check(&feed, rounds, open.as_ref(), is_due, &mut findings);
         let settled = feed.appends.iter().filter_map(|it| it.op.output().and(it.op.end())).max();
-        deliveries::check_stalled(&feed, &group, [round(None), settled], &mut findings);
+        let healed = mark.or(round(None)).or(final_phase);
+        deliveries::check_stalled(&feed, &group, [healed, settled], &mut findings);
         folds::check(&feed, &group, [final_phase, settled], &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {

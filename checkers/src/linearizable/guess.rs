@@ -114,7 +114,7 @@ pub fn has_rows<'h>(history: &'h History) -> bool {
     let has_list = |op: OpView<'_>| op.output().and_then(Value::as_list).is_some();
     let scans = || history.ops().filter(|op| op.verb() == "read" && has_list(*op));
     let writes = || history.ops().filter(|op| op.verb() == "write");
-    // Deletes empty lists, unless some lists have no key, or change in another way.
+    // Deletes empty lists, unless lists have no key, have deleted keys, or change otherwise.
     let deletes_rows = || {
         let keys: BTreeSet<_> = writes().filter_map(|op| op.key()).collect();
         let (mut first, initial) = (BTreeMap::new(), history.initial().as_list());
@@ -122,8 +122,11 @@ pub fn has_rows<'h>(history: &'h History) -> bool {
             let (Some(key), list) = (op.key(), op.output().and_then(Value::as_list)) else {
                 return true;
             };
-            let is_cleared = keys.contains(key) && list == Some(&[]);
-            !is_cleared && *first.entry(key).or_insert(initial.or(list)) != list
+            let is_deleted = keys.contains(key);
+            let mut items = list.into_iter().flatten();
+            !is_deleted && items.any(|item| keys.contains(item))
+                || !(is_deleted && list == Some(&[]))
+                    && *first.entry(key).or_insert(initial.or(list)) != list
         };
         !keys.is_empty() && scans().any(is_table)
     };

@@ -256,6 +256,7 @@ pub(super) fn unclear_acquires(group: &KeyGroup<'_>, shared: &SharedFacts) -> Op
         && !may_be_refused
         && group.ops().filter(has_input).all(|op| first.as_str().is_none() || op.input() != *first)
         && (matches!(first, Value::Null | Value::Int(0))
+            || first.is_ok()
             || group.ops().any(|op| op.verb() == "release"));
     let is_token = |(at, result): (usize, &Value)| {
         matches!((at, result), (0, Value::Int(0)) | (_, Value::Int(1..) | Value::BigInt(_)))

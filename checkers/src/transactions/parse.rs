@@ -284,7 +284,6 @@ fn add_micro_ops<'h>(
         return Err(Malformed::new(at, "value", REPLY, whole));
     }
     let has_results = op.outcome == EventType::Ok && at != op.invoke.index;
-    let may_clear = has_clears || op.outcome == EventType::Fail && rows.is_none();
     let invoked = op.input().as_list().unwrap_or_default();
     for (position, item) in items.iter().enumerate() {
         let malformed = |inner: &str, expected, found: &Value| {
@@ -321,7 +320,7 @@ fn add_micro_ops<'h>(
                 Action::ReadWhere(table.add_rows(found))
             }
             ("w", ..)
-                if !value.is_null() || may_clear && matches!(item.as_list(), Some([_, _, _])) =>
+                if !value.is_null() || has_clears && matches!(item.as_list(), Some([_, _, _])) =>
             {
                 Action::Write(table.value_id(value))
             }

@@ -451,9 +451,7 @@ impl Report<'_, '_> {
         // A value that was read too early, or twice, may come from the attempt before a retry.
         let may_hide_abort = AnomalyKind::DirtyUpdate.implies().with(G1b).contains(kind)
             && (has(FutureRead) || has(DuplicateElements));
-        // A write of `null` may be a placeholder.
-        let is_null = |(_, value)| self.table.value(value).is_null();
-        let lacks_steps = |id| self.table.ops(id).is_empty() || self.table.writes(id).any(is_null);
+        let lacks_steps = |id| self.table.ops(id).is_empty();
         match kind {
             _ if has(AnomalyKind::GarbageRead) && self.table.ids().any(lacks_steps) => true,
             _ if may_hide_abort && self.table.without_reads_of_retries().is_some() => true,

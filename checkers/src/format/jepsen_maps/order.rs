@@ -24,10 +24,13 @@ pub(super) fn may_need_sorting(drafts: &[Draft]) -> bool {
         || !timed.is_empty() && !clients().all(is_timed)
 }
 
+fn is_fault(draft: &Draft) -> bool {
+    draft.process == Some(Process::Nemesis)
+}
+
 fn recorded_by_clients(drafts: &[Draft]) -> impl Iterator<Item = &Draft> {
     drafts.iter().filter(|draft| {
-        draft.process != Some(Process::Nemesis)
-            && draft.extra.iter().all(|(name, _)| &**name != "synthetic")
+        !is_fault(draft) && draft.extra.iter().all(|(name, _)| &**name != "synthetic")
     })
 }
 
@@ -97,6 +100,8 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         |drafts: &[Draft]| drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index);
     if !is_numbered(drafts) {
         is_excerpt = skips_indices(drafts);
+        let is_concatenated = seams(drafts).next().is_some()
+            || drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count() == 2;
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
@@ -104,7 +109,7 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         let is_ordered = has_rising_indices(drafts) && !is_numbered(drafts);
         let has_ties = !is_ordered && merge_by_time(drafts, false, notes);
         if is_ordered {
-            place_faults(drafts, notes);
+            place_faults(drafts, is_concatenated, notes);
         }
         if has_ties && declared.iter().all(|(name, _)| name.as_str() != TIES) {
             declared.push((TIES.into(), Value::Bool(true)));
@@ -131,12 +136,10 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
 }
 
 /// Places faults by their times among the clients' events, which keep their order. If the times of
-/// these go back, only the lines of a separate file of the nemesis are less reliable.
-fn place_faults(drafts: &mut Vec<Draft>, notes: &mut Notes) {
-    let is_fault = |draft: &Draft| draft.process == Some(Process::Nemesis);
+/// these go back, the lines are more reliable, unless the file `is_concatenated`.
+fn place_faults(drafts: &mut Vec<Draft>, is_concatenated: bool, notes: &mut Notes) {
     let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
-    let is_separate = drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count() == 2;
-    if drafts.iter().all(|draft| draft.time.is_some()) && (is_separate || !is_skewed) {
+    if drafts.iter().all(|draft| draft.time.is_some()) && (is_concatenated || !is_skewed) {
         let mut latest = None;
         drafts.sort_by_cached_key(|draft| {
             // The time of a timeout may be a placeholder.
@@ -191,7 +194,6 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     // A timeout without an index may have been added at any time after the other events of its
     // process.
     let ends: BTreeMap<_, _> = drafts.iter().enumerate().map(|(at, it)| (it.process, at)).collect();
-    let is_fault = |it: &Draft| it.process == Some(Process::Nemesis);
     let is_added = |at: usize, it: &Draft| {
         it.index.is_none() && it.kind == EventType::Info && !is_fault(it) && ends[&it.process] == at
     };
@@ -247,13 +249,9 @@ const UNTIMED: &str = "final-phase-without-time";
 fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) -> bool {
     // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
     let (mut last, mut marks) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
-    let certain = drafts.iter().filter(|draft| draft.kind != EventType::Info);
-    let (goes_back, mut begun) = (!certain.filter_map(|it| it.time).is_sorted(), BTreeMap::new());
     for (at, draft) in drafts.iter_mut().enumerate() {
-        // Nor does a placeholder, which is before the time of the invocation.
-        let since =
-            begun.insert(draft.process, draft.time.filter(|_| draft.kind == EventType::Invoke));
-        let is_untimed = draft.time.is_none() || goes_back && draft.time < since.flatten();
+        let is_zero = draft.time == Some(Nanos(0)) && draft.time < last;
+        let is_untimed = draft.time.is_none() || is_zero && !is_fault(draft);
         if draft.kind == EventType::Info && is_untimed && last.is_some() {
             notes.count(NO_TIME);
             draft.time = last;
@@ -263,14 +261,12 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
         last = draft.time;
     }
     // Before all operations, such a mark is from a file of the nemesis that was put first.
-    let clients = drafts.iter().position(|draft| draft.process != Some(Process::Nemesis));
+    let clients = drafts.iter().position(|draft| !is_fault(draft));
     marks.iter().filter(|at| Some(**at) < clients).for_each(|at| drafts[*at].f = UNTIMED.into());
     if drafts.is_sorted_by_key(|draft| draft.time) {
         // Only the indices can show that a part begins at the time at which another ends.
         return seams(drafts).map(|(a, b)| (&drafts[a], &drafts[b])).any(|(a, b)| {
-            (a.process != b.process || a.process == Some(Process::Nemesis))
-                && a.time.is_some()
-                && a.time == b.time
+            (a.process != b.process || is_fault(a)) && a.time.is_some() && a.time == b.time
         });
     }
     // Within a part, time may go back a little, because threads read the clock before they write.

@@ -6,7 +6,7 @@ use super::offsets::Offsets;
 use super::steps::{Message, Steps};
 use super::{TRANSACTIONS, describe, name};
 use crate::FxMap;
-use crate::final_phase::{self, FINAL_PHASE};
+use crate::final_phase;
 use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
 use std::cell::OnceCell;
@@ -186,8 +186,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     }
     clients.into_values().for_each(|mut client| consumers.end_readings(&mut client));
     let is_finished = final_phase::unfinished(steps.history).is_none();
-    let phase = final_phase::begin(steps.history)
-        .filter(|it| is_finished && it.f().as_str() == FINAL_PHASE);
+    let phase = final_phase::complete(steps.history).filter(|_| steps.history.is_run());
     for reading in &mut consumers.readings.all {
         reading.ended &= is_finished;
         reading.is_final = phase.is_some_and(|phase| phase.index.0 < reading.until);

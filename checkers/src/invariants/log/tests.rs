@@ -157,8 +157,11 @@ fn a_slow_poll_may_return_a_message_after_the_empty_polls() {
     let early = [&start[..2], &start[4..], &late[..], &start[2..4], &polls[..]].concat();
     assert_eq!(check(&history(&early)).valid, Valid::Unknown);
     // The final phase of a run waits for that.
-    let phase = [&[r#""nemesis" info final-phase - null"#], &early[4..]].concat();
-    assert_eq!(kinds(&check(&history(&[&early[..4], &phase].concat()))), ["unseen"]);
+    let phase = [&early[..4], &[r#""nemesis" info final-phase - null"#], &early[4..]].concat();
+    let run = [r#""nemesis" info main-phase - null"#, r#""nemesis" info run-ended - null"#];
+    assert_eq!(kinds(&check(&history(&[&run[..1], &phase, &run[1..]].concat()))), ["unseen"]);
+    // That of another tool may not.
+    assert_eq!(check(&history(&phase)).valid, Valid::Unknown);
 }
 
 #[test]
