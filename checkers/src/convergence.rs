@@ -120,7 +120,9 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
     let mut reads: Vec<Read<'_>> = finals.filter_map(read).collect();
     let is_untouched_counter = reads.iter().any(|read| read.value == Value::Int(0))
         && group.ops().all(|op| op.verb() == "read");
-    let empty = if reads.iter().any(|read| read.value.as_list().is_some()) {
+    let is_list =
+        |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_items).is_some();
+    let empty = if group.ops().any(is_list) {
         Value::list(Vec::new())
     } else if is_untouched_counter || group.ops().any(|op| op.verb() == "add") {
         Value::Int(0)

@@ -63,8 +63,7 @@ pub fn check(history: &History) -> CheckerReport {
     let final_phase = begin.map(|event| event.index);
     let mark = begin.and(final_phase::begin(history)).filter(|it| it.f().as_str() == FINAL_PHASE);
     let mark = mark.map(|event| event.index);
-    let flag = begin.filter(|event| event.f().as_str() != FINAL_PHASE);
-    let open = flag.map(|_| deliveries::OpenAppends::of(history));
+    let open = begin.filter(|_| !history.is_run()).map(|_| deliveries::OpenAppends::of(history));
     let count = |findings: &Findings| findings.figures.found.values().sum::<u64>();
     for group in history.by_key().groups() {
         let feed = match Feed::of(group.ops().map(|op| history.op(op.position))) {
@@ -90,8 +89,8 @@ pub fn check(history: &History) -> CheckerReport {
         let rounds = rounds.into_iter().flatten();
         deliveries::check(&feed, rounds, open.as_ref(), is_due, &mut findings);
         let settled = feed.appends.iter().filter_map(|it| it.op.output().and(it.op.end())).max();
-        let healed = mark.or(round(None)).or(final_phase);
-        deliveries::check_stalled(&feed, &group, [healed, settled], &mut findings);
+        let reads = round(None).or(mark).or(final_phase);
+        deliveries::check_stalled(&feed, &group, [mark.or(reads), reads, settled], &mut findings);
         folds::check(&feed, &group, [final_phase, settled], &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {

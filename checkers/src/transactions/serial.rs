@@ -196,28 +196,16 @@ pub fn check_with_effort(
     options: &Options<'_>,
 ) -> (Conclusion, Effort) {
     let found = |anomalies| Conclusion { anomalies, undecided: None };
-    let mut anomalies: Vec<Anomaly> = registers.flaws(false).cloned().collect();
-    if anomalies.is_empty() {
-        anomalies.extend(lost_update(registers));
-    }
-    if anomalies.is_empty() && goal.sessions() {
-        anomalies = weak::check_until(registers, Level::Causal, &|| options.must_stop()).anomalies;
-    }
+    let anomalies = without_choices(registers, goal, options);
     if !anomalies.is_empty() {
         return (found(anomalies), Effort::default());
     }
     let mut is_untried = true;
     let mut strict = || take(&mut is_untried).then(|| strict_order(registers, goal, options))?;
-    if is_ambiguous(registers) {
-        // Each choice of a writer is expensive, and a violation may need none.
-        let certain = registers.without_ambiguous_reads();
-        let (refuted, effort) =
-            check_with_effort(&ReadsFrom::new(&certain), goal, &few_steps(registers, options));
-        if !refuted.anomalies.is_empty() {
-            return (refuted, effort);
-        } else if let Some(effort) = strict() {
-            return (Conclusion::default(), effort);
-        }
+    if is_ambiguous(registers)
+        && let Some(effort) = strict()
+    {
+        return (Conclusion::default(), effort);
     }
     // An order that respects sessions satisfies the goal too, and is quicker to find.
     let stronger = goal.with_sessions().unwrap_or(goal);
@@ -263,6 +251,22 @@ pub fn check_with_effort(
             (Conclusion::unknown(why), effort)
         }
     }
+}
+
+/// Returns violations that show without choosing the writer of any read, which is expensive.
+fn without_choices(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> Vec<Anomaly> {
+    let mut anomalies: Vec<Anomaly> = registers.flaws(false).cloned().collect();
+    if anomalies.is_empty() {
+        anomalies.extend(lost_update(registers));
+    }
+    if anomalies.is_empty() && goal.sessions() {
+        anomalies = weak::check_until(registers, Level::Causal, &|| options.must_stop()).anomalies;
+    }
+    if anomalies.is_empty() && is_ambiguous(registers) {
+        let certain = registers.without_ambiguous_reads();
+        return check(&ReadsFrom::new(&certain), goal, &few_steps(registers, options)).anomalies;
+    }
+    anomalies
 }
 
 fn few_steps<'a>(registers: &ReadsFrom<'_>, options: &Options<'a>) -> Options<'a> {

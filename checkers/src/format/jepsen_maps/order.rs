@@ -61,7 +61,9 @@ fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
     if least < 0 && !is_placed() {
         notes.add("some times are negative, so all times now count from the earliest");
         for draft in drafts {
-            draft.time = time(draft).and_then(|time| u64::try_from(time - least).ok()).map(Nanos);
+            let is_timeout = draft.kind == EventType::Info && !is_fault(draft);
+            let time = time(draft).filter(|time| *time != 0 || !is_timeout);
+            draft.time = time.and_then(|time| u64::try_from(time - least).ok()).map(Nanos);
             set_field(&mut draft.extra, ORIGINAL_TIME, None);
         }
     }
@@ -100,7 +102,9 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         |drafts: &[Draft]| drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index);
     if !is_numbered(drafts) {
         is_excerpt = skips_indices(drafts);
-        let is_concatenated = seams(drafts).next().is_some()
+        // Threads may swap two lines.
+        let is_concatenated = seams(drafts)
+            .any(|(a, b)| drafts[b].index.map(|it| it + 1) < drafts[a].index)
             || drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count() == 2;
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
@@ -249,12 +253,14 @@ const UNTIMED: &str = "final-phase-without-time";
 fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) -> bool {
     // A timeout or a fault orders no operations, so the lack of its time does not prevent the sort.
     let (mut last, mut marks) = (drafts.iter().find_map(|draft| draft.time), Vec::new());
+    let mut own = BTreeMap::new();
     for (at, draft) in drafts.iter_mut().enumerate() {
-        let is_zero = draft.time == Some(Nanos(0)) && draft.time < last;
+        let begun = own.insert(draft.process, draft.time).filter(|_| !is_fault(draft)).flatten();
+        let is_zero = draft.time == Some(Nanos(0)) && draft.time < last.max(begun);
         let is_untimed = draft.time.is_none() || is_zero && !is_fault(draft);
         if draft.kind == EventType::Info && is_untimed && last.is_some() {
             notes.count(NO_TIME);
-            draft.time = last;
+            draft.time = last.max(begun);
             draft.keep(ORIGINAL_TIME, Value::Null);
             marks.extend((draft.f.as_str() == FINAL_PHASE).then_some(at));
         }
@@ -287,7 +293,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
         let before = last.and_then(|at| places[at].0);
         spans_parts |= last.is_some_and(|at| at < part_begin && part_begin <= places.len());
         is_interleaved |= ends && previous != Some(process);
-        if time.is_none() || *time < before || is_interleaved && spans_parts {
+        if time.is_none() || *time < before || is_interleaved && spans_parts && !are_ordered {
             return false;
         }
         previous = Some(process);

@@ -36,11 +36,7 @@ pub fn read<R: Read>(
     let ops = recording.txns.iter_mut().flat_map(|txn| &mut txn.2);
     let deletes =
         ops.filter(|op| op.write && op.value == Some(DELETE_ID) && absent.contains(&op.key));
-    let mut deletes = deletes.peekable();
-    if deletes.peek().is_some() {
-        deletes.for_each(|op| op.value = None);
-        recording.notes.push("deletes became writes of `null`, which cannot be checked".into());
-    }
+    deletes.for_each(|op| op.value = None);
     let mut parsed = recording.finish().map_err(|error| ReadErrorKind::History(error).at("", 1))?;
     if is_cut {
         parsed.history.set_excerpt();

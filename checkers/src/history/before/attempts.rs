@@ -21,7 +21,7 @@ impl History {
         let is_cut = |op: &OpView<'_>| {
             // Nothing undoes an append.
             let gives = op.verb() != "append" && ADDS.contains(&op.verb());
-            (gives || matches!(op.verb(), "acquire" | "release") || is_log) && op.lacks_invocation()
+            (gives || op.verb() == "release" || is_log) && op.lacks_invocation()
         };
         let mut unused = self.unused_processes();
         let mut events = attempts(self.ops().filter(|op| !is_cut(op)), &mut unused);

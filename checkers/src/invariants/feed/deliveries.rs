@@ -34,7 +34,7 @@ impl OpenAppends {
 
 /// Checks a feed. Each of the `rounds` of a complete final phase has the event after which polls
 /// count as reading the feed, and the one after which the feed no longer lags. The final phase of a
-/// run waits for long polls and for `open` appends, so only that of the field `final?` has them.
+/// run waits for long polls and for `open` appends, so only those of other tools have them.
 pub(super) fn check(
     feed: &Feed<'_>,
     rounds: impl Iterator<Item = (OpIndex, OpIndex)>,
@@ -101,23 +101,24 @@ pub(super) fn check(
 
 /// Notes a poll after `begin` that found nothing before the newest event that was acknowledged and
 /// polled, unless a later poll passed that event. Its reader may lag, or may never get the event.
+/// Also notes a replica that answered no poll after `finals`, where the final polls begin.
 pub(super) fn check_stalled(
     feed: &Feed<'_>,
     group: &KeyGroup<'_>,
-    [begin, settled]: [Option<OpIndex>; 2],
+    [begin, finals, settled]: [Option<OpIndex>; 3],
     findings: &mut Findings,
 ) {
     let (Some(begin), Some(newest)) = (begin, feed.newest(|it| it.is_polled)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.filter(|poll| poll.last == poll.after || poll.last >= newest);
-    let due = final_replicas(group, "poll", [Some(begin), settled]);
+    let due = final_replicas(group, "poll", [finals, settled]);
     let last: BTreeMap<_, _> = ends.clone().map(|poll| (replica(&poll.op), poll)).collect();
     let of_nodes = due.keys().filter_map(|it| last.get(it).copied());
     if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
         let (reader, last) = (poll.op.process(), poll.last);
         findings.undecided(|| format!("client {reader} stayed at position {last} of {newest}"));
     }
-    let late = feed.polls.iter().filter(|poll| poll.op.invoke.index > begin);
+    let late = feed.polls.iter().filter(|poll| Some(poll.op.invoke.index) > finals);
     let answered: BTreeSet<_> = late.map(|poll| replica(&poll.op)).collect();
     if let Some((_, at)) = due.iter().find(|(replica, _)| !answered.contains(replica)) {
         findings.undecided(|| format!("the final poll at event {at} got no answer"));
