@@ -120,11 +120,12 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
     let mut reads: Vec<Read<'_>> = finals.filter_map(read).collect();
     let is_untouched_counter = reads.iter().any(|read| read.value == Value::Int(0))
         && group.ops().all(|op| op.verb() == "read");
+    let has_adds = group.ops().any(|op| op.verb() == "add");
     let is_list =
         |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_items).is_some();
-    let empty = if group.ops().any(is_list) {
+    let empty = if reads.iter().any(|it| is_list(it.op)) || has_adds && group.ops().any(is_list) {
         Value::list(Vec::new())
-    } else if is_untouched_counter || group.ops().any(|op| op.verb() == "add") {
+    } else if is_untouched_counter || has_adds {
         Value::Int(0)
     } else {
         Value::Null

@@ -97,10 +97,13 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
 }
 
 /// Like [`begin`], for the final reads. Outside a run, ordinary reads may go on after the healing,
-/// so the field `final?` has precedence.
+/// or none may follow it, so the field `final?` has precedence.
 pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {
     let begin = begin(history)?;
-    let flagged = || history.ops().find(|op| op.invoke.index > begin.index && is_final(op));
+    let late = || history.ops().filter(|op| op.invoke.index > begin.index);
+    let flagged = || {
+        if late().next().is_some() { late().find(is_final) } else { history.ops().find(is_final) }
+    };
     let first = (history.may_have_fields() && !history.is_run()).then(flagged).flatten();
     let before = (0..first.map_or(0, |op| op.invoke.index.0)).map(|at| history.event(OpIndex(at)));
     before.rev().find(|event| event.f().as_str() != FINAL_PHASE).or(Some(begin))

@@ -164,7 +164,10 @@ pub fn check_each(history: &History, kinds: &[ModelKind], options: &Options<'_>)
         other.with_article(),
         first.name(),
         other.name(),
-        if *first == ModelKind::Register && history.initial().is_null() {
+        if *first == ModelKind::Register
+            && history.initial().is_null()
+            && !history.is_declared_empty()
+        {
             INITIAL_HINT
         } else {
             ""

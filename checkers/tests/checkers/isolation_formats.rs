@@ -171,6 +171,18 @@ fn cobra_has_special_ids_for_deletes_and_for_garbage_collection() {
 }
 
 #[test]
+fn a_loaded_row_of_cobra_differs_from_a_deleted_one() {
+    let mut log = Vec::new();
+    record(&mut log, b'S', &[1]);
+    record(&mut log, b'R', &[0, 0xbebe_ebee, 5, 0]);
+    record(&mut log, b'W', &[0xabcd_efab, 5, 0]);
+    record(&mut log, b'R', &[0, 0xdead_beef, 5, 0]);
+    record(&mut log, b'C', &[1]);
+    let expected = r#"0 ok [["r",5,null],["w",5,2882400171],["r",5,2882400171]]"#;
+    assert_eq!(lines(&load(&log, Format::Cobra)), [expected]);
+}
+
+#[test]
 fn a_failed_action_of_the_nemesis_keeps_an_error() {
     let loaded = load(b"{:process :nemesis :type :fail :f :stop}", Format::Edn);
     assert!(loaded.history.nemesis().next().unwrap().error().is_some());

@@ -305,7 +305,13 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         all.extend(and_earlier(Some(reading), &why));
     }
     // Without arguments or keys, nothing is known to have happened.
-    let unclear = shapes::unclear(history, is_monotonic).or_else(|| unclear_update(history));
+    let unclear = shapes::unclear(history, is_monotonic).or_else(|| unclear_update(history, false));
+    // Only the models between these depend on whether the clear of an empty register writes.
+    let mut models =
+        claims.isolation.iter().chain(claims.transactions.iter().flat_map(|it| &it.models));
+    let needs_clears = models
+        .any(|it| !it.implies(Model::Serializable) && !Model::StrongReadCommitted.implies(*it));
+    let unclear = unclear.or_else(|| needs_clears.then(|| unclear_update(history, true))?);
     all.extend(unclear.map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both).chain(reordered_results));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
@@ -318,18 +324,21 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
 }
 
 /// Names a `w` without a result, if another one shows that a `w` does nothing without its row.
-fn unclear_update(history: &History) -> Option<String> {
-    fn updates<'a>(op: &OpView<'a>, steps: &'a Value) -> usize {
-        accesses(op, steps).filter(|(f, key, _)| *f == "w" && key.is_some()).count()
-    }
+/// Looks only at `clears`, or only at the others.
+fn unclear_update(history: &History, clears: bool) -> Option<String> {
+    let updates = |op: &OpView<'_>, steps: &Value| {
+        let all = accesses(op, steps).filter(|(f, key, _)| *f == "w" && key.is_some());
+        all.filter(|(.., value)| value.is_null() == clears).count()
+    };
     let done = |op: &OpView<'_>| updates(op, transactions::best_event(op).value());
     history.ops().find(|op| done(op) < updates(op, op.input()))?;
     let is_open =
         |op: &OpView<'_>| op.outcome != EventType::Fail && op.output().is_none_or(Value::is_null);
     let index = history.ops().find(|op| is_open(op) && done(op) > 0)?.invoke.index;
+    let advice = if clears { "Check `serializable`" } else { "Let each `w` create a missing row" };
     Some(format!(
         "The transaction at index {index} has no result, and the history may be right if its \
-         updates found no row, as others did. Let each `w` create a missing row"
+         updates found no row, as others did. {advice}"
     ))
 }
 

@@ -34,6 +34,11 @@ fn recorded_by_clients(drafts: &[Draft]) -> impl Iterator<Item = &Draft> {
     })
 }
 
+/// Returns whether all events have rising indices.
+fn is_numbered(drafts: &[Draft]) -> bool {
+    drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index)
+}
+
 /// Returns whether indices show the order of all operations. Faults and timeouts may lack one.
 fn has_rising_indices(drafts: &[Draft]) -> bool {
     let events =
@@ -57,8 +62,7 @@ fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
     // The time of a timeout may be a placeholder, which then counts as missing.
     let certain = drafts.iter().filter(|draft| draft.kind != EventType::Info);
     let least = certain.filter_map(time).min().unwrap_or(0);
-    let is_placed = || has_rising_indices(drafts) && drafts.iter().all(|it| it.index.is_some());
-    if least < 0 && !is_placed() {
+    if least < 0 && !is_numbered(drafts) {
         notes.add("some times are negative, so all times now count from the earliest");
         for draft in drafts {
             let is_timeout = draft.kind == EventType::Info && !is_fault(draft);
@@ -98,8 +102,6 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
     let mut declared = drafts.first().map(|first| first.extra.clone()).unwrap_or_default();
     declared.retain(|(name, _)| INHERITED.contains(&name.as_str()));
     let mut is_excerpt = false;
-    let is_numbered =
-        |drafts: &[Draft]| drafts.is_sorted_by(|a, b| a.index.is_some() && a.index < b.index);
     if !is_numbered(drafts) {
         is_excerpt = skips_indices(drafts);
         // Threads may swap two lines.
@@ -139,11 +141,12 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
     declared
 }
 
-/// Places faults by their times among the clients' events, which keep their order. If the times of
-/// these go back, the lines are more reliable, unless the file `is_concatenated`.
+/// Places faults by their times among the clients' events, which keep their order. Unless the file
+/// `is_concatenated`, its lines are more reliable than the clocks.
 fn place_faults(drafts: &mut Vec<Draft>, is_concatenated: bool, notes: &mut Notes) {
     let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
-    if drafts.iter().all(|draft| draft.time.is_some()) && (is_concatenated || !is_skewed) {
+    let is_timed = |it: &Draft| it.time.is_some() || it.kind == EventType::Info && !is_fault(it);
+    if drafts.iter().all(is_timed) && is_concatenated {
         let mut latest = None;
         drafts.sort_by_cached_key(|draft| {
             // The time of a timeout may be a placeholder.
@@ -293,7 +296,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
         let before = last.and_then(|at| places[at].0);
         spans_parts |= last.is_some_and(|at| at < part_begin && part_begin <= places.len());
         is_interleaved |= ends && previous != Some(process);
-        if time.is_none() || *time < before || is_interleaved && spans_parts && !are_ordered {
+        if time.is_none() || *time < before || is_interleaved && spans_parts {
             return false;
         }
         previous = Some(process);

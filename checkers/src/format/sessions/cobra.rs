@@ -12,11 +12,14 @@ use crate::history::{EventType, ParsedHistory, ReadError, ReadErrorKind};
 use std::collections::BTreeSet;
 use std::io::{BufReader, Read};
 
-/// The write ids that represent the initial value, and the two of the flag for garbage collection,
-/// which Cobra's verifier writes without logging it.
-const INITIAL_IDS: [i64; 4] = [0xbebe_ebee, 0xdead_beef, 0x2333_2333, 0x6666_6666];
+/// The write id of a missing key, and the two of the flag for garbage collection, which Cobra's
+/// verifier writes without logging it.
+const ABSENT_IDS: [i64; 3] = [0xdead_beef, 0x2333_2333, 0x6666_6666];
 
-/// The write id of all deletes, after which reads have the id of the initial value.
+/// The write id of the rows that existed at first.
+const LOADED_ID: i128 = 0xbebe_ebee;
+
+/// The write id of all deletes, after which reads have the id of a missing key.
 const DELETE_ID: i128 = 0xabcd_efab;
 
 /// Reads Cobra's logs, each with the number of its session and its file name in errors.
@@ -30,13 +33,20 @@ pub fn read<R: Read>(
         is_cut |=
             log(session, &mut bytes, &mut recording).map_err(|(_, fault)| fault.at(&name, 1))?;
     }
-    // All deletes write the same id. Where a read found no value, it may have seen one of them.
-    let ops = recording.txns.iter().flat_map(|txn| &txn.2);
-    let absent: BTreeSet<_> = ops.filter(|op| op.value.is_none()).map(|op| op.key).collect();
-    let ops = recording.txns.iter_mut().flat_map(|txn| &mut txn.2);
-    let deletes =
-        ops.filter(|op| op.write && op.value == Some(DELETE_ID) && absent.contains(&op.key));
-    deletes.for_each(|op| op.value = None);
+    // Each key is `null` at first. If that stands for a loaded row, its absence needs another value.
+    let keys = |id| {
+        let ops = recording.txns.iter().flat_map(|txn| &txn.2);
+        ops.filter(|op| op.value == id).map(|op| op.key).collect::<BTreeSet<_>>()
+    };
+    let [absent, loaded, deleted] = [None, Some(LOADED_ID), Some(DELETE_ID)].map(keys);
+    for op in recording.txns.iter_mut().flat_map(|txn| &mut txn.2) {
+        op.value = match op.value {
+            Some(LOADED_ID) => None,
+            None if loaded.contains(&op.key) && deleted.contains(&op.key) => Some(DELETE_ID),
+            Some(DELETE_ID) if absent.contains(&op.key) && !loaded.contains(&op.key) => None,
+            other => other,
+        };
+    }
     let mut parsed = recording.finish().map_err(|error| ReadErrorKind::History(error).at("", 1))?;
     if is_cut {
         parsed.history.set_excerpt();
@@ -61,7 +71,7 @@ fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) ->
                 let id = number(bytes, "R")?;
                 let key = number(bytes, "R")?;
                 number(bytes, "R")?;
-                let id = Some(id).filter(|id| !INITIAL_IDS.contains(id));
+                let id = Some(id).filter(|id| !ABSENT_IDS.contains(id));
                 recording.op(false, key.into(), id.map(i128::from));
             }
             (b'C', Some(txn)) => {
