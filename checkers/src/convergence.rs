@@ -79,10 +79,14 @@ pub fn check(history: &History) -> CheckerReport {
             }
             match ending(&group, &reads, phase) {
                 Ending::Agreed(agreed) => {
+                    // Ordinary reads count here, and may show what the agreed `null` means.
                     let over = KeyPhase::of(&group, first).over;
-                    let since =
-                        first.or(over.map(|at| history.event(at))).map_or(0, |it| it.time().0);
-                    latencies.push(latency(since, &final_reads(&group, over), agreed));
+                    let all = final_reads(&group, over);
+                    let mut both = reads.iter().rev().zip(all.iter().rev());
+                    let agreed =
+                        both.find(|it| it.0.value == *agreed).map_or(agreed, |it| &it.1.value);
+                    let since = first.or(over.map(|at| history.event(at)));
+                    latencies.push(latency(since.map_or(0, |it| it.time().0), &all, agreed));
                 }
                 Ending::Undecided(why) => findings.undecided(|| why),
                 Ending::Diverged(..) if phase.is_left_out(&group, reads.iter().map(|it| it.op)) => {
@@ -120,12 +124,9 @@ fn final_reads<'a>(group: &KeyGroup<'a>, over: Option<OpIndex>) -> Vec<Read<'a>>
     let mut reads: Vec<Read<'_>> = finals.filter_map(read).collect();
     let is_untouched_counter = reads.iter().any(|read| read.value == Value::Int(0))
         && group.ops().all(|op| op.verb() == "read");
-    let has_adds = group.ops().any(|op| op.verb() == "add");
-    let is_list =
-        |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_items).is_some();
-    let empty = if reads.iter().any(|it| is_list(it.op)) || has_adds && group.ops().any(is_list) {
+    let empty = if reads.iter().any(|read| read.value.as_list().is_some()) {
         Value::list(Vec::new())
-    } else if is_untouched_counter || has_adds {
+    } else if is_untouched_counter || group.ops().any(|op| op.verb() == "add") {
         Value::Int(0)
     } else {
         Value::Null

@@ -100,9 +100,11 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
 /// or none may follow it, so the field `final?` has precedence.
 pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {
     let begin = begin(history)?;
-    let late = || history.ops().filter(|op| op.invoke.index > begin.index);
     let flagged = || {
-        if late().next().is_some() { late().find(is_final) } else { history.ops().find(is_final) }
+        let fault = history.nemesis().rfind(|event| !is_phase(*event)).map(|event| event.index);
+        let is_last = history.ops().all(|op| op.invoke.index < begin.index);
+        let after = if is_last { fault } else { Some(begin.index) };
+        history.ops().find(|op| Some(op.invoke.index) > after && is_final(op))
     };
     let first = (history.may_have_fields() && !history.is_run()).then(flagged).flatten();
     let before = (0..first.map_or(0, |op| op.invoke.index.0)).map(|at| history.event(OpIndex(at)));
@@ -194,7 +196,8 @@ impl KeyPhase {
         };
         let finals = reads().filter(|op| Some(op.invoke.index) >= self.from);
         // A change may have ended after the only final read of a node began.
-        let is_meant = |op: &OpView<'_>| self.mark.map_or(is_final(op), |it| it < op.invoke.index);
+        let is_meant =
+            |op: &OpView<'_>| is_final(op) || self.mark.is_some_and(|it| it < op.invoke.index);
         let early = group.ops().filter(|op| op.verb() == "read" && is_meant(op) && !is_late(op));
         let early = early.filter(|op| !node(op).is_empty());
         let op = finals.chain(early).find(is_silent).filter(|_| !group.history().is_run())?;

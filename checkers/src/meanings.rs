@@ -89,7 +89,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ),
     ("nonmonotonic-poll", "a consumer received a message again, or an older one"),
     ("nonmonotonic-send", "two messages of a client are in the log in reverse order"),
-    ("not-PRAM", "a client saw the writes of some client out of order"),
+    ("not-PRAM", "a client missed a write, or saw the writes of some client out of order"),
     ("not-causal", "a read returned a value that was overwritten in its causal past"),
     ("not-causal-convergence", "no single order of the writes explains what all clients read"),
     ("not-causal-memory", "a client read something that contradicts what it had seen before"),

@@ -1,8 +1,9 @@
 //! Results that may mean something else: statuses of adds that were refused although they were
-//! recorded as `ok`, and default values that mean a missing key.
+//! recorded as `ok`, default values that mean a missing key, and deletes that found nothing.
 
 use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
 use crate::linearizable::{Returns, refusal, returns, success};
+use crate::transactions::steps;
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -173,6 +174,37 @@ impl History {
             history.set_initial(Value::Null);
         }
         Some((history, names))
+    }
+
+    /// Returns a history without the writes of `null` by transactions that have no result, and
+    /// without the reads that may have seen them, or `None` if there are no such writes. Each of
+    /// these steps becomes a read of a key that nobody writes.
+    pub fn without_open_clears(&self) -> Option<History> {
+        fn key_of<'a>(step: &'a Value, name: &str) -> Option<&'a Value> {
+            let [f, key, Value::Null] = step.as_list()? else { return None };
+            (f.as_str() == Some(name)).then_some(key)
+        }
+        self.may_have_step(&["w"], |name, value| name == "w" && value.is_null()).then_some(())?;
+        let is_open = |op: &OpView<'_>| {
+            op.outcome != EventType::Fail && op.output().is_none_or(Value::is_null)
+        };
+        let open = self.ops().filter(is_open).filter_map(|op| steps(&op)).flatten();
+        let cleared: BTreeSet<_> = open.filter_map(|step| key_of(step, "w")).collect();
+        cleared.first()?;
+        let void = Value::list(["r".into(), "(omitted)".into(), self.initial().clone()]);
+        let mut events = self.events().to_vec();
+        for op in self.ops() {
+            let name = if is_open(&op) { "w" } else { "r" };
+            let is_void = |step| key_of(step, name).is_some_and(|key| cleared.contains(key));
+            for (at, _) in steps(&op).into_iter().flatten().enumerate().filter(|it| is_void(it.1)) {
+                for index in op.end().into_iter().chain([op.invoke.index]) {
+                    if let Value::List(steps) = &mut events[index.0 as usize].value {
+                        steps.iter_mut().skip(at).take(1).for_each(|step| *step = void.clone());
+                    }
+                }
+            }
+        }
+        Some(self.with_events(events.into_iter()))
     }
 
     /// Returns a test for adds. A word that an `append` to a text returns is no status, because it

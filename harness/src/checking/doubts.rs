@@ -34,6 +34,8 @@ const ATTEMPTS: &str = "The history lacks its beginning, and may be right if ear
 const REFUSALS: &str = "The log does not say why a cas failed, and the history may be right if it \
                         did not find another value. If it did, end its line with the error \
                         :precondition-failed";
+const CLEARS: &str = "A transaction without a result writes null, and the history may be right if \
+                      that found nothing to delete, and so conflicted with no other write";
 const CUT: &str = "The last line may be cut off, and the history may be right without it. If the \
                    line is complete, end it with a line break";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
@@ -282,6 +284,10 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
+    all.extend(and_earlier(
+        (!is_serial(claims)).then(|| history.without_open_clears()).flatten(),
+        CLEARS,
+    ));
     let refused = history.with_refused_adds().into_iter().chain(history.with_nulls_open());
     let refused = refused.map(|(reading, op)| {
         let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
@@ -305,13 +311,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         all.extend(and_earlier(Some(reading), &why));
     }
     // Without arguments or keys, nothing is known to have happened.
-    let unclear = shapes::unclear(history, is_monotonic).or_else(|| unclear_update(history, false));
-    // Only the models between these depend on whether the clear of an empty register writes.
-    let mut models =
-        claims.isolation.iter().chain(claims.transactions.iter().flat_map(|it| &it.models));
-    let needs_clears = models
-        .any(|it| !it.implies(Model::Serializable) && !Model::StrongReadCommitted.implies(*it));
-    let unclear = unclear.or_else(|| needs_clears.then(|| unclear_update(history, true))?);
+    let unclear = shapes::unclear(history, is_monotonic).or_else(|| unclear_update(history));
     all.extend(unclear.map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both).chain(reordered_results));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
@@ -323,22 +323,29 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     all
 }
 
+/// Checks whether all claims are of a serial order, in which it makes no difference whether the
+/// clear of an empty register writes.
+fn is_serial(claims: &Claims) -> bool {
+    let options = claims.transactions.as_ref();
+    let mut models = claims.isolation.iter().chain(options.into_iter().flat_map(|it| &it.models));
+    (options.is_some() || !claims.isolation.is_empty())
+        && options.is_none_or(|it| it.anomalies.is_empty())
+        && models.all(|model| model.implies(Model::Serializable))
+}
+
 /// Names a `w` without a result, if another one shows that a `w` does nothing without its row.
-/// Looks only at `clears`, or only at the others.
-fn unclear_update(history: &History, clears: bool) -> Option<String> {
-    let updates = |op: &OpView<'_>, steps: &Value| {
-        let all = accesses(op, steps).filter(|(f, key, _)| *f == "w" && key.is_some());
-        all.filter(|(.., value)| value.is_null() == clears).count()
-    };
+fn unclear_update(history: &History) -> Option<String> {
+    fn updates<'a>(op: &OpView<'a>, steps: &'a Value) -> usize {
+        accesses(op, steps).filter(|it| matches!(it, ("w", Some(_), new) if !new.is_null())).count()
+    }
     let done = |op: &OpView<'_>| updates(op, transactions::best_event(op).value());
     history.ops().find(|op| done(op) < updates(op, op.input()))?;
     let is_open =
         |op: &OpView<'_>| op.outcome != EventType::Fail && op.output().is_none_or(Value::is_null);
     let index = history.ops().find(|op| is_open(op) && done(op) > 0)?.invoke.index;
-    let advice = if clears { "Check `serializable`" } else { "Let each `w` create a missing row" };
     Some(format!(
         "The transaction at index {index} has no result, and the history may be right if its \
-         updates found no row, as others did. {advice}"
+         updates found no row, as others did. Let each `w` create a missing row"
     ))
 }
 

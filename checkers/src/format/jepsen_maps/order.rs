@@ -107,7 +107,7 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
         // Threads may swap two lines.
         let is_concatenated = seams(drafts)
             .any(|(a, b)| drafts[b].index.map(|it| it + 1) < drafts[a].index)
-            || drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count() == 2;
+            || drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count() <= 3;
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
@@ -144,7 +144,8 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
 /// Places faults by their times among the clients' events, which keep their order. Unless the file
 /// `is_concatenated`, its lines are more reliable than the clocks.
 fn place_faults(drafts: &mut Vec<Draft>, is_concatenated: bool, notes: &mut Notes) {
-    let is_skewed = !recorded_by_clients(drafts).filter_map(|draft| draft.time).is_sorted();
+    let is_skewed =
+        !recorded_by_clients(drafts).filter_map(|it| it.time).filter(|it| it.0 > 0).is_sorted();
     let is_timed = |it: &Draft| it.time.is_some() || it.kind == EventType::Info && !is_fault(it);
     if drafts.iter().all(is_timed) && is_concatenated {
         let mut latest = None;
@@ -219,6 +220,7 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     if !is_needed || !fits || !places.is_sorted_by(|a, b| a.0 < b.0) {
         return;
     }
+    let last_client = drafts.iter().rposition(|draft| !is_fault(draft));
     let (mut last, mut latest) = (None, BTreeMap::new());
     let place = |(at, draft): (usize, Draft)| {
         if draft.index.is_some() {
@@ -227,12 +229,12 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
             return ((last, false), draft);
         }
         // Times that agree with the indices place an event, unless that of a timeout is only a
-        // placeholder. Otherwise, a fault stays behind the previous line.
+        // placeholder. Otherwise, a fault stays behind the previous line, or at the end.
         let (before, since) = latest.get(&draft.process).copied().unwrap_or_default();
         let place = if has_times && draft.time > since.filter(|_| !is_fault(&draft)) {
             let earlier = places.partition_point(|it| it.1 <= draft.time);
             earlier.checked_sub(1).map(|at| places[at].0).max(before)
-        } else if is_added(at, &draft) {
+        } else if is_added(at, &draft) || Some(at) > last_client {
             Some(u32::MAX)
         } else {
             last

@@ -33,7 +33,7 @@ pub fn read<R: Read>(
         is_cut |=
             log(session, &mut bytes, &mut recording).map_err(|(_, fault)| fault.at(&name, 1))?;
     }
-    // Each key is `null` at first. If that stands for a loaded row, its absence needs another value.
+    // Each key is `null` at first. If that means a loaded row, its absence needs another value.
     let keys = |id| {
         let ops = recording.txns.iter().flat_map(|txn| &txn.2);
         ops.filter(|op| op.value == id).map(|op| op.key).collect::<BTreeSet<_>>()

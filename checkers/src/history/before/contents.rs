@@ -35,7 +35,14 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
                 add.input().as_int().unwrap_or(1).saturating_mul(sign)
             });
             let amounts: Vec<i64> = amounts.collect();
-            (!is_subset_sum(read.as_int()?.into(), &amounts)).then_some((group.key, read))
+            // A stock that is sold out shows the empty sum, too.
+            let is_sold_out = *read == Value::Int(0)
+                && amounts.iter().max().is_some_and(|it| *it < 0)
+                && group
+                    .ops()
+                    .any(|op| op.verb() == "add" && op.output().is_some() && op.end() < Some(end));
+            (is_sold_out || !is_subset_sum(read.as_int()?.into(), &amounts))
+                .then_some((group.key, read))
         };
         // In a short history, the increments and the decrements may return only one or two sums.
         let results = group.ops().filter(|op| op.verb() == "add").filter_map(|op| op.output());

@@ -111,8 +111,12 @@ pub(super) fn check_stalled(
     let (Some(begin), Some(newest)) = (begin, feed.newest(|it| it.is_polled)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.clone().filter(|poll| poll.last == poll.after || poll.last >= newest);
+    // A batch is an end, too, if nobody continued it and its replica has not shown more.
+    let continued: BTreeSet<_> = behind.clone().map(|poll| poll.after).collect();
+    let cut = behind.filter(|poll| !continued.contains(&poll.last));
     let due = final_replicas(group, "poll", [finals, settled]);
-    let last: BTreeMap<_, _> = behind.map(|poll| (replica(&poll.op), poll)).collect();
+    let last: BTreeMap<_, _> =
+        cut.chain(ends.clone()).map(|poll| (replica(&poll.op), poll)).collect();
     let of_nodes = due.keys().filter_map(|it| last.get(it).copied());
     if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
         let (reader, last) = (poll.op.process(), poll.last);

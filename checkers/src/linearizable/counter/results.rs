@@ -36,8 +36,7 @@ pub(super) fn check(
     let second = adds.get(1).map(|add| calls.calls[add.0].invoke);
     let is_observed = second.is_none()
         || calls.calls.iter().any(|it| it.input == CounterInput::Read && it.complete > second)
-        || !sums.is_empty()
-        || adds.iter().all(|add| add.3 == Returns::Amounts && !op(add.0).input().is_null());
+        || adds.iter().any(|add| add.3 == Returns::Sums || !op(add.0).input().is_null());
     let constants = adds.iter().filter(|add| add.3 == Returns::Constant).map(|add| add.0);
     // A stale sum may be far from the right one, but several equal results are no sums then.
     let is_exact = sums.is_empty() && constants.clone().count() > 2;
