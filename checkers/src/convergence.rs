@@ -57,7 +57,9 @@ pub fn check(history: &History) -> CheckerReport {
     let named: BTreeSet<&str> = history.ops().map(|op| final_phase::node(&op)).collect();
     let why = unfinished.as_deref().unwrap_or("the history has no final phase");
     let first = final_phase::begin(history);
-    let is_healed = first.is_some_and(|event| event.f().as_str() == final_phase::FINAL_PHASE);
+    let is_healed = first.zip(begin).is_some_and(|(mark, begin)| {
+        mark.f().as_str() == final_phase::FINAL_PHASE && mark.index.0 <= begin.index.0 + 1
+    });
     let when = if is_healed { "After all faults had ended" } else { "At the end" };
     let (mut findings, mut latencies) = (Findings::new("convergence"), Vec::new());
     findings.need_real_time(history);

@@ -101,7 +101,9 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
 pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {
     let begin = begin(history)?;
     let flagged = || {
-        let fault = history.nemesis().rfind(|event| !is_phase(*event)).map(|event| event.index);
+        // A last `kill` only ends the test.
+        let is_fault = |it: &EventView<'_>| !is_phase(*it) && it.f().as_str() != "kill";
+        let fault = history.nemesis().rfind(is_fault).map(|event| event.index);
         let is_last = history.ops().all(|op| op.invoke.index < begin.index);
         let after = if is_last { fault } else { Some(begin.index) };
         history.ops().find(|op| Some(op.invoke.index) > after && is_final(op))

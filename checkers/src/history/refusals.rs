@@ -26,6 +26,18 @@ fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
     (end.process, end.kind) = (unused, EventType::Info);
 }
 
+/// Returns the positions and keys of the steps with this name and `null`, except those that follow
+/// a write of their key.
+fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a Value)> + use<'a> {
+    let mut written = BTreeSet::new();
+    steps(op).into_iter().flatten().enumerate().filter_map(move |(at, step)| {
+        let [f, key, value] = step.as_list()? else { return None };
+        let is_first =
+            if f.as_str()? == "w" { written.insert(key) } else { !written.contains(key) };
+        (is_first && f.as_str()? == name && value.is_null()).then_some((at, key))
+    })
+}
+
 impl History {
     /// Returns a history in which the updates that returned `null` have an unknown outcome, and one
     /// of them. Returns `None` unless others returned a status or a sum, as after a `SET NX` of
@@ -180,30 +192,33 @@ impl History {
     /// without the reads that may have seen them, or `None` if there are no such writes. Each of
     /// these steps becomes a read of a key that nobody writes.
     pub fn without_open_clears(&self) -> Option<History> {
-        fn key_of<'a>(step: &'a Value, name: &str) -> Option<&'a Value> {
-            let [f, key, Value::Null] = step.as_list()? else { return None };
-            (f.as_str() == Some(name)).then_some(key)
-        }
         self.may_have_step(&["w"], |name, value| name == "w" && value.is_null()).then_some(())?;
         let is_open = |op: &OpView<'_>| {
             op.outcome != EventType::Fail && op.output().is_none_or(Value::is_null)
         };
-        let open = self.ops().filter(is_open).filter_map(|op| steps(&op)).flatten();
-        let cleared: BTreeSet<_> = open.filter_map(|step| key_of(step, "w")).collect();
-        cleared.first()?;
-        let void = Value::list(["r".into(), "(omitted)".into(), self.initial().clone()]);
+        let open = || self.ops().filter(is_open);
+        let keys = open().flat_map(|op| nulls(&op, "w").map(move |(_, key)| (op.key(), key)));
+        let cleared: BTreeSet<_> = keys.collect();
+        let first = open().find(|op| nulls(op, "w").next().is_some())?;
+        let step = |f: &str, key: &str, value| Value::list([f.into(), key.into(), value]);
         let mut events = self.events().to_vec();
         for op in self.ops() {
-            let name = if is_open(&op) { "w" } else { "r" };
-            let is_void = |step| key_of(step, name).is_some_and(|key| cleared.contains(key));
-            for (at, _) in steps(&op).into_iter().flatten().enumerate().filter(|it| is_void(it.1)) {
+            let own = nulls(&op, if is_open(&op) { "w" } else { "r" });
+            for (at, _) in own.filter(|(_, key)| cleared.contains(&(op.key(), *key))) {
                 for index in op.end().into_iter().chain([op.invoke.index]) {
-                    if let Value::List(steps) = &mut events[index.0 as usize].value {
-                        steps.iter_mut().skip(at).take(1).for_each(|step| *step = void.clone());
+                    if let Value::List(steps) = &mut events[index.0 as usize].value
+                        && let Some(old) = steps.iter_mut().nth(at)
+                    {
+                        *old = step("r", "(omitted)", self.initial().clone());
                     }
                 }
             }
         }
+        // A last transaction shows that the other writes of `null` are still clears.
+        let value = Value::list(["w", "r"].map(|f| step(f, "(cleared)", Value::Null)));
+        let (process, time) = (self.unused_processes().next()?, events.last()?.time);
+        let last = Event { process, time, value, extra: None, ..first.invoke.to_event() };
+        events.extend([last.clone(), Event { kind: EventType::Ok, ..last }]);
         Some(self.with_events(events.into_iter()))
     }
 

@@ -90,7 +90,12 @@ pub fn check(history: &History) -> CheckerReport {
         deliveries::check(&feed, rounds, open.as_ref(), is_due, &mut findings);
         let settled = feed.appends.iter().filter_map(|it| it.op.output().and(it.op.end())).max();
         let reads = round(None).or(mark).or(final_phase);
-        deliveries::check_stalled(&feed, &group, [mark.or(reads), reads, settled], &mut findings);
+        deliveries::check_stalled(
+            &feed,
+            &group,
+            [mark.min(reads).or(reads), reads, settled],
+            &mut findings,
+        );
         folds::check(&feed, &group, [final_phase, settled], &mut findings);
         polls += feed.polls.len();
         if count(&findings) > before && feed.may_have_cursor() {

@@ -323,14 +323,15 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     all
 }
 
-/// Checks whether all claims are of a serial order, in which it makes no difference whether the
+/// Checks whether the claims amount to a serial order, in which it makes no difference whether the
 /// clear of an empty register writes.
 fn is_serial(claims: &Claims) -> bool {
     let options = claims.transactions.as_ref();
-    let mut models = claims.isolation.iter().chain(options.into_iter().flat_map(|it| &it.models));
-    (options.is_some() || !claims.isolation.is_empty())
-        && options.is_none_or(|it| it.anomalies.is_empty())
-        && models.all(|model| model.implies(Model::Serializable))
+    let models = claims.isolation.iter().chain(options.into_iter().flat_map(|it| &it.models));
+    let implies_all =
+        |it: &Model| models.clone().chain([&Model::Serializable]).all(|other| it.implies(*other));
+    options.is_none_or(|it| it.anomalies.is_empty())
+        && (models.clone().any(implies_all) || options.is_some() && models.clone().next().is_none())
 }
 
 /// Names a `w` without a result, if another one shows that a `w` does nothing without its row.

@@ -104,10 +104,12 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
     let mut is_excerpt = false;
     if !is_numbered(drafts) {
         is_excerpt = skips_indices(drafts);
+        let blocks = drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count();
         // Threads may swap two lines.
         let is_concatenated = seams(drafts)
             .any(|(a, b)| drafts[b].index.map(|it| it + 1) < drafts[a].index)
-            || drafts.chunk_by(|a, b| is_fault(a) == is_fault(b)).count() <= 3;
+            || blocks == 2
+            || blocks == 3 && !is_skewed(drafts);
         merge_by_index(drafts, notes);
         // After the merge, the events of other parts would seem to fill the gaps in a part.
         detach_unfinished(drafts, false, notes);
@@ -141,11 +143,16 @@ pub(super) fn put_in_order(drafts: &mut Vec<Draft>, notes: &mut Notes) -> Vec<(N
     declared
 }
 
+/// Returns whether the times of the clients go back, other than to the 0 of a timeout.
+fn is_skewed(drafts: &[Draft]) -> bool {
+    let counts = |it: &&Draft| it.kind != EventType::Info || it.time != Some(Nanos(0));
+    !recorded_by_clients(drafts).filter(counts).filter_map(|it| it.time).is_sorted()
+}
+
 /// Places faults by their times among the clients' events, which keep their order. Unless the file
 /// `is_concatenated`, its lines are more reliable than the clocks.
 fn place_faults(drafts: &mut Vec<Draft>, is_concatenated: bool, notes: &mut Notes) {
-    let is_skewed =
-        !recorded_by_clients(drafts).filter_map(|it| it.time).filter(|it| it.0 > 0).is_sorted();
+    let is_skewed = is_skewed(drafts);
     let is_timed = |it: &Draft| it.time.is_some() || it.kind == EventType::Info && !is_fault(it);
     if drafts.iter().all(is_timed) && is_concatenated {
         let mut latest = None;

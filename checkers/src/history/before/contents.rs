@@ -29,18 +29,19 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
             };
             let reads = group.ops().filter(is_read);
             let (end, read) = reads.filter_map(|op| Some((op.end()?, op.output()?))).min()?;
-            let adds = group.ops().filter(|op| op.verb() == "add" && op.invoke.index < end);
-            let amounts = adds.map(|add| {
+            let adds = || group.ops().filter(|op| op.verb() == "add");
+            let amount = |add: OpView<'_>| {
                 let sign = if add.f().starts_with("dec") { -1 } else { 1 };
                 add.input().as_int().unwrap_or(1).saturating_mul(sign)
-            });
-            let amounts: Vec<i64> = amounts.collect();
+            };
+            let amounts: Vec<i64> = adds().filter(|op| op.invoke.index < end).map(amount).collect();
             // A stock that is sold out shows the empty sum, too.
-            let is_sold_out = *read == Value::Int(0)
-                && amounts.iter().max().is_some_and(|it| *it < 0)
+            let is_sold_out = adds().any(|op| op.outcome == EventType::Ok && op.invoke.index < end)
+                && adds().all(|op| op.outcome == EventType::Fail || amount(op) < 0)
                 && group
                     .ops()
-                    .any(|op| op.verb() == "add" && op.output().is_some() && op.end() < Some(end));
+                    .filter(is_read)
+                    .all(|op| op.output().is_none_or(|it| *it == Value::Int(0)));
             (is_sold_out || !is_subset_sum(read.as_int()?.into(), &amounts))
                 .then_some((group.key, read))
         };

@@ -10,6 +10,7 @@ use crate::final_phase::{final_replicas, is_final, replica};
 use crate::findings::{Findings, when};
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::value::Value;
+use std::cmp::max_by_key;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The invocations of all appends, each with the last end up to it. An open transaction may hold
@@ -111,12 +112,15 @@ pub(super) fn check_stalled(
     let (Some(begin), Some(newest)) = (begin, feed.newest(|it| it.is_polled)) else { return };
     let behind = feed.polls.iter().filter(|it| it.op.invoke.index > begin && it.after < newest);
     let ends = behind.clone().filter(|poll| poll.last == poll.after || poll.last >= newest);
-    // A batch is an end, too, if nobody continued it and its replica has not shown more.
-    let continued: BTreeSet<_> = behind.clone().map(|poll| poll.after).collect();
-    let cut = behind.filter(|poll| !continued.contains(&poll.last));
     let due = final_replicas(group, "poll", [finals, settled]);
-    let last: BTreeMap<_, _> =
-        cut.chain(ends.clone()).map(|poll| (replica(&poll.op), poll)).collect();
+    let mut last: BTreeMap<_, _> = ends.clone().map(|poll| (replica(&poll.op), poll)).collect();
+    // A batch is an end, too, if its reader did not go on and its replica has not shown more.
+    let next: BTreeSet<_> = behind.clone().map(|poll| (poll.op.process(), poll.after)).collect();
+    for poll in behind.filter(|it| it.last < newest && !next.contains(&(it.op.process(), it.last)))
+    {
+        let known = last.entry(replica(&poll.op)).or_insert(poll);
+        *known = max_by_key(*known, poll, |it| it.last);
+    }
     let of_nodes = due.keys().filter_map(|it| last.get(it).copied());
     if let Some(poll) = of_nodes.chain(ends.rev().take(1)).find(|poll| poll.last < newest) {
         let (reader, last) = (poll.op.process(), poll.last);
