@@ -101,11 +101,11 @@ pub fn begin(history: &History) -> Option<EventView<'_>> {
 pub(crate) fn begin_of_reads(history: &History) -> Option<EventView<'_>> {
     let begin = begin(history)?;
     let flagged = || {
-        // A last `kill` only ends the test.
-        let is_fault = |it: &EventView<'_>| !is_phase(*it) && it.f().as_str() != "kill";
-        let fault = history.nemesis().rfind(is_fault).map(|event| event.index);
-        let is_last = history.ops().all(|op| op.invoke.index < begin.index);
-        let after = if is_last { fault } else { Some(begin.index) };
+        let last = history.ops().last().map(|op| op.invoke.index);
+        let is_shutdown = |it: &EventView<'_>| it.f().as_str() == "kill" && Some(it.index) > last;
+        let fault = history.nemesis().rfind(|it| !is_phase(*it) && !is_shutdown(it));
+        let after =
+            if last < Some(begin.index) { fault.map(|it| it.index) } else { Some(begin.index) };
         history.ops().find(|op| Some(op.invoke.index) > after && is_final(op))
     };
     let first = (history.may_have_fields() && !history.is_run()).then(flagged).flatten();

@@ -27,14 +27,13 @@ fn reopen(events: &mut [Event], op: &OpView<'_>, unused: Process) {
 }
 
 /// Returns the positions and keys of the steps with this name and `null`, except those that follow
-/// a write of their key.
+/// a write of another value to their key.
 fn nulls<'a>(op: &OpView<'a>, name: &'a str) -> impl Iterator<Item = (usize, &'a Value)> + use<'a> {
     let mut written = BTreeSet::new();
     steps(op).into_iter().flatten().enumerate().filter_map(move |(at, step)| {
         let [f, key, value] = step.as_list()? else { return None };
-        let is_first =
-            if f.as_str()? == "w" { written.insert(key) } else { !written.contains(key) };
-        (is_first && f.as_str()? == name && value.is_null()).then_some((at, key))
+        written.extend((f.as_str()? == "w" && !value.is_null()).then_some(key));
+        (f.as_str()? == name && value.is_null() && !written.contains(key)).then_some((at, key))
     })
 }
 
@@ -207,19 +206,19 @@ impl History {
             for (at, _) in own.filter(|(_, key)| cleared.contains(&(op.key(), *key))) {
                 for index in op.end().into_iter().chain([op.invoke.index]) {
                     if let Value::List(steps) = &mut events[index.0 as usize].value
-                        && let Some(old) = steps.iter_mut().nth(at)
+                        && let Some(old) = steps.get_mut(at)
                     {
                         *old = step("r", "(omitted)", self.initial().clone());
                     }
                 }
             }
         }
-        // A last transaction shows that the other writes of `null` are still clears.
+        // A first transaction shows that the other writes of `null` are still clears.
         let value = Value::list(["w", "r"].map(|f| step(f, "(cleared)", Value::Null)));
-        let (process, time) = (self.unused_processes().next()?, events.last()?.time);
-        let last = Event { process, time, value, extra: None, ..first.invoke.to_event() };
-        events.extend([last.clone(), Event { kind: EventType::Ok, ..last }]);
-        Some(self.with_events(events.into_iter()))
+        let (process, time) = (self.unused_processes().next()?, events.first()?.time);
+        let begin = Event { process, time, value, extra: None, ..first.invoke.to_event() };
+        let added = [begin.clone(), Event { kind: EventType::Ok, ..begin }];
+        Some(self.with_events(added.into_iter().chain(events)))
     }
 
     /// Returns a test for adds. A word that an `append` to a text returns is no status, because it

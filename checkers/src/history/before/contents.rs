@@ -35,13 +35,19 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
                 add.input().as_int().unwrap_or(1).saturating_mul(sign)
             };
             let amounts: Vec<i64> = adds().filter(|op| op.invoke.index < end).map(amount).collect();
-            // A stock that is sold out shows the empty sum, too.
-            let is_sold_out = adds().any(|op| op.outcome == EventType::Ok && op.invoke.index < end)
-                && adds().all(|op| op.outcome == EventType::Fail || amount(op) < 0)
-                && group
-                    .ops()
-                    .filter(is_read)
-                    .all(|op| op.output().is_none_or(|it| *it == Value::Int(0)));
+            // A stock that is sold out shows the empty sum, too, but so does a replica that lags.
+            let early =
+                || adds().filter(|op| op.invoke.index < end && op.outcome != EventType::Fail);
+            let mut sums = group.ops().filter(is_read).filter_map(|op| op.output()?.as_int());
+            let is_replicated = |op: OpView<'_>| {
+                let mut events = op.complete.into_iter().chain([op.invoke]);
+                events.any(|it| it.node().is_some() || it.has_flag("final?"))
+            };
+            let is_sold_out = *read == Value::Int(0)
+                && early().any(|op| op.outcome == EventType::Ok)
+                && early().all(|op| amount(op) < 0)
+                && sums.all(|sum| sum >= 0)
+                && (adds().all(|op| amount(op) < 0) || !group.ops().any(is_replicated));
             (is_sold_out || !is_subset_sum(read.as_int()?.into(), &amounts))
                 .then_some((group.key, read))
         };
