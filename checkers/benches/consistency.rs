@@ -45,6 +45,16 @@ fn crashing<const MODEL: usize>(bencher: Bencher<'_, '_>, operations: usize) {
     bench(bencher, &history(operations, 100), MODELS[MODEL]);
 }
 
+/// Every fifth write is a delete, so the writes that reads of `null` saw must be found.
+#[divan::bench(args = &SIZES[..3], consts = [1, 2], max_time = 5, sample_count = 5)]
+fn deleting<const MODEL: usize>(bencher: Bencher<'_, '_>, operations: usize) {
+    let mut events = history(operations, 0).events().to_vec();
+    for event in events.iter_mut().filter(|it| it.value.as_int().is_some_and(|it| it % 5 == 0)) {
+        event.value = Value::Null;
+    }
+    bench(bencher, &History::from_events(events).unwrap(), MODELS[MODEL]);
+}
+
 #[divan::bench(args = SIZES, max_time = 5, sample_count = 5)]
 fn least_k(bencher: Bencher<'_, '_>, operations: usize) {
     let history = history(operations, 0);

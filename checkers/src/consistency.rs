@@ -18,9 +18,8 @@
 //! and Sandberg (1988).
 //!
 //! *Values*: each value should be written to a key at most once, so that it is clear which write
-//! each read saw. Reads of values that were written several times are ignored, and so are those of
-//! an initial value that was written again; if nothing else violates the model, the result is
-//! undecided. A crashed write counts if its value was read. A compare-and-set reads and writes at
+//! each read saw. Otherwise, as after deletes, a search chooses among the writes, within a budget.
+//! A crashed write counts if its value was read. A compare-and-set reads and writes at
 //! one moment; in the views of other processes it is a write.
 //!
 //! *Lists* that single operations append to and read can be checked for causal consistency too.

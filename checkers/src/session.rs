@@ -1,5 +1,5 @@
 //! The four session guarantees (Terry et al., *Session Guarantees for Weakly Consistent
-//! Replicated Data*, 1994), for registers with unique values.
+//! Replicated Data*, 1994), for registers.
 //!
 //! A session is a process. The writes of each key have one order, which is the same for all
 //! sessions but is not recorded in the history. A guarantee holds if *some* order of each key's
@@ -25,9 +25,8 @@
 //! also checked together, because their demands may contradict each other even if those of each
 //! guarantee do not.
 //!
-//! *Assumptions*: the values of a key are unique. If a value was written twice, or the initial
-//! value was written (as `delete` does), its reads are ignored. If there are any, what the others
-//! do not violate is "unknown", unless the history is shown to be sequentially consistent. A read
+//! *Values*: if a value was written twice, or the initial value was written (as `delete` does), a
+//! search chooses the write that each of its reads saw, for each guarantee separately. A read
 //! of a value that nobody wrote violates all guarantees. A crashed write counts as soon as a
 //! session has read it. A compare-and-set reads one version and writes the next; one that replaces
 //! a value by itself only reads.
@@ -40,16 +39,19 @@ mod cycle;
 mod demand;
 mod sessions;
 
-use crate::consistency::{ConsistencyChecker, ModelResult, Options, rewrite};
-use crate::figures::Figures;
+use crate::consistency::{ConsistencyChecker, ModelResult, Operations, Options, rewrite};
 use crate::history::History;
-use crate::linearizable::{Unknown, same_initial};
 use crate::models::Model;
+use crate::transactions::registers::ReadsFrom;
+use crate::transactions::serial;
+use crate::transactions::sources::{self, Rule};
+use crate::transactions::weak::Conclusion;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use cycle::Labelled;
 use demand::Demand;
 use sessions::Sessions;
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 /// The maximum number of cycles that are explained for each guarantee.
 const EXPLAINED_MAX: usize = 4;
@@ -64,113 +66,131 @@ const GUARANTEES: [Model; 4] = [
 /// All four guarantees together.
 const ALL_FOUR: Model = Model::SessionGuarantees;
 
+/// Checks all session guarantees of a history of reads and writes.
+pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
+    check_only(history, &[ALL_FOUR], options)
+}
+
 /// Checks only these guarantees.
 pub fn check_only(history: &History, guarantees: &[Model], options: &Options<'_>) -> CheckerReport {
-    let mut report = check(history, options);
-    if guarantees.contains(&ALL_FOUR) || report.valid == Valid::Unknown {
-        return report;
-    }
-    let names: Vec<&str> = guarantees.iter().map(|model| model.name()).collect();
-    report.models.retain(|name, _| names.contains(&name.as_str()));
-    let guarantees = GUARANTEES.map(Model::name);
-    let is_other = |kind: &str| guarantees.contains(&kind) || kind == ALL_FOUR.name();
-    report
-        .anomalies
-        .retain(|anomaly| names.contains(&anomaly.kind.as_str()) || !is_other(&anomaly.kind));
-    report.valid = report.models.values().copied().fold(Valid::True, Valid::and);
-    report.why = report.anomalies.first().map(|anomaly| {
-        let broken = report.models.iter().filter(|(_, valid)| **valid == Valid::False);
-        let broken: Vec<&str> = broken.map(|(name, _)| name.as_str()).collect();
-        format!("not {}: {}", broken.join(", not "), anomaly.explanation)
+    let is_wanted = |it: &Model| guarantees.contains(it) || guarantees.contains(&ALL_FOUR);
+    let wanted: Vec<Model> = GUARANTEES.into_iter().chain([ALL_FOUR]).filter(is_wanted).collect();
+    let for_all = LazyCell::new(|| {
+        let options = Options { stop: options.stop, ..Options::default() };
+        ConsistencyChecker::new(history, options).for_all_models()
     });
-    if report.valid == Valid::Unknown {
-        report.why.clone_from(&report.figures.unclear);
-    }
-    report
-}
-
-/// Checks the session guarantees of a history of reads and writes. Of the `options`, only the
-/// limits of time and memory apply.
-pub fn check(history: &History, options: &Options<'_>) -> CheckerReport {
-    if let Err(why) = same_initial(history) {
-        return CheckerReport::unknown(why);
-    }
-    let sessions = match Sessions::of(history) {
-        Ok(sessions) => sessions,
-        Err(why) => return without_versions(history, why, options),
-    };
-    let demands = match demand::all(&sessions, options) {
-        Ok(demands) => demands,
-        Err(why) => return without_versions(history, why.to_string(), options),
-    };
-    let mut unclear = sessions.unclear.clone();
-    let mut explain = |name: &str, found: &[Vec<Demand>]| {
-        let first = found.iter().take(EXPLAINED_MAX).map(|cycle| anomaly(name, &sessions, cycle));
-        let is_certain =
-            |it: &Anomaly| rewrite(history, &it.ops).map(|why| unclear = Some(why)).is_none();
-        first.filter(is_certain).collect::<Vec<_>>()
-    };
-    let mut models = BTreeMap::new();
-    let mut anomalies = Vec::new();
-    let (mut details, mut figures) = (serde_json::Map::new(), Figures::default());
-    details.insert("sessions".into(), sessions.steps().len().into());
-    details.insert("reads".into(), sessions.reads().into());
-    details.insert("writes".into(), sessions.writes().into());
-    let mut broken = Vec::new();
-    for guarantee in GUARANTEES {
-        if options.is_stopped() {
-            return CheckerReport::unknown(Unknown::Stopped.to_string());
-        }
-        let name = guarantee.name();
-        let mut found = cycles(&sessions, &demands, |demand| demand.is_of(guarantee));
-        let key = |demand: &Demand| sessions.key_of(demand.older);
-        let mut keys: BTreeSet<u32> = found.iter().flatten().map(key).collect();
-        if guarantee == Model::WritesFollowReads {
-            let early = demand::reads_of_own_future(&sessions);
-            keys.extend(early.iter().map(key));
-            let first = early.first().filter(|_| found.is_empty());
-            found.extend(first.map(|demand| vec![*demand]));
-        }
-        let explained = explain(name, &found);
-        let valid = match (explained.is_empty(), found.is_empty() && sessions.unclear.is_none()) {
-            (false, _) => Valid::False,
-            (true, false) => Valid::Unknown,
-            (true, true) => Valid::True,
+    let all_hold = || for_all.as_ref().is_some_and(|all| all.valid == Valid::True);
+    try_check(history, &wanted, options, &all_hold).unwrap_or_else(|why| {
+        let Some(ModelResult { valid, why, anomaly, .. }) = for_all.clone() else {
+            return CheckerReport::unknown(why);
         };
-        models.insert(name.to_owned(), valid);
-        let keys = if explained.is_empty() { 0 } else { keys.len() };
-        details.insert(name.into(), keys.into());
-        figures.violating_keys.insert(guarantee, keys);
-        broken.extend(explained.first().map(|_| name));
-        anomalies.extend(explained);
-    }
-    if broken.is_empty() {
-        let found = cycles(&sessions, &demands, |_| true);
-        anomalies.extend(explain(ALL_FOUR.name(), &found).into_iter().take(1));
-        broken.extend(anomalies.first().map(|_| ALL_FOUR.name()));
-    }
-    figures.unclear.clone_from(&unclear);
-    if let Some(why) = unclear.filter(|_| broken.is_empty()) {
-        return without_versions(history, why, options);
-    }
-    let valid = if broken.is_empty() { Valid::True } else { Valid::False };
-    models.insert(ALL_FOUR.name().to_owned(), valid);
-    let first = anomalies.first().map_or("", |anomaly| anomaly.explanation.as_str());
-    let why = (valid == Valid::False).then(|| format!("not {}: {first}", broken.join(", not ")));
-    CheckerReport { valid, why, details, figures, anomalies, models }
+        let models = wanted.iter().map(|model| (model.name().to_owned(), valid)).collect();
+        CheckerReport {
+            anomalies: Vec::from_iter(anomaly),
+            models,
+            ..CheckerReport::new(valid, why)
+        }
+    })
 }
 
-/// Checks a history whose reads cannot be assigned to writes.
-fn without_versions(history: &History, why: String, options: &Options<'_>) -> CheckerReport {
-    let options = Options { stop: options.stop, ..Options::default() };
-    let checker = ConsistencyChecker::new(history, options);
-    let Some(ModelResult { valid, why, anomaly, .. }) = checker.for_all_models() else {
-        return CheckerReport::unknown(why);
+/// Checks the guarantees one by one. `all_hold` returns whether a stronger model proves them.
+/// Fails at a limit, and if a read has no write.
+fn try_check(
+    history: &History,
+    wanted: &[Model],
+    options: &Options<'_>,
+    all_hold: &dyn Fn() -> bool,
+) -> Result<CheckerReport, String> {
+    let operations = Operations::of(history)?;
+    let registers = ReadsFrom::new(&operations.table);
+    if registers.flawed() > 0 || operations.contradiction.is_some() {
+        return Err("an operation has an impossible result".into());
+    }
+    let sessions = Sessions::of(history, &registers);
+    let demands = demand::all(&sessions, options).map_err(|why| why.to_string())?;
+    let (mut report, mut broken) = (CheckerReport::new(Valid::True, None), Vec::new());
+    report.details.insert("sessions".into(), sessions.steps().len().into());
+    report.details.insert("reads".into(), (sessions.reads() + registers.ambiguous()).into());
+    report.details.insert("writes".into(), sessions.writes().into());
+    // One search is enough if the guarantees hold together.
+    let search = |guarantee| search(history, &registers, guarantee, options);
+    let may_hold =
+        || wanted.contains(&ALL_FOUR) && violations(&sessions, &demands, ALL_FOUR).1 == 0;
+    let together = LazyCell::new(|| may_hold().then(|| search(ALL_FOUR)));
+    for &guarantee in wanted {
+        let name = guarantee.name();
+        if guarantee == ALL_FOUR && !broken.is_empty() {
+            report.models.insert(name.into(), Valid::False);
+            break;
+        }
+        let (cycles, keys) = violations(&sessions, &demands, guarantee);
+        let shown = cycles.iter().take(EXPLAINED_MAX);
+        let anomalies = shown.map(|cycle| anomaly(name, &sessions, cycle)).collect();
+        let mut found = Conclusion { anomalies, undecided: None };
+        if cycles.is_empty() && registers.ambiguous() > 0 && !all_hold() {
+            let known =
+                together.clone().filter(|it| guarantee == ALL_FOUR || it.valid() == Valid::True);
+            found = known.unwrap_or_else(|| search(guarantee));
+        }
+        let Conclusion { anomalies, undecided } = &mut found;
+        anomalies
+            .retain(|it| rewrite(history, &it.ops).map(|why| *undecided = Some(why)).is_none());
+        let open = undecided.take().or_else(|| operations.omission());
+        *undecided = open.filter(|_| anomalies.is_empty() && !all_hold());
+        if guarantee != ALL_FOUR {
+            let keys = if anomalies.is_empty() { 0 } else { keys };
+            report.details.insert(name.into(), keys.into());
+            report.figures.violating_keys.insert(guarantee, keys);
+        }
+        report.models.insert(name.into(), found.valid());
+        report.valid = report.valid.and(found.valid());
+        report.figures.unclear = report.figures.unclear.or(found.undecided);
+        broken.extend(found.anomalies.first().map(|_| name));
+        report.anomalies.extend(found.anomalies);
+    }
+    let first = report.anomalies.first();
+    let why = first.map(|it| format!("not {}: {}", broken.join(", not "), it.explanation));
+    report.why = why.or(report.figures.unclear.clone());
+    Ok(report)
+}
+
+/// Searches for writes of the ambiguous reads with which a guarantee holds.
+fn search(
+    history: &History,
+    registers: &ReadsFrom<'_>,
+    guarantee: Model,
+    options: &Options<'_>,
+) -> Conclusion {
+    let check = |part: &ReadsFrom<'_>| {
+        let sessions = Sessions::of(history, part);
+        let demands = demand::all(&sessions, options).map_err(|why| why.to_string())?;
+        let (cycles, _) = violations(&sessions, &demands, guarantee);
+        Ok::<_, String>(cycles.first().map(|cycle| anomaly(guarantee.name(), &sessions, cycle)))
     };
-    let guarantees = GUARANTEES.into_iter().chain([ALL_FOUR]);
-    let models = guarantees.map(|model| (model.name().to_owned(), valid)).collect();
-    let anomalies = anomaly.into_iter().collect();
-    CheckerReport { anomalies, models, ..CheckerReport::new(valid, why) }
+    let rule = Rule {
+        kind: guarantee.name(),
+        is_violated: &|part| Ok(check(part)?.is_some()),
+        explain: &|part| check(part).ok()?,
+    };
+    sources::search(registers, &rule, &serial::Options { steps: options.steps, stop: options.stop })
+}
+
+/// Returns the cycles that violate a guarantee, and the number of keys with a violation.
+fn violations(
+    sessions: &Sessions<'_>,
+    demands: &[Demand],
+    guarantee: Model,
+) -> (Vec<Vec<Demand>>, usize) {
+    let mut found = cycles(sessions, demands, |it| guarantee == ALL_FOUR || it.is_of(guarantee));
+    let key = |demand: &Demand| sessions.key_of(demand.older);
+    let mut keys: BTreeSet<u32> = found.iter().flatten().map(key).collect();
+    if [Model::WritesFollowReads, ALL_FOUR].contains(&guarantee) {
+        let early = demand::reads_of_own_future(sessions);
+        keys.extend(early.iter().map(key));
+        let first = early.first().filter(|_| found.is_empty());
+        found.extend(first.map(|demand| vec![*demand]));
+    }
+    (found, keys.len())
 }
 
 /// Returns the cycles that these demands form, at most one per key, each as its demands in order.

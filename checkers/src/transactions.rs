@@ -37,6 +37,7 @@ mod scratch;
 pub mod serial;
 mod shape;
 mod solver;
+pub(crate) mod sources;
 mod stop;
 mod table;
 mod text;

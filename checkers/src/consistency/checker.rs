@@ -14,10 +14,12 @@ use super::{
 use crate::history::History;
 use crate::linearizable::{self, ModelKind, Options};
 use crate::models::{self, Model};
-use crate::transactions::Table;
 use crate::transactions::registers::{Node, ReadsFrom};
+use crate::transactions::sources::{self, Rule};
 use crate::transactions::weak::Graph;
+use crate::transactions::{Table, serial};
 use crate::verdict::{Anomaly, Valid};
+use std::sync::OnceLock;
 
 /// The result for one model.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,6 +47,7 @@ pub struct ConsistencyChecker<'h, 'o> {
     object: ModelKind,
     operations: Result<Operations, String>,
     options: Options<'o>,
+    is_sequential: OnceLock<bool>,
 }
 
 /// The limit on steps of a search that the caller did not request.
@@ -68,7 +71,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         } else {
             (ModelKind::Register, Operations::of(history))
         };
-        ConsistencyChecker { history, object, operations, options }
+        ConsistencyChecker { history, object, operations, options, is_sequential: OnceLock::new() }
     }
 
     /// Checks these models, and returns the results in the same order.
@@ -95,10 +98,6 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             };
             results.push(result);
         }
-        let is_open = |it: &ModelResult| it.valid == Valid::Unknown && models.contains(&it.model);
-        if !models.contains(&Model::Sequential) && results.iter().any(is_open) {
-            results.extend(registers.ok().and_then(|registers| self.sequential_order(&registers)));
-        }
         // An undecided model may follow from one that was decided later.
         for at in 0..results.len() {
             if results[at].valid == Valid::Unknown
@@ -121,17 +120,18 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         }
         let registers = ReadsFrom::new(&self.operations.as_ref().ok()?.table);
         self.impossible(&registers, Model::Linearizable)
-            .or_else(|| self.sequential_order(&registers))
+            .or_else(|| self.is_sequential(&registers).then(|| holds(Model::Sequential)))
     }
 
-    /// Returns that the history is sequentially consistent, if a short search shows it. Only this
-    /// search can choose among the writes of a value that was written several times.
-    fn sequential_order(&self, registers: &ReadsFrom<'_>) -> Option<ModelResult> {
-        let is_whole = self.operations.as_ref().is_ok_and(|ops| !ops.has_omissions());
+    /// Returns whether a short search shows that a history with repeated values is sequentially
+    /// consistent.
+    fn is_sequential(&self, registers: &ReadsFrom<'_>) -> bool {
         let options = Options { steps: self.options.steps.min(STEPS_FEW), ..self.options };
-        let found =
-            (is_whole && registers.ambiguous() > 0).then(|| sequential::check(registers, &options));
-        (found?.valid() == Valid::True).then(|| holds(Model::Sequential))
+        *self.is_sequential.get_or_init(|| {
+            self.operations.as_ref().is_ok_and(|ops| !ops.has_omissions())
+                && registers.ambiguous() > 0
+                && sequential::check(registers, &options).valid() == Valid::True
+        })
     }
 
     fn linearizable(&self, options: &Options<'_>) -> ModelResult {
@@ -158,16 +158,44 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         }
         match find(registers, model, &self.options) {
             Err(why) => undecided(model, &why),
-            Ok(None) => match self.assumption(registers) {
-                Some(why) => undecided(model, &why),
-                None => holds(model),
-            },
             Ok(Some(broken)) => {
-                let result = explain(registers, model, &broken);
-                let doubt = result.anomaly.as_ref().and_then(|it| rewrite(self.history, &it.ops));
-                doubt.map_or(result, |why| undecided(model, &why))
+                self.violation(model, broken.violations, explain(registers, model, &broken))
+            }
+            Ok(None) if registers.ambiguous() == 0 => self.no_violation(model, None),
+            Ok(None) if self.is_sequential(registers) => {
+                ModelResult { implied_by: Some(Model::Sequential), ..holds(model) }
+            }
+            Ok(None) => {
+                let options = Options { threads: 1, ..self.options };
+                let rule = Rule {
+                    kind: &format!("not-{model}"),
+                    is_violated: &|part| Ok(find(part, model, &options)?.is_some()),
+                    explain: &|part| {
+                        Some(explain(part, model, &find(part, model, &options).ok()??))
+                    },
+                };
+                let limits = serial::Options { steps: options.steps, stop: options.stop };
+                let mut found = sources::search(registers, &rule, &limits);
+                match found.anomalies.pop() {
+                    Some(anomaly) => self.violation(model, 0, anomaly),
+                    None => self.no_violation(model, found.undecided),
+                }
             }
         }
+    }
+
+    /// Returns the result for a violation of a weak model, unless an omitted write may explain it.
+    fn violation(&self, model: Model, count: u64, anomaly: Anomaly) -> ModelResult {
+        match rewrite(self.history, &anomaly.ops) {
+            Some(why) => undecided(model, &why),
+            None => violated(model, count, anomaly),
+        }
+    }
+
+    /// Returns the result of a check that found no violation, but may have left something `open`.
+    fn no_violation(&self, model: Model, open: Option<String>) -> ModelResult {
+        let why = open.or_else(|| self.operations.as_ref().ok()?.omission());
+        why.map_or(holds(model), |why| undecided(model, &why))
     }
 
     /// Returns a violation that no model allows.
@@ -190,45 +218,16 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         Some(violated(model, if model == Model::Causal { violations } else { 0 }, anomaly))
     }
 
-    /// Returns the assumption that does not hold, so that the model cannot be reported as
-    /// satisfied.
-    fn assumption(&self, registers: &ReadsFrom<'_>) -> Option<String> {
-        let refusals = self.operations.as_ref().map_or(0, |ops| ops.refusals_without_value);
-        match (registers.ambiguous(), refusals) {
-            (0, 0) => None,
-            (0, 1) => Some(
-                "one compare-and-set failed without reporting the value that it found".to_owned(),
-            ),
-            (0, refusals) => Some(format!(
-                "{refusals} compare-and-sets failed without reporting the values that they found"
-            )),
-            (1, _) => Some(
-                "one read returns a value that its key had several times, so it is unclear which \
-                 write it saw"
-                    .to_owned(),
-            ),
-            (reads, _) => Some(format!(
-                "{reads} reads return a value that their key had several times, so it is unclear \
-                 which write they saw"
-            )),
-        }
-    }
-
     /// Checks sequential consistency. A violation of causal convergence also violates it, and is
     /// easier to explain.
     fn sequential(&self, registers: &ReadsFrom<'_>) -> ModelResult {
         if let Ok(Some(broken)) = find(registers, Model::CausalConvergence, &self.options) {
             let weaker = explain(registers, Model::CausalConvergence, &broken);
-            return ModelResult { model: Model::Sequential, ..weaker };
+            return violated(Model::Sequential, broken.violations, weaker);
         }
         let mut found = sequential::check(registers, &self.options);
         if found.anomalies.is_empty() {
-            let is_open = self.operations.as_ref().is_ok_and(Operations::has_omissions);
-            let assumption = self.assumption(registers).filter(|_| is_open);
-            return match found.undecided.or(assumption) {
-                Some(why) => undecided(Model::Sequential, &why),
-                None => holds(Model::Sequential),
-            };
+            return self.no_violation(Model::Sequential, found.undecided);
         }
         let violations = sequential::keys_broken(registers, &found.anomalies, &self.options);
         violated(Model::Sequential, violations, found.anomalies.swap_remove(0))
@@ -236,7 +235,7 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
 }
 
 /// Explains a violation by the smallest part of the history that shows it.
-fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolation) -> ModelResult {
+fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolation) -> Anomaly {
     let part = reduce::smallest(registers, &broken.causes, |part| breaks(part, model));
     let part = part.as_ref().map(ReadsFrom::new);
     let small = part.as_ref().filter(|part| part.len() <= explain::OPERATIONS_MAX);
@@ -248,8 +247,7 @@ fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolatio
     };
     let explanation =
         explanation.unwrap_or_else(|| format!("No order of these operations satisfies {model}."));
-    let kind = format!("not-{}", model.name());
-    violated(model, broken.violations, anomaly(&kind, explanation, ops))
+    anomaly(&format!("not-{model}"), explanation, ops)
 }
 
 /// Derives the result for a model from the results so far.

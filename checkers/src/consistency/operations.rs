@@ -12,7 +12,6 @@ use crate::history::{EventType, History, OpIndex, OpView, Process};
 use crate::linearizable::{no_other_value, old_and_new, refusal, same_initial};
 use crate::transactions::{Action, KeyId, Outcome, Table, ValueId, outcome};
 use crate::value::Value;
-use std::collections::BTreeSet;
 
 /// The operations of a history on registers.
 #[derive(Debug, Default)]
@@ -28,8 +27,6 @@ pub struct Operations {
     /// The position of the first compare-and-set that was refused although it reported the
     /// expected value.
     pub contradiction: Option<usize>,
-    /// The positions of crashed compare-and-sets that expect a value that nobody can have written.
-    pub(crate) impossible: BTreeSet<usize>,
 }
 
 /// An operation before it is decided whether it counts.
@@ -54,7 +51,7 @@ impl Operations {
         for op in history.ops() {
             operations.read(&op, &mut rows)?;
         }
-        remove_impossible(&mut rows, &mut operations.impossible);
+        remove_impossible(&mut rows);
         promote(&mut rows);
         let is_open = |row: &&Row| row.outcome == Outcome::Info && row.seen && row.read.is_some();
         operations.crashed_cas = rows.iter().filter(is_open).count();
@@ -66,6 +63,17 @@ impl Operations {
     /// violation, but not that a model holds.
     pub(crate) fn has_omissions(&self) -> bool {
         self.refusals_without_value + self.crashed_cas > 0 || self.contradiction.is_some()
+    }
+
+    /// Describes these omissions.
+    pub(crate) fn omission(&self) -> Option<String> {
+        self.has_omissions().then(|| match self.refusals_without_value {
+            0 => "it is unclear which values some compare-and-sets found".to_owned(),
+            1 => "one compare-and-set failed without reporting the value that it found".to_owned(),
+            n => {
+                format!("{n} compare-and-sets failed without reporting the values that they found")
+            }
+        })
     }
 
     fn read(&mut self, op: &OpView<'_>, rows: &mut Vec<Row>) -> Result<(), String> {
@@ -167,7 +175,7 @@ pub(crate) fn rewrite(history: &History, events: &[OpIndex]) -> Option<String> {
 }
 
 /// Removes the writes of crashed compare-and-sets that expect a value that nobody can have written.
-fn remove_impossible(rows: &mut [Row], positions: &mut BTreeSet<usize>) {
+fn remove_impossible(rows: &mut [Row]) {
     let mut writers: FxMap<(KeyId, ValueId), usize> = FxMap::default();
     let mut waiting: FxMap<(KeyId, ValueId), Vec<usize>> = FxMap::default();
     for (at, row) in rows.iter().enumerate().filter(|(_, row)| row.outcome != Outcome::Fail) {
@@ -184,7 +192,6 @@ fn remove_impossible(rows: &mut [Row], positions: &mut BTreeSet<usize>) {
     while let Some(value) = missing.pop() {
         for at in waiting.remove(&value).unwrap_or_default() {
             let Some(new) = rows[at].write.take().map(|new| (rows[at].key, new)) else { continue };
-            positions.insert(rows[at].position as usize);
             let left = writers.entry(new).or_default();
             *left = left.saturating_sub(1);
             missing.extend((*left == 0).then_some(new));

@@ -6,8 +6,8 @@
 //! them one by one, each write together with its reads, as long as the rest still violates the
 //! model.
 
+use crate::transactions::Table;
 use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
-use crate::transactions::{Action, Outcome, Table, TxnId, ValueId};
 use std::collections::BTreeSet;
 
 /// Larger parts than this are not reduced.
@@ -93,34 +93,8 @@ impl Part {
 
     /// Returns a table of these operations. Reads that several writes can explain are omitted.
     fn table(&self, registers: &ReadsFrom<'_>) -> Table {
-        let row = |node: &Node| {
-            let known = registers.reads(*node).iter().all(|read| read.writer().is_some());
-            (registers.row(*node), Outcome::Ok, known && !self.write_only.contains(node))
-        };
-        some_rows(registers.table(), self.nodes.iter().map(row))
+        registers.part(self.nodes.iter().copied(), |node, read| {
+            read.writer().filter(|_| !self.write_only.contains(&node))
+        })
     }
-}
-
-/// Copies some rows of a table of single operations to a new table, each with its outcome and
-/// whether its reads count.
-pub(super) fn some_rows(
-    whole: &Table,
-    rows: impl IntoIterator<Item = (TxnId, Outcome, bool)>,
-) -> Table {
-    let mut part = Table::with_initial(whole.value(ValueId::NIL));
-    for (id, outcome, sees) in rows {
-        let row = whole.txn(id);
-        let session = part.session(whole.process(row.session));
-        part.begin(session, outcome, row.invoke, row.complete);
-        for op in whole.ops(id) {
-            let key = part.key_id(whole.key(op.key));
-            let action = match op.action {
-                Action::Read(value) if sees => Action::Read(part.value_id(whole.value(value))),
-                Action::Write(value) => Action::Write(part.value_id(whole.value(value))),
-                _ => continue,
-            };
-            part.push(key, action);
-        }
-    }
-    part
 }

@@ -1,15 +1,15 @@
 //! Sequential consistency: one order of all operations that respects the order of each process.
 //!
 //! This is serializability of transactions with one operation each. Violations are counted by
-//! keys: the keys in the evidence are removed, and the rest is checked again, so that each part
-//! counted is invalid on its own. Parts are found one after the other, so the count is a lower
-//! bound.
+//! keys: the reads of the keys in the evidence are removed, and the rest is checked again, so that
+//! each part counted is invalid on its own. Parts are found one after the other, so the count is a
+//! lower bound.
 
-use super::{Options, reduce};
+use super::Options;
 use crate::transactions::registers::ReadsFrom;
 use crate::transactions::serial::{self, Goal};
 use crate::transactions::weak::Conclusion;
-use crate::transactions::{KeyId, Table, TxnId};
+use crate::transactions::{KeyId, Table};
 use crate::verdict::Anomaly;
 use std::collections::BTreeSet;
 
@@ -26,8 +26,7 @@ pub(super) fn check(registers: &ReadsFrom<'_>, options: &Options<'_>) -> Conclus
 }
 
 fn search(registers: &ReadsFrom<'_>, options: &Options<'_>, steps: u64) -> Conclusion {
-    let stopped = || options.is_stopped();
-    let options = serial::Options { steps: options.steps.min(steps), stop: Some(&stopped) };
+    let options = serial::Options { steps: options.steps.min(steps), stop: options.stop };
     serial::check(registers, Goal::SessionSerializable, &options)
 }
 
@@ -42,7 +41,7 @@ pub(super) fn keys_broken(
     let mut broken = keys_of(table, anomalies);
     let mut checked = 2 * registers.len();
     while checked <= OPERATIONS_MAX {
-        let rest = without(table, &broken);
+        let rest = table.without_reads(|op| broken.contains(&op.key));
         checked += rest.len();
         let found = search(&ReadsFrom::new(&rest), options, STEPS_PER_PART);
         let before = broken.len();
@@ -63,11 +62,4 @@ fn keys_of(table: &Table, anomalies: &[Anomaly]) -> BTreeSet<KeyId> {
     };
     let rows = table.ids().filter(|id| is_named(*id));
     rows.flat_map(|id| table.ops(id)).map(|op| op.key).collect()
-}
-
-/// Returns the operations on all other keys.
-fn without(table: &Table, removed: &BTreeSet<KeyId>) -> Table {
-    let on_other_keys = |id: &TxnId| !table.ops(*id).iter().any(|op| removed.contains(&op.key));
-    let rows = table.ids().filter(on_other_keys);
-    reduce::some_rows(table, rows.map(|id| (id, table.txn(id).outcome, true)))
 }

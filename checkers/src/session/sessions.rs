@@ -1,22 +1,14 @@
 //! Extracts the reads and writes of each session, with versions instead of values.
 
 use crate::FxMap;
-use crate::consistency::Operations;
-use crate::history::{EventType, History, OpIndex, OpView, Process};
-use crate::linearizable::{no_other_value, refusal};
-use crate::value::Value;
-use std::collections::BTreeSet;
+use crate::history::{History, OpIndex, Process};
+use crate::transactions::registers::{INITIAL, ReadsFrom};
+use crate::transactions::{KeyId, Table};
 
 /// A version of a key: the initial value, or the value of one write. Numbers above those of all
 /// versions are *horizons*. A horizon represents everything that a session had read of a key by
 /// one of its reads, and is no older than any of these versions.
 pub(super) type Version = u32;
-
-/// The number of each key.
-type Keys<'a> = FxMap<Option<&'a Value>, u32>;
-
-/// The version of each written value of a key; `None` if the key may have had it several times.
-type Values<'a> = FxMap<(u32, &'a Value), Option<Version>>;
 
 /// A read or write of a session.
 #[derive(Clone, Copy, Debug)]
@@ -41,107 +33,52 @@ struct Origin {
 #[derive(Debug)]
 pub(super) struct Sessions<'a> {
     history: &'a History,
-    keys: Vec<Option<&'a Value>>,
+    table: &'a Table,
     origins: Vec<Origin>,
     steps: Vec<Vec<Step>>,
     /// For each read, the key of its horizon and the highest version number in it.
     horizons: Vec<(u32, Version)>,
-    /// The positions of crashed compare-and-sets that cannot have taken effect.
-    impossible: BTreeSet<usize>,
-    /// The first reason why reads are omitted. The others can still prove a violation.
-    pub(super) unclear: Option<String>,
 }
 
 impl<'a> Sessions<'a> {
-    /// Collects the sessions of a history. An error explains which assumption does not hold.
-    pub(super) fn of(history: &'a History) -> Result<Sessions<'a>, String> {
-        let (keys, origins, steps, horizons, impossible, unclear) = Default::default();
-        let mut sessions =
-            Sessions { history, keys, origins, steps, horizons, impossible, unclear };
-        if history.ops().any(|op| op.outcome == EventType::Info && op.verb() == "cas")
-            && let Ok(operations) = Operations::of(history)
-        {
-            sessions.impossible = operations.impossible;
+    /// Collects the sessions in some operations of a history, without the ambiguous reads.
+    pub(super) fn of(history: &'a History, registers: &ReadsFrom<'a>) -> Sessions<'a> {
+        let keys = 0..registers.keys() as u32;
+        let mut origins: Vec<_> = keys.map(|key| Origin { key, write: None }).collect();
+        let mut versions = vec![0; registers.len()];
+        for &node in registers.by_row() {
+            versions[node as usize] = origins.len() as Version;
+            origins.extend(
+                registers.writes(node).first().map(|it| Origin { key: it.key, write: None }),
+            );
         }
-        let mut key_numbers = Keys::default();
-        for op in history.ops() {
-            let next = sessions.keys.len() as u32;
-            if *key_numbers.entry(op.key()).or_insert(next) == next {
-                sessions.keys.push(op.key());
-                sessions.origins.push(Origin { key: next, write: None });
-            }
-        }
-        let values = sessions.versions_of_writes(&key_numbers)?;
-        sessions.record_steps(&key_numbers, &values)?;
-        Ok(sessions)
-    }
-
-    /// Assigns a version to each write that may have taken effect.
-    fn versions_of_writes(&mut self, keys: &Keys<'_>) -> Result<Values<'a>, String> {
-        let mut values = Values::default();
-        for op in self.history.ops() {
-            if (op.verb(), op.outcome) == ("cas", EventType::Fail)
-                && matches!(refusal(&op), Some(None))
-            {
-                self.unclear.get_or_insert_with(|| {
-                    format!(
-                        "the cas at index {} was refused without the value that it found",
-                        op.invoke.index
-                    )
-                });
-            }
-            let Some(value) = accesses(&op, &self.impossible)?.written else { continue };
-            let (key, version) = (keys[&op.key()], self.origins.len() as Version);
-            let is_new = value != self.history.initial() && !values.contains_key(&(key, value));
-            values.insert((key, value), is_new.then_some(version));
-            self.origins.push(Origin { key, write: None });
-        }
-        Ok(values)
-    }
-
-    /// Records the steps of each session, and the horizon of each of its reads.
-    fn record_steps(&mut self, keys: &Keys<'_>, values: &Values<'_>) -> Result<(), String> {
-        let mut numbers: FxMap<u64, usize> = FxMap::default();
-        let mut newest: FxMap<(usize, u32), Version> = FxMap::default();
-        let found = found_by_crashed(self.history, keys, values, &self.impossible)?;
-        let mut versions = self.keys.len() as Version..self.origins.len() as Version;
-        for op in self.history.ops() {
-            let Process::Client(process) = op.process() else { continue };
-            let key = keys[&op.key()];
-            let Accesses { read, written } = accesses(&op, &self.impossible)?;
-            let read = match read.or_else(|| found.get(&op.position).copied()) {
-                Some(value) => {
-                    let initial = (value == self.history.initial()).then_some(Some(key));
-                    let known = values.get(&(key, value)).copied().or(initial);
-                    let version = known.ok_or_else(|| unknown_write(&op, value))?;
-                    if version.is_none() && self.unclear.is_none() {
-                        self.unclear = Some(unclear_write(&op, value, initial.is_some()));
-                    }
-                    version
-                }
-                None => None,
-            };
-            let written = written.and_then(|_| versions.next());
-            let steps = read.map(|version| (version, false)).into_iter();
-            for (version, writes) in steps.chain(written.map(|version| (version, true))) {
-                let session = *numbers.entry(process).or_insert_with(|| {
-                    self.steps.push(Vec::new());
-                    self.steps.len() - 1
-                });
-                let step = self.steps[session].len() as u32;
-                let event = op.complete.filter(|_| !writes).unwrap_or(op.invoke);
-                let horizon = (self.origins.len() + self.horizons.len()) as Version;
-                self.steps[session].push(Step { index: event.index, version, writes, horizon });
-                if writes {
-                    self.origins[version as usize].write = Some((session as u32, step));
-                } else {
-                    let newest = newest.entry((session, key)).or_insert(version);
+        let (table, mut steps, mut horizons) = (registers.table(), Vec::new(), Vec::new());
+        for session in 1..registers.sessions() as u32 {
+            let (mut own, mut newest) = (Vec::new(), FxMap::default());
+            for node in registers.session_nodes(session) {
+                let txn = table.txn(registers.row(node));
+                let index = txn.invoke.unwrap_or_default();
+                let horizon = (origins.len() + horizons.len()) as Version;
+                if let [read] = registers.reads(node)
+                    && let Some(writer) = read.writer()
+                {
+                    let version =
+                        if writer == INITIAL { read.key } else { versions[writer as usize] };
+                    let index = txn.complete.unwrap_or(index);
+                    own.push(Step { index, version, writes: false, horizon });
+                    let newest = newest.entry(read.key).or_insert(version);
                     *newest = version.max(*newest);
-                    self.horizons.push((key, *newest));
+                    horizons.push((read.key, *newest));
+                }
+                if !registers.writes(node).is_empty() {
+                    let version = versions[node as usize];
+                    origins[version as usize].write = Some((steps.len() as u32, own.len() as u32));
+                    own.push(Step { index, version, writes: true, horizon });
                 }
             }
+            steps.extend(Some(own).filter(|own| !own.is_empty()));
         }
-        Ok(())
+        Sessions { history, table, origins, steps, horizons }
     }
 
     pub(super) fn reads(&self) -> usize {
@@ -149,7 +86,7 @@ impl<'a> Sessions<'a> {
     }
 
     pub(super) fn writes(&self) -> usize {
-        self.origins.len() - self.keys.len()
+        self.origins.len() - self.table.keys()
     }
 
     /// Returns the number of versions, including initial ones.
@@ -170,7 +107,7 @@ impl<'a> Sessions<'a> {
     }
 
     pub(super) fn is_initial(&self, version: Version) -> bool {
-        (version as usize) < self.keys.len()
+        (version as usize) < self.table.keys()
     }
 
     pub(super) fn is_horizon(&self, version: Version) -> bool {
@@ -202,92 +139,7 @@ impl<'a> Sessions<'a> {
 
     /// Formats a key for explanations.
     pub(super) fn key_name(&self, key: u32) -> String {
-        let name = self.keys.get(key as usize).copied().flatten();
+        let name = Some(self.table.key(KeyId(key))).filter(|name| !name.is_null());
         name.map_or_else(|| "the register".to_owned(), crate::final_phase::key_text)
     }
-}
-
-/// The values that an operation read and wrote, if it certainly read them and may have written
-/// them.
-struct Accesses<'a> {
-    read: Option<&'a Value>,
-    written: Option<&'a Value>,
-}
-
-fn accesses<'a>(op: &OpView<'a>, impossible: &BTreeSet<usize>) -> Result<Accesses<'a>, String> {
-    let is_ok = op.outcome == EventType::Ok;
-    let failed = op.outcome == EventType::Fail;
-    Ok(match op.verb() {
-        "read" => Accesses { read: op.output(), written: None },
-        "write" => {
-            no_other_value(op)?;
-            Accesses { read: None, written: Some(op.input()).filter(|_| !failed) }
-        }
-        "cas" if impossible.contains(&op.position) => Accesses { read: None, written: None },
-        "cas" => {
-            no_other_value(op)?;
-            let Some([old, new]) = op.input().as_list() else {
-                return Err(format!("the cas at index {} is not [old, new]", op.invoke.index));
-            };
-            match refusal(op).filter(|_| failed) {
-                Some(Some(seen)) if seen == old => {
-                    return Err(format!(
-                        "the cas at index {} was refused although it found the expected value",
-                        op.invoke.index
-                    ));
-                }
-                Some(seen) => Accesses { read: seen, written: None },
-                None => Accesses {
-                    read: Some(old).filter(|_| is_ok),
-                    written: Some(new).filter(|_| !failed && old != new),
-                },
-            }
-        }
-        other => return Err(format!("`{other}` is not an operation of a register")),
-    })
-}
-
-/// Returns the values that crashed compare-and-sets must have found, by position. One whose value
-/// was read took effect if no other wrote it, which may show that the writer of the expected value
-/// did too.
-fn found_by_crashed<'a>(
-    history: &'a History,
-    keys: &Keys<'_>,
-    values: &Values<'_>,
-    impossible: &BTreeSet<usize>,
-) -> Result<FxMap<usize, &'a Value>, String> {
-    let (mut crashed, mut found) = (FxMap::default(), FxMap::default());
-    for op in history.ops().filter(|op| op.outcome == EventType::Info && op.verb() == "cas") {
-        if let (Some(new), Some([old, _])) =
-            (accesses(&op, impossible)?.written, op.input().as_list())
-            && values[&(keys[&op.key()], new)].is_some()
-        {
-            crashed.insert((op.key(), new), (op.position, old));
-        }
-    }
-    if crashed.is_empty() {
-        return Ok(found);
-    }
-    for op in history.ops() {
-        let mut read = accesses(&op, impossible)?.read;
-        while let Some((position, old)) = read.and_then(|new| crashed.remove(&(op.key(), new))) {
-            found.insert(position, old);
-            read = Some(old);
-        }
-    }
-    Ok(found)
-}
-
-fn unclear_write(op: &OpView<'_>, value: &Value, is_initial: bool) -> String {
-    let how = if is_initial { "is the initial value and was written" } else { "was written twice" };
-    let key = crate::final_phase::of_key(op.key());
-    format!("the value {value}{key} {how}, so it is unclear which write a read saw")
-}
-
-fn unknown_write(op: &OpView<'_>, value: &Value) -> String {
-    format!(
-        "a read{} returned {value} (event {}), but no write of this value is known",
-        crate::final_phase::of_key(op.key()),
-        op.complete.unwrap_or(op.invoke).index
-    )
 }

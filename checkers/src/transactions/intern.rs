@@ -35,8 +35,7 @@ impl Interner {
         if let Some(number) = self.others.get(value) {
             return *number;
         }
-        let number = self.values.len() as u32;
-        self.values.push(value.clone());
+        let number = self.copy(value);
         match self.slot(value) {
             Some(slot) => self.small[slot] = number,
             None => {
@@ -44,6 +43,12 @@ impl Interner {
             }
         }
         number
+    }
+
+    /// Gives `value` a new number, which no lookup returns.
+    pub(super) fn copy(&mut self, value: &Value) -> u32 {
+        self.values.push(value.clone());
+        self.values.len() as u32 - 1
     }
 
     /// Returns the value with this number.

@@ -8,6 +8,8 @@
 use super::registers::ReadsFrom;
 use super::serial::{self, Effort, Goal};
 use super::shape::table_of;
+use super::sources::{self, Rule};
+use super::stop::Stop;
 use super::weak::{self, Conclusion, Level};
 use super::{Action, AnomalyKind, KindSet, Table, ValueId, Workload, elements, parse};
 use crate::consistency::{self, ConsistencyChecker, Operations};
@@ -173,17 +175,36 @@ pub(super) fn one(
     options: &serial::Options<'_>,
 ) -> (Conclusion, Option<Effort>) {
     if let Some(level) = Level::ALL.into_iter().find(|level| level.model() == model) {
-        let found = weak::check_until(registers, level, &|| options.must_stop());
-        let open = found.valid() == Valid::Unknown;
-        let goal = Goal::SessionSnapshotIsolation;
-        let proof = open.then(|| serial::strict_order(registers, goal, options)).flatten();
-        return (if proof.is_some() { Conclusion::default() } else { found }, proof);
+        return (weak_level(registers, level, options), None);
     }
     // For sequential consistency, single operations are the transactions and processes are the
     // sessions.
     let goal = goal(model).unwrap_or(Goal::SessionSerializable);
     let (findings, effort) = serial::check_with_effort(registers, goal, options);
     (findings, Some(effort))
+}
+
+/// Checks a weak level, and searches for the writers of ambiguous reads if that depends on them.
+pub fn weak_level(
+    registers: &ReadsFrom<'_>,
+    level: Level,
+    options: &serial::Options<'_>,
+) -> Conclusion {
+    let stopped = || options.must_stop();
+    let found = weak::check_until(registers, level, &stopped);
+    if found.valid() != Valid::Unknown || stopped() {
+        return found;
+    } else if serial::strict_order(registers, Goal::SessionSnapshotIsolation, options).is_some() {
+        return Conclusion::default();
+    } else if registers.has_lists() {
+        return found;
+    }
+    let rule = Rule {
+        kind: level.anomaly(),
+        is_violated: &|part| Ok(weak::is_violated(part, level, &Stop::when(&stopped))),
+        explain: &|part| weak::check_until(part, level, &stopped).anomalies.pop(),
+    };
+    sources::search(registers, &rule, options)
 }
 
 fn goal(model: Model) -> Option<Goal> {

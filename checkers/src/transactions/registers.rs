@@ -22,10 +22,10 @@ mod text;
 
 pub use text::{CHECKER, CycleStep};
 
-use super::{Table, TxnId, ValueId};
-use crate::FxSet;
+use super::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use crate::grouped::Grouped;
 use crate::verdict::Anomaly;
+use crate::{FxMap, FxSet};
 use std::sync::OnceLock;
 
 /// The number of a transaction that takes part; 0 is the initial state.
@@ -197,6 +197,40 @@ impl<'t> ReadsFrom<'t> {
         self.table.without_reads(|op| ambiguous.contains(op))
     }
 
+    /// Returns some `nodes` as committed transactions whose values are unique. Each read has its
+    /// `source`, which must be among them or the initial one. Reads without one are omitted.
+    pub(crate) fn part(
+        &self,
+        nodes: impl IntoIterator<Item = Node>,
+        source: impl Fn(Node, &Read) -> Option<Node>,
+    ) -> Table {
+        let (whole, mut values) = (self.table, FxMap::default());
+        let mut part = Table::with_initial(whole.value(ValueId::NIL));
+        for node in nodes {
+            let txn = whole.txn(self.row(node));
+            let session = part.session(whole.process(txn.session));
+            part.begin(session, Outcome::Ok, txn.invoke, txn.complete);
+            let reads = self.reads(node).iter().filter_map(|it| Some((source(node, it)?, it.key)));
+            for (writer, key) in reads.chain(self.writes(node).iter().map(|it| (node, it.key))) {
+                let write = self.slot(writer, key).and_then(|slot| self.writes.items().get(slot));
+                let new =
+                    || write.map_or(ValueId::NIL, |it| part.unique_value(whole.value(it.value)));
+                let value = *values.entry((writer, key)).or_insert_with(new);
+                let key = part.key_id(whole.key(KeyId(key)));
+                part.push(
+                    key,
+                    if writer == node { Action::Write(value) } else { Action::Read(value) },
+                );
+            }
+        }
+        part
+    }
+
+    /// Returns whether the registers represent the elements of lists.
+    pub(super) fn has_lists(&self) -> bool {
+        self.lists.is_some()
+    }
+
     /// Returns the nodes that can have written what a read returned.
     pub(super) fn sources<'a>(&'a self, read: &'a Read) -> &'a [Node] {
         read.choice().map_or(std::slice::from_ref(&read.source), |at| &self.candidates[at])
@@ -220,7 +254,7 @@ impl<'t> ReadsFrom<'t> {
 
     /// Returns all nodes except the initial one in the order of the table. If this is the order
     /// in which a recorder wrote them, lookups in this order mostly hit the processor's cache.
-    pub(super) fn by_row(&self) -> &[Node] {
+    pub(crate) fn by_row(&self) -> &[Node] {
         &self.by_row
     }
 

@@ -256,6 +256,11 @@ impl Table {
         ValueId(self.values.number(value))
     }
 
+    /// Gives a value a new number, so that it differs from all others.
+    pub(super) fn unique_value(&mut self, value: &Value) -> ValueId {
+        ValueId(self.values.copy(value))
+    }
+
     /// Adds a session for a process.
     pub fn add_session(&mut self, process: u64) -> Session {
         self.sessions.push(process);
@@ -383,7 +388,7 @@ impl Table {
     }
 
     /// Returns a copy in which the results of these reads are unknown.
-    pub(super) fn without_reads(&self, is_doubted: impl Fn(&MicroOp) -> bool) -> Table {
+    pub(crate) fn without_reads(&self, is_doubted: impl Fn(&MicroOp) -> bool) -> Table {
         let mut table = self.clone();
         for op in &mut table.ops {
             if matches!(op.action, Action::Read(_) | Action::ReadList(_)) && is_doubted(op) {

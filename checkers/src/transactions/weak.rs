@@ -85,7 +85,7 @@ pub struct Conclusion {
 }
 
 impl Conclusion {
-    pub(super) fn unknown(why: impl Into<String>) -> Conclusion {
+    pub(crate) fn unknown(why: impl Into<String>) -> Conclusion {
         Conclusion { anomalies: Vec::new(), undecided: Some(why.into()) }
     }
 
@@ -119,28 +119,33 @@ pub(super) fn check_until(
     let stop = Stop::when(stop);
     let mut anomalies: Vec<_> = registers.flaws(level == Level::ReadCommitted).cloned().collect();
     if anomalies.is_empty() {
-        anomalies.extend(cycle(registers, level, &stop));
+        anomalies.extend(find_cycle(registers, level, &stop, |graph, cycle, order| {
+            let cycle = graph.shorten_until(cycle, &|| stop.now());
+            witness::explain(registers, level, &cycle, order, &stop)
+        }));
     }
-    let reads = match registers.ambiguous() {
-        _ if !anomalies.is_empty() => return Conclusion { anomalies, undecided: None },
-        _ if stop.has_stopped() => return Conclusion::out_of_time(),
-        0 => return Conclusion::default(),
-        1 => "one read returns".to_owned(),
-        reads => format!("{reads} reads return"),
-    };
-    Conclusion::unknown(format!(
-        "{reads} a value that several transactions wrote, and {} can be decided only if values are \
-         unique",
-        level.model()
-    ))
+    match registers.ambiguous() {
+        _ if !anomalies.is_empty() => Conclusion { anomalies, undecided: None },
+        _ if stop.has_stopped() => Conclusion::out_of_time(),
+        0 => Conclusion::default(),
+        _ => Conclusion::unknown("a read returns a value that several transactions wrote"),
+    }
 }
 
-/// Explains the cycle that violates a level. Prefers a cycle without inferred edges, if there is
-/// one.
-fn cycle(registers: &ReadsFrom<'_>, level: Level, stop: &Stop<'_>) -> Option<Anomaly> {
-    let explain = |graph: &Graph<'_, '_>, cycle, order: &[Node]| {
-        witness::explain(registers, level, &graph.shorten_until(cycle, &|| stop.now()), order, stop)
-    };
+/// Returns whether the reads with one possible writer violate a level, without an explanation.
+pub(super) fn is_violated(registers: &ReadsFrom<'_>, level: Level, stop: &Stop<'_>) -> bool {
+    registers.flaws(level == Level::ReadCommitted).next().is_some()
+        || find_cycle(registers, level, stop, |_, _, _| ()).is_some()
+}
+
+/// Passes the cycle that violates a level to `explain`, with its graph and the order for the
+/// inference. Prefers a cycle without inferred edges.
+fn find_cycle<T>(
+    registers: &ReadsFrom<'_>,
+    level: Level,
+    stop: &Stop<'_>,
+    explain: impl Fn(&Graph<'_, '_>, Vec<Node>, &[Node]) -> T,
+) -> Option<T> {
     let base = Graph::new(registers, &[]);
     // Only causal consistency needs an order for the inference. For the other levels, the graph
     // without inferred edges is examined only if a cycle was found, because most histories have

@@ -6,6 +6,7 @@ use quorate_checkers::consistency::{ConsistencyChecker, ModelResult, Options, un
 use quorate_checkers::models::{DecidedBy, Family, Model};
 use quorate_checkers::session;
 use quorate_checkers::verdict::Valid;
+use rand::RngExt;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns all models except the session guarantees, which have their own checker.
@@ -47,7 +48,7 @@ fn checkers_agree_with_the_definitions_on_small_histories() {
     assert!(seen.iter().flatten().all(|count| *count > 1_000), "{seen:?}");
 }
 
-/// Every other write is a delete. Models that need the source of each read may be undecided.
+/// Every other write is a delete.
 #[test]
 fn checkers_agree_with_the_definitions_if_writes_are_deletes() {
     let mut seen = [0_u32; 2];
@@ -59,12 +60,57 @@ fn checkers_agree_with_the_definitions_if_writes_are_deletes() {
         for model in [Model::Sequential, Model::Pram] {
             let (found, expected) = (checked(&ops, model).valid, oracle::holds(&ops, model));
             let is_right = found == if expected { Valid::True } else { Valid::False };
-            let is_open = (model, found) == (Model::Pram, Valid::Unknown);
-            assert!(is_right || is_open, "round {round}, {model}: {found:?}{}", show(&ops));
+            assert!(is_right, "round {round}, {model}: {found:?}{}", show(&ops));
             seen[usize::from(expected)] += u32::from(model == Model::Sequential);
         }
     }
     assert!(seen.iter().all(|count| *count > 1_000), "{seen:?}");
+}
+
+#[test]
+fn causal_models_agree_with_the_definitions_if_values_repeat() {
+    let mut by_cases = 0;
+    for round in 0..crate::rounds(4_000, 200_000) {
+        let mut ops = draw(&mut rng(round), &Shape { cas: 0, ..shape(round) });
+        let reads: Vec<_> = ops.iter().filter_map(|op| Some((op.key, op.read?))).collect();
+        let writes: Vec<_> = ops.iter().filter_map(|op| Some((op.key, op.write?))).collect();
+        let (period, mut recorded) = (2 + round as i64 % 2, ops.clone());
+        for value in recorded.iter_mut().flat_map(|op| op.read.iter_mut().chain(&mut op.write)) {
+            *value %= period;
+        }
+        for model in [Model::Causal, Model::CausalMemory, Model::CausalConvergence] {
+            let holds = crate::for_some_sources(&reads, &writes, period, &mut |values| {
+                ops.iter_mut().flat_map(|op| &mut op.read).zip(values).for_each(|(a, b)| *a = b);
+                oracle::holds(&ops, model)
+            });
+            let (found, valid) =
+                (checked(&recorded, model), if holds { Valid::True } else { Valid::False });
+            assert_eq!(found.valid, valid, "round {round}: {found:?}{}", show(&recorded));
+            by_cases += u32::from(found.why.is_some_and(|why| why.contains("Suppose")));
+        }
+    }
+    assert!(by_cases > 200, "{by_cases}");
+}
+
+/// Two replicas exchange their writes late, and the last writer wins. Every third write is a
+/// delete. Then a client misses its own write, although all deletes of that key came long before.
+#[test]
+fn long_histories_with_deletes_are_decided() {
+    let (rng, mut steps) = (&mut rng(1), Vec::<(u64, bool, i64, i64)>::new());
+    for at in 0..3_000 {
+        let (process, key, reads) = (rng.random_range(0..4), rng.random_range(0..3), rng.random());
+        let visible =
+            steps.iter().rev().zip(0..).filter(|(it, age)| *age > 30 || it.0 % 2 == process % 2);
+        let seen = visible.map(|it| it.0).find(|it| !it.1 && it.2 == key).map_or(0, |it| it.3);
+        steps.push((process, reads, key, if reads { seen } else { at * (at % 3).min(1) }));
+    }
+    let missed =
+        [&[(0, false, 9, 0); 9], &steps[..], &[(0, false, 9, 1), (0, true, 9, 0)]].concat();
+    for (steps, valid) in [(steps, Valid::True), (missed, Valid::False)] {
+        let found = checked(&written(&steps), Model::CausalConvergence);
+        assert_eq!((found.valid, found.implied_by), (valid, None), "{found:?}");
+        assert_eq!(session::check(&record(&written(&steps)), &Options::default()).valid, valid);
+    }
 }
 
 /// Returns the operations of an anomaly.
@@ -342,7 +388,6 @@ fn the_models_differ_where_the_paper_says() {
     }
 }
 
-/// Values that are written twice leave the weaker models undecided if these are checked alone.
 #[test]
 fn linearizable_histories_with_repeated_values_satisfy_all_models() {
     let steps = [(0, false, 0, 1), (0, false, 0, 2), (2, false, 0, 1), (1, true, 0, 1)];
@@ -354,8 +399,8 @@ fn linearizable_histories_with_repeated_values_satisfy_all_models() {
     assert_eq!(checked(&written(&stale), Model::Causal).implied_by, Some(Model::Sequential));
     // Two clients miss each other's writes, which no sequential order allows.
     let missed = [(3, false, 1, 1), (3, true, 2, 0), (4, false, 2, 1), (4, true, 1, 0)];
-    let open = checked(&written(&[&stale[..], &missed].concat()), Model::Causal);
-    assert_eq!(open.valid, Valid::Unknown, "{open:?}");
+    let found = checked(&written(&[&stale[..], &missed].concat()), Model::Causal);
+    assert_eq!((found.valid, found.implied_by), (Valid::True, None), "{found:?}");
 }
 
 #[test]

@@ -5,9 +5,9 @@ use crate::isolation_support::cases::{below, folder};
 use crate::isolation_support::oracle;
 use crate::isolation_support::random::{Shape, history, show, table};
 use quorate_checkers::history::History;
-use quorate_checkers::transactions::Table;
 use quorate_checkers::transactions::registers::ReadsFrom;
 use quorate_checkers::transactions::weak::{Level, check};
+use quorate_checkers::transactions::{Table, isolation, serial};
 use quorate_checkers::verdict::Valid;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -43,6 +43,38 @@ fn checkers_agree_with_the_definitions_on_small_histories() {
         }
     }
     assert!(seen.iter().flatten().all(|count| *count > 2_000), "{seen:?}");
+}
+
+#[test]
+fn checkers_agree_with_the_definitions_if_values_repeat() {
+    let (mut rng, mut by_cases) = (ChaCha8Rng::seed_from_u64(6), 0);
+    for round in 0..crate::rounds(5_000, 100_000) {
+        let (sessions, keys) = (1 + (round % 3) as usize, 2 + (round % 2) as i64);
+        let shape =
+            Shape { txns: 5, sessions, keys, ops: 3, values: None, uncertain: Some(8), wild: 4 };
+        let mut txns = history(&mut rng, &shape);
+        let [reads, writes] = [false, true].map(|write| -> Vec<_> {
+            let ops = txns.iter().flat_map(|txn| &txn.ops).filter(|op| op.write == write);
+            ops.map(|op| (op.key, op.value)).collect()
+        });
+        let mut recorded = txns.clone();
+        recorded.iter_mut().flat_map(|txn| &mut txn.ops).for_each(|op| op.value %= 3);
+        let table = table(&recorded);
+        for level in Level::ALL {
+            let holds = crate::for_some_sources(&reads, &writes, 3, &mut |values| {
+                let reads = txns.iter_mut().flat_map(|txn| &mut txn.ops).filter(|op| !op.write);
+                reads.zip(values).for_each(|(op, value)| op.value = value);
+                oracle::weak(&txns, level)
+            });
+            let found =
+                isolation::weak_level(&ReadsFrom::new(&table), level, &serial::Options::default());
+            let valid = if holds { Valid::True } else { Valid::False };
+            assert_eq!(found.valid(), valid, "{level:?} {found:?}{}", show(&recorded));
+            by_cases +=
+                found.anomalies.iter().filter(|it| it.explanation.contains("Suppose")).count();
+        }
+    }
+    assert!(by_cases > 100, "{by_cases}");
 }
 
 #[test]

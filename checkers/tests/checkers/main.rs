@@ -55,3 +55,19 @@ fn rounds(few: u64, many: u64) -> u64 {
     let usual = if std::env::var_os("QUORATE_NIGHTLY").is_some() { many } else { few };
     std::env::var("QUORATE_ROUNDS").map_or(usual, |rounds| rounds.parse().unwrap())
 }
+
+/// Checks whether a history with repeated values `holds` for some choice of the writes that its
+/// reads saw. `reads` has the key and the unique value of each read, and `writes` those of each
+/// write. Values count as equal if they are modulo `period`; 0 is the initial one.
+fn for_some_sources(
+    reads: &[(i64, i64)],
+    writes: &[(i64, i64)],
+    period: i64,
+    holds: &mut dyn FnMut(Vec<i64>) -> bool,
+) -> bool {
+    let Some((&(key, seen), rest)) = reads.split_first() else { return holds(Vec::new()) };
+    let values = writes.iter().filter(|it| it.0 == key).map(|it| it.1).chain([0]);
+    values.filter(|value| value % period == seen % period).any(|value| {
+        for_some_sources(rest, writes, period, &mut |others| holds([vec![value], others].concat()))
+    })
+}

@@ -372,11 +372,11 @@ fn each_session_guarantee_can_be_violated() {
 }
 
 #[test]
-fn violated_assumptions_make_the_verdict_unknown() {
+fn repeated_and_unwritten_values_are_decided() {
     let twice = [(0, "w x 1"), (1, "w x 1"), (1, "r x 1"), (0, "r x null")];
     expect(guarantees, Valid::False, &["read-your-writes"], &sessions(&twice));
     let unclear = [(0, "w x 1"), (0, "w x 2"), (1, "w x 1"), (1, "r x 2"), (0, "r x 1")];
-    expect(guarantees, Valid::Unknown, &[], &sessions(&unclear));
+    expect(guarantees, Valid::False, &["read-your-writes"], &sessions(&unclear));
     // This history is linearizable, which implies all guarantees.
     expect(guarantees, Valid::True, &[], &sessions(&twice[..3]));
     expect(guarantees, Valid::False, &["garbage-read"], &sessions(&[(0, "r x 5")]));

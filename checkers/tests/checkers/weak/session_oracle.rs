@@ -98,13 +98,24 @@ fn holds(guarantee: usize, steps: &[Step], key: usize, order: &[i64]) -> bool {
 
 #[test]
 fn agrees_with_exhaustive_search() {
+    compare(i64::MAX);
+}
+
+#[test]
+fn agrees_with_exhaustive_search_if_values_repeat() {
+    compare(2);
+}
+
+/// Compares the verdicts on histories whose values are the versions modulo `period`.
+fn compare(period: i64) {
     let mut broken = [0; 5];
     for seed in 0..crate::rounds(6_000, 1_000_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let steps = draw(rng);
         let mut story = Sequence::default();
         for (at, step) in steps.iter().enumerate() {
-            let value = if step.version == 0 { Value::Null } else { Value::Int(step.version) };
+            let value =
+                Some(step.version % period).filter(|it| *it > 0).map_or(Value::Null, Value::Int);
             let name = NAMES[step.key];
             let (f, input) =
                 if step.writes { ("write", value.clone()) } else { ("read", Value::Null) };
@@ -126,22 +137,35 @@ fn agrees_with_exhaustive_search() {
         }
         let report = session::check(&story.history(), &Options::default());
         let writes = |key: usize| steps.iter().filter(|s| s.writes && s.key == key).count() as i64;
-        let possible = |fits: &dyn Fn(usize, &[i64]) -> bool| {
-            (0..KEYS).all(|key| permutations(writes(key)).iter().any(|order| fits(key, order)))
-        };
-        for (guarantee, name) in GUARANTEES.into_iter().enumerate() {
-            let expected = possible(&|key, order| holds(guarantee, &steps, key, order));
-            let found = report.models[name] == Valid::True;
-            assert_eq!(found, expected, "seed {seed}: {name} of {steps:?}\n{:?}", report.why);
-            broken[guarantee] += u32::from(!expected);
+        let [reads, written] = [false, true].map(|writes| -> Vec<_> {
+            steps
+                .iter()
+                .filter(|it| it.writes == writes)
+                .map(|it| (it.key as i64, it.version))
+                .collect()
+        });
+        let names = GUARANTEES.into_iter().chain([Model::SessionGuarantees.name()]);
+        for (at, name) in names.enumerate() {
+            let expected = crate::for_some_sources(&reads, &written, period, &mut |versions| {
+                let mut steps = steps.clone();
+                steps
+                    .iter_mut()
+                    .filter(|it| !it.writes)
+                    .zip(versions)
+                    .for_each(|(a, b)| a.version = b);
+                let fits = |key, order: &[i64]| {
+                    (0..4).filter(|it| *it == at || at == 4).all(|it| holds(it, &steps, key, order))
+                };
+                (0..KEYS).all(|key| permutations(writes(key)).iter().any(|order| fits(key, order)))
+            });
+            let valid = if expected { Valid::True } else { Valid::False };
+            assert_eq!(
+                report.models[name], valid,
+                "seed {seed}: {name} of {steps:?}\n{:?}",
+                report.why
+            );
+            broken[at] += u32::from(!expected);
         }
-        let all = possible(&|key, order| (0..4).all(|g| holds(g, &steps, key, order)));
-        assert_eq!(
-            report.models[Model::SessionGuarantees.name()] == Valid::True,
-            all,
-            "seed {seed}: {steps:?}"
-        );
-        broken[4] += u32::from(!all);
     }
     assert!(broken.iter().all(|count| *count > 100), "each is often put to the test: {broken:?}");
 }
