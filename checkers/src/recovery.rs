@@ -171,8 +171,9 @@ fn unanswered_requests<'a>(
     for op in history.ops().filter(|op| op.invoke.index > begun.index && op.f().as_str() != "crash")
     {
         let (node, last) = (final_phase::node(&op), op.invoke.index);
-        // Without a key, the argument identifies the request.
-        let key = op.invoke.key().unwrap_or(op.input()).to_string();
+        // Without a key, the argument identifies an `assign`, and the requests that a run repeats.
+        let argument = (is_run || is_local(&op)).then(|| op.input());
+        let key = op.key().or(argument).map(ToString::to_string).unwrap_or_default();
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
         }
@@ -210,6 +211,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     let first = unanswered.first()?;
     let mut nodes: Vec<&str> = unanswered.iter().map(|request| request.node).collect();
     nodes.dedup();
+    nodes.retain(|node| !node.is_empty());
     let last = nodes.pop().unwrap_or_default();
     let names = match nodes.as_slice() {
         [] => last.to_owned(),

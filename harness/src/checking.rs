@@ -133,7 +133,12 @@ fn check_until(
     let is_certain = request.starts_empty
         || is_storm(request) && !history.has_gaps() && doubts::reorder(history).is_none();
     if verdict.valid == Valid::False && !is_certain {
-        let recheck = |reading: &History| run_checkers(reading, request, stop);
+        // A reading may lack answers, so it can excuse an outage, but cannot show one.
+        let is_down = verdict.anomalies.iter().any(|it| it.checker == checker::RECOVERY.name);
+        let recheck = |reading: &History| {
+            let reports = run_checkers(reading, request, stop).checkers.into_iter();
+            Verdict::merge(reports.filter(|(name, _)| is_down || name != checker::RECOVERY.name))
+        };
         let siblings = guess::siblings(history, request, &verdict);
         let doubt = || doubts::doubt(history, &request.claims, &mut verdict, recheck);
         let undeclared = || {

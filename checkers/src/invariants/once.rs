@@ -98,14 +98,19 @@ impl<'a> Request<'a> {
         begin: Option<EventView<'_>>,
         findings: &mut Findings,
     ) {
+        let key = key_text(self.key);
+        let retry = self.attempts.iter().filter(|op| op.outcome != EventType::Fail).skip(1).last();
+        if retry.is_some_and(|it| counts.iter().all(|(read, _)| read.position < it.position)) {
+            findings
+                .undecided(|| format!("the effects of {key} were not read after its last attempt"));
+        }
         let acknowledged = self.attempts.iter().filter(|op| op.outcome == EventType::Ok);
         let Some(last) = acknowledged.max_by_key(|op| op.end()) else {
             return;
         };
         let Some((read, _)) = counts.last().filter(|(read, _)| last.precedes(read)) else {
-            return findings.undecided(|| {
-                format!("the effects of {} were not read after its last answer", key_text(self.key))
-            });
+            return findings
+                .undecided(|| format!("the effects of {key} were not read after its last answer"));
         };
         // Of reads that overlap, any may have been the last.
         if counts.iter().any(|(other, count)| *count > 0 && !other.precedes(read)) {
@@ -113,7 +118,6 @@ impl<'a> Request<'a> {
                 let mut own = counts.iter().filter(|it| replica(&it.0) == place);
                 let latest = own.clone().next_back().filter(|it| last.precedes(&it.0));
                 if !latest.is_some_and(|(op, _)| own.any(|it| it.1 > 0 && !it.0.precedes(op))) {
-                    let key = key_text(self.key);
                     let answer = latest.filter(|it| it.0.invoke.index >= at);
                     let what = answer.map_or("got no answer about", |_| "finds no effect of");
                     findings.undecided(|| format!("the final read at event {at} {what} {key}"));
@@ -121,7 +125,6 @@ impl<'a> Request<'a> {
             }
             return;
         }
-        let key = key_text(self.key);
         let phase = KeyPhase::after(last.end(), group, begin);
         if begin.is_some_and(|begin| begin.index < read.invoke.index)
             && phase.is_due(group)(read)

@@ -12,6 +12,8 @@
 //! This takes time linear in the total length of the lists, plus O(n log n) for n operations. An
 //! empty write repeats the register's initial value. If elements repeat, the search decides.
 
+mod prefixes;
+
 use super::Outcome;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
 use super::describe::{describe, events, had_ended, success};
@@ -29,6 +31,8 @@ use std::collections::BTreeSet;
 
 /// The element before this one is unknown.
 const UNKNOWN: ValueId = u32::MAX;
+/// The budget of the search that only improves an explanation.
+const EVIDENCE_STEPS: u64 = 100_000;
 
 /// Checks one list.
 pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
@@ -36,8 +40,8 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
     with_results(context, report)
 }
 
-/// Rejects a valid report if an append returned a list, or a text that ends with a piece that was
-/// added. That may be the contents before or after the append, and then may show a lost update.
+/// Rejects a valid report if an add returned a list, or a text that ends with a piece that was
+/// added. That may be the contents before or after the add, and then may show a lost update.
 pub(super) fn with_results(
     context: &KeyContext<'_, '_>,
     report: KeyReport,
@@ -52,7 +56,7 @@ pub(super) fn with_results(
     };
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|result| *result != op.input() && success(op).is_none());
-        op.verb() == "append" && result.is_some_and(is_contents)
+        matches!(op.verb(), "append" | "add") && result.is_some_and(is_contents)
     };
     match context.group.ops().find(returns_contents) {
         Some(op) if report.outcome == Outcome::Linearizable => {
@@ -116,7 +120,9 @@ fn wrong_element(context: &KeyContext<'_, '_>, named: &[OpIndex]) -> Option<Anom
             return None;
         }
         let known = appends.entry(op.input()).or_insert(op);
-        if outcome(known) == EventType::Fail {
+        if outcome(known) == EventType::Fail
+            || outcome(known) != EventType::Ok && outcome(&op) == EventType::Ok
+        {
             *known = op;
         }
     }
@@ -201,8 +207,23 @@ fn search(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
             }
         })
     };
-    let state = |list: &Vec<Value>| list.iter().map(serde_json::Value::from).collect();
-    check_as(context, &AppendList::new(), read, state)
+    let shown = |list: &[Value]| list.iter().map(serde_json::Value::from).collect();
+    let by_lists =
+        |key: &mut KeyContext<'_, '_>| check_as(key, &AppendList::new(), read, |it| shown(it));
+    if context.must_search {
+        return by_lists(context);
+    }
+    let reads = context.group.ops().filter(|op| op.verb() == "read");
+    let reads: BTreeSet<_> = reads.filter_map(|op| items(op.output()?)).collect();
+    let model = prefixes::ReadPrefixes(Vec::from_iter(reads));
+    let state = |list: &_| model.elements(list).map_or("a list that nobody read".into(), shown);
+    let report = check_as(context, &model, read, state)?;
+    if report.outcome != Outcome::Violation {
+        return Ok(report);
+    }
+    // The lists themselves are better evidence, if there are few.
+    context.meter.steps_max = context.meter.steps_max.min(context.meter.steps + EVIDENCE_STEPS);
+    Ok(Some(by_lists(context)?).filter(|it| it.outcome == Outcome::Violation).unwrap_or(report))
 }
 
 /// Reports an element that is twice in the result of a read, together with its only append.

@@ -277,18 +277,21 @@ pub(super) fn fits_semaphore(op: OpView<'_>) -> bool {
     are_permits && op.f().as_str() == op.verb()
 }
 
-/// Returns whether a client released a lock that it cannot have held, because it had not acquired
-/// it since its last release. If all operations name their holders, by text or by number, that may
-/// be a violation, so it does not count.
+/// Returns whether a client released a lock that it had not even tried to acquire since its last
+/// release. If all operations name their holders, by text or by number, that may be a violation,
+/// so it does not count.
 fn is_released_by_others(history: &History) -> bool {
     let (partition, mut held) = (history.by_key(), BTreeMap::new());
     let unnamed = partition.groups().filter(|group| holder_names(group).is_empty());
     let unnamed = unnamed.filter(|group| group.ops().any(|op| op.input().as_int().is_none()));
     let counts = |op: &OpView<'_>| {
-        op.outcome != EventType::Fail && (op.verb() == "acquire" || success(op) != Some(false))
+        op.verb() == "acquire" || op.outcome != EventType::Fail && success(op) != Some(false)
     };
     unnamed.flat_map(|group| group.ops()).filter(counts).any(|op| {
-        let client = (lock_client(&op, &[]).ok().flatten(), op.input().as_str());
+        let client = (
+            lock_client(&OpView { outcome: EventType::Ok, ..op }, &[]).ok().flatten(),
+            op.input().as_str(),
+        );
         let held: &mut bool = held.entry((op.key(), client)).or_default();
         let acquires = op.verb() == "acquire";
         !std::mem::replace(held, acquires) && !acquires && op.outcome == EventType::Ok

@@ -86,7 +86,8 @@ pub enum NoPrecedence {
     NoSuchKey,
     /// Two writes wrote the same value, or a write wrote the initial value.
     #[error(
-        "the write at index {at} repeats the value {value}: each write must have a unique value"
+        "the write at index {at} repeats the value {value} of another write or of the initial \
+         state: each write must have a unique value"
     )]
     Repeated {
         /// The value.

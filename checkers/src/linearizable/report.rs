@@ -149,8 +149,10 @@ pub(super) fn check_key(context: &mut KeyContext<'_, '_>, kind: ModelKind) -> Ke
         ModelKind::AppendList => append::check(context),
         ModelKind::AppendString => strings::check(context),
         ModelKind::MultiRegister => transactional::check(context),
-        ModelKind::Set => set::check(context),
-        ModelKind::GrowOnlySet => grow_only_set::check(context),
+        ModelKind::Set => set::check(context).and_then(|it| append::with_results(context, it)),
+        ModelKind::GrowOnlySet => {
+            grow_only_set::check(context).and_then(|it| append::with_results(context, it))
+        }
         ModelKind::Queue
         | ModelKind::Stack
         | ModelKind::PriorityQueue

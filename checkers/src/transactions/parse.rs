@@ -21,7 +21,7 @@
 use super::options::Workload;
 use super::predicate::Predicate;
 use super::table::{Action, KeyId, ListId, Outcome, Table, ValueId};
-use crate::history::{EventType, EventView, History, OpIndex, OpView, Process};
+use crate::history::{EventType, EventView, History, INITIAL, OpIndex, OpView, Process};
 use crate::in_order;
 use crate::value::Value;
 use rayon::prelude::*;
@@ -60,8 +60,8 @@ const REPLY: &str = "the micro-operations of the invocation, with the values tha
 const NAME: &str = "the micro-operation \"r\", \"w\" or \"append\"";
 const ROW_NAME: &str = "the micro-operation \"insert\", \"w\", \"delete\", \"r\" or \"rp\"";
 const ELEMENT: &str = "a value other than that of a key that was never written";
-const WRITTEN: &str =
-    "the written value (null counts only if such a write succeeds, and a read returns null)";
+const WRITTEN: &str = "the written value (null is a delete only if such a write succeeds, and a \
+                       read returns null or you give --initial null)";
 const PREDICATE: &str = "a predicate: true, [\"=\", value] or [\"mod\", n, r] with 0 <= r < n";
 const ROWS: &str = "a map of keys to values, none of them null";
 const NO_KEY: &str = "no key outside the micro-operations";
@@ -118,7 +118,7 @@ impl Table {
 }
 
 /// Returns whether a write of `null` clears a register, and is no placeholder for a value: such a
-/// write succeeds, and a read returns `null`.
+/// write succeeds, and `null` is the declared initial value or the result of a read.
 fn has_clears(history: &History) -> bool {
     let has_null = |name: &str| {
         let done =
@@ -128,7 +128,7 @@ fn has_clears(history: &History) -> bool {
     };
     history.may_have_step(&NAMES, |name, value| name == "w" && value.is_null())
         && has_null("w")
-        && has_null("r")
+        && (history.declared(INITIAL) == Some(&Value::Null) || has_null("r"))
 }
 
 fn too_large(part: &Table) -> Malformed {

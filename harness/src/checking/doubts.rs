@@ -117,9 +117,10 @@ fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
 }
 
 /// Checks whether the reading with this reason says nothing about a model. The weaker models of
-/// registers need only the order of each client, which ties do not change.
+/// registers need only the order of each client, which ties do not change. See also [`is_serial`].
 pub(super) fn is_unaffected(model: Model, why: &str) -> bool {
     why == TIES && model.family() == Family::Registers && model != Model::Linearizable
+        || why == CLEARS && model.implies(Model::Serializable)
 }
 
 /// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the

@@ -28,6 +28,10 @@ fn is_fault(draft: &Draft) -> bool {
     draft.process == Some(Process::Nemesis)
 }
 
+fn is_timeout(draft: &Draft) -> bool {
+    draft.kind == EventType::Info && !is_fault(draft)
+}
+
 fn recorded_by_clients(drafts: &[Draft]) -> impl Iterator<Item = &Draft> {
     drafts.iter().filter(|draft| {
         !is_fault(draft) && draft.extra.iter().all(|(name, _)| &**name != "synthetic")
@@ -65,8 +69,7 @@ fn shift_times(drafts: &mut [Draft], notes: &mut Notes) {
     if least < 0 && !is_numbered(drafts) {
         notes.add("some times are negative, so all times now count from the earliest");
         for draft in drafts {
-            let is_timeout = draft.kind == EventType::Info && !is_fault(draft);
-            let time = time(draft).filter(|time| *time != 0 || !is_timeout);
+            let time = time(draft).filter(|time| *time != 0 || !is_timeout(draft));
             draft.time = time.and_then(|time| u64::try_from(time - least).ok()).map(Nanos);
             set_field(&mut draft.extra, ORIGINAL_TIME, None);
         }
@@ -153,7 +156,7 @@ fn is_skewed(drafts: &[Draft]) -> bool {
 /// `is_concatenated`, its lines are more reliable than the clocks.
 fn place_faults(drafts: &mut Vec<Draft>, is_concatenated: bool, notes: &mut Notes) {
     let is_skewed = is_skewed(drafts);
-    let is_timed = |it: &Draft| it.time.is_some() || it.kind == EventType::Info && !is_fault(it);
+    let is_timed = |it: &Draft| it.time.is_some() || is_timeout(it);
     if drafts.iter().all(is_timed) && is_concatenated {
         let mut latest = None;
         drafts.sort_by_cached_key(|draft| {
@@ -209,9 +212,8 @@ fn merge_by_index(drafts: &mut Vec<Draft>, notes: &mut Notes) {
     // A timeout without an index may have been added at any time after the other events of its
     // process.
     let ends: BTreeMap<_, _> = drafts.iter().enumerate().map(|(at, it)| (it.process, at)).collect();
-    let is_added = |at: usize, it: &Draft| {
-        it.index.is_none() && it.kind == EventType::Info && !is_fault(it) && ends[&it.process] == at
-    };
+    let is_added =
+        |at: usize, it: &Draft| it.index.is_none() && is_timeout(it) && ends[&it.process] == at;
     let counts =
         |(at, it): &(usize, &Draft)| it.index.is_some() || !is_fault(it) && !is_added(*at, it);
     let places = drafts.iter().enumerate().filter(counts).map(|(_, it)| Some((it.index?, it.time)));
@@ -302,6 +304,9 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
         let is_client = *process != Some(Process::Nemesis);
         let ends = *kind != EventType::Invoke && is_client;
         let last: Option<usize> = latest.insert(process, places.len()).filter(|_| is_client);
+        // After a timeout, a client continues as a new process.
+        let crash = places.len().checked_sub(1).filter(|at| drafts[*at].time == *time);
+        let last = last.or(crash.filter(|at| is_client && !ends && is_timeout(&drafts[*at])));
         let before = last.and_then(|at| places[at].0);
         spans_parts |= last.is_some_and(|at| at < part_begin && part_begin <= places.len());
         is_interleaved |= ends && previous != Some(process);

@@ -2,7 +2,7 @@
 
 use super::Object;
 use crate::counter::is_subset_sum;
-use crate::final_phase::{key_text, node};
+use crate::final_phase::{is_final, key_text, node};
 use crate::history::{ADDS, ASKS, Event, EventType, EventView, History, Nanos, OpIndex, OpView};
 use crate::invariants::feed::feeds;
 use crate::linearizable::{ModelKind, Returns, guess, returns, success};
@@ -39,10 +39,7 @@ pub(super) fn without_old_counters(history: &History) -> Option<(History, Value)
             let early =
                 || adds().filter(|op| op.invoke.index < end && op.outcome != EventType::Fail);
             let mut sums = group.ops().filter(is_read).filter_map(|op| op.output()?.as_int());
-            let is_replicated = |op: OpView<'_>| {
-                let mut events = op.complete.into_iter().chain([op.invoke]);
-                events.any(|it| it.node().is_some() || it.has_flag("final?"))
-            };
+            let is_replicated = |op: OpView<'_>| !node(&op).is_empty() || is_final(&op);
             let is_sold_out = *read == Value::Int(0)
                 && early().any(|op| op.outcome == EventType::Ok)
                 && early().all(|op| amount(op) < 0)

@@ -55,6 +55,12 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
             None => open.push((segment, part)),
         }
     }
+    // A search would have to cross all crashed calls before it finds even a plain violation.
+    if let Some(register) = &open.first().map(|_| without_repeats(register))
+        && let Some(Err(conflict)) = by_zones(register)
+    {
+        return decided(Algorithm::Zones, Some(Explainer { context, register }.explain(&conflict)));
+    }
     open.sort_by_key(|(segment, _)| segment.calls.len());
     let reports = open.iter().map(|(segment, part)| {
         let mut report = by_search(context, part);
@@ -70,6 +76,29 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>, register: &RegisterCalls<'
         report
     });
     worst(reports, |report| &report.outcome).unwrap_or(decided(Algorithm::Segments, None))
+}
+
+/// Removes all observations of values that repeat, and gives each of their writes its own name.
+/// That only allows more orders.
+fn without_repeats<'a>(register: &RegisterCalls<'a>) -> RegisterCalls<'a> {
+    let (mut values, mut writes) = (register.values.clone(), vec![0; register.values.len()]);
+    let written = register.calls.iter().filter_map(|call| installs(call.action));
+    written.chain([INITIAL]).for_each(|value| writes[value as usize] += 1);
+    let repeats = |value: ValueId| writes[value as usize] > 1;
+    let calls = register.calls.iter().filter_map(|call| {
+        let mut new = installs(call.action);
+        if let Some(value) = new.filter(|value| repeats(*value)) {
+            new = Some(values.len() as ValueId);
+            values.push(values[value as usize]);
+        }
+        let action = match call.action {
+            Action::Read(old) | Action::Refused(old) if !repeats(old) => call.action,
+            Action::Cas(old, _) if !repeats(old) => Action::Cas(old, new.unwrap_or(old)),
+            _ => Action::Write(new?),
+        };
+        Some(RegisterCall { action, ..*call })
+    });
+    RegisterCalls { calls: calls.collect(), values }
 }
 
 /// Checks a whole register by the search. This is the only way if there are deadlines, which

@@ -185,7 +185,9 @@ impl Search<'_> {
     fn arcs(&self) -> Option<Vec<Arc>> {
         let (facts, reaches) = (self.facts, self.reaches());
         let (mut arcs, limit) = (self.time.to_vec(), self.steps.min(ARCS_MAX) as usize);
-        for key in 0..facts.keys() {
+        // Without anti-dependencies, any topological order of the others can order the writes.
+        let needs_order = self.rule.looks_for_anti_dependencies();
+        for key in (0..facts.keys()).filter(|key| needs_order || facts.ordered_writers(*key) > 0) {
             let writers = facts.writers(key);
             let (count, reach) = (writers.len() as u32, reaches[key as usize]);
             let pairs = writers.len() * writers.len().min(4 * reach as usize) / 2;

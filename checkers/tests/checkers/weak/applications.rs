@@ -170,7 +170,8 @@ fn end_by_definition(history: &History) -> Valid {
         is_violated |=
             has_ended && !is_final(history, interval(&op).1) && !finals("poll").any(has_it);
         is_open |= !done(history, "poll").into_iter().any(has_it);
-        is_open |= viewed.is_some() && viewed < field(op.output().unwrap(), "position");
+        is_open |=
+            viewed.is_some() && viewed < field(op.output().unwrap(), "position").max(Some(newest));
     }
     verdict(is_violated, is_open)
 }
@@ -199,6 +200,8 @@ fn once_by_definition(history: &History) -> Valid {
         let (sent, mut reads): (Vec<_>, Vec<_>) = ops.partition(|op| op.f().as_str() == "request");
         reads.retain(|read| read.outcome == EventType::Ok);
         is_repeated |= sent.len() > 1;
+        let mut retries = sent.iter().filter(|op| op.outcome != EventType::Fail).skip(1);
+        is_open |= retries.any(|op| !reads.iter().any(|read| interval(op).0 < interval(read).0));
         for read in &reads {
             let may = sent.iter().any(|op| op.outcome != EventType::Fail && !is_before(read, op));
             is_violated |= read.output() > Some(&int(may.into()));
