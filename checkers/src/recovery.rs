@@ -166,16 +166,16 @@ fn unanswered_requests<'a>(
 ) -> Vec<Request<'a>> {
     let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
     let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    let is_run = history.is_run();
+    let (is_run, mut latest) = (history.is_run(), BTreeMap::new());
     // The operation `crash` ends a client and sends no request.
     for op in history.ops().filter(|op| op.invoke.index > begun.index && op.f().as_str() != "crash")
     {
         let (node, last) = (final_phase::node(&op), op.invoke.index);
-        // Without a key, the argument identifies an `assign`, and the requests that a run repeats.
-        let argument = (is_run || is_local(&op)).then(|| op.input());
-        let key = op.key().or(argument).map(ToString::to_string).unwrap_or_default();
+        // Without a key, the argument identifies the request.
+        let key = op.key().unwrap_or(op.input()).to_string();
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
+            latest.extend((!is_local(&op)).then_some((node, last)));
         }
         let new = Request { node, last, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
@@ -184,6 +184,12 @@ fn unanswered_requests<'a>(
         request.is_open |= op.complete.is_none();
         request.sent.extend((is_sent(&op) && (has_ended || op.complete.is_some())).then_some(last));
     }
+    // Only a run repeats an argument, so other requests without a key need no answer of their own.
+    requests.retain(|(node, _), request| {
+        let has_key = history.op_at(request.last).is_some_and(|op| op.key().is_some());
+        let was_refused = history.op_at(request.last).is_some_and(|op| may_be_answer(&op));
+        is_run || has_key || latest.get(node).is_none_or(|it| *it < request.last && !was_refused)
+    });
     // A try that names no node may have gone to any, but a node that was addressed must answer.
     requests.retain(|(node, key), request| {
         let Some(by) = answered.get(key) else { return true };

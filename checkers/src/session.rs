@@ -27,9 +27,9 @@
 //!
 //! *Values*: if a value was written twice, or the initial value was written (as `delete` does), a
 //! search chooses the write that each of its reads saw, for each guarantee separately. A read
-//! of a value that nobody wrote violates all guarantees. A crashed write counts as soon as a
-//! session has read it. A compare-and-set reads one version and writes the next; one that replaces
-//! a value by itself only reads.
+//! of a value that nobody wrote, or only its own session later, violates all guarantees. A crashed
+//! write counts as soon as a session has read it. A compare-and-set reads one version and writes
+//! the next; one that replaces a value by itself only reads.
 //!
 //! *Cost*: O(n) for the first two guarantees and O(n · sessions) for the others, in two passes.
 //! Memory is needed only for demands on versions that were not written in the order of their
@@ -55,6 +55,8 @@ use std::collections::BTreeSet;
 
 /// The maximum number of cycles that are explained for each guarantee.
 const EXPLAINED_MAX: usize = 4;
+/// The budget of the search for each guarantee if another one is certainly violated.
+const STEPS_FEW: u64 = 50_000;
 
 const GUARANTEES: [Model; 4] = [
     Model::ReadYourWrites,
@@ -112,18 +114,19 @@ fn try_check(
     report.details.insert("sessions".into(), sessions.steps().len().into());
     report.details.insert("reads".into(), (sessions.reads() + registers.ambiguous()).into());
     report.details.insert("writes".into(), sessions.writes().into());
+    let certain: Vec<_> = wanted.iter().map(|it| violations(&sessions, &demands, *it)).collect();
+    let may_hold = certain.iter().all(|(cycles, _)| cycles.is_empty());
+    let steps = options.steps.min(if may_hold { u64::MAX } else { STEPS_FEW });
+    let search = |guarantee| search(history, &registers, guarantee, &Options { steps, ..*options });
     // One search is enough if the guarantees hold together.
-    let search = |guarantee| search(history, &registers, guarantee, options);
-    let may_hold =
-        || wanted.contains(&ALL_FOUR) && violations(&sessions, &demands, ALL_FOUR).1 == 0;
-    let together = LazyCell::new(|| may_hold().then(|| search(ALL_FOUR)));
-    for &guarantee in wanted {
+    let together =
+        LazyCell::new(|| (may_hold && wanted.contains(&ALL_FOUR)).then(|| search(ALL_FOUR)));
+    for (&guarantee, (cycles, keys)) in wanted.iter().zip(certain) {
         let name = guarantee.name();
         if guarantee == ALL_FOUR && !broken.is_empty() {
             report.models.insert(name.into(), Valid::False);
             break;
         }
-        let (cycles, keys) = violations(&sessions, &demands, guarantee);
         let shown = cycles.iter().take(EXPLAINED_MAX);
         let anomalies = shown.map(|cycle| anomaly(name, &sessions, cycle)).collect();
         let mut found = Conclusion { anomalies, undecided: None };
@@ -184,12 +187,10 @@ fn violations(
     let mut found = cycles(sessions, demands, |it| guarantee == ALL_FOUR || it.is_of(guarantee));
     let key = |demand: &Demand| sessions.key_of(demand.older);
     let mut keys: BTreeSet<u32> = found.iter().flatten().map(key).collect();
-    if [Model::WritesFollowReads, ALL_FOUR].contains(&guarantee) {
-        let early = demand::reads_of_own_future(sessions);
-        keys.extend(early.iter().map(key));
-        let first = early.first().filter(|_| found.is_empty());
-        found.extend(first.map(|demand| vec![*demand]));
-    }
+    let early = demand::reads_of_own_future(sessions);
+    keys.extend(early.iter().map(key));
+    let first = early.first().filter(|_| found.is_empty());
+    found.extend(first.map(|demand| vec![*demand]));
     (found, keys.len())
 }
 

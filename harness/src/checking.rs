@@ -134,7 +134,8 @@ fn check_until(
         || is_storm(request) && !history.has_gaps() && doubts::reorder(history).is_none();
     if verdict.valid == Valid::False && !is_certain {
         // A reading may lack answers, so it can excuse an outage, but cannot show one.
-        let is_down = verdict.anomalies.iter().any(|it| it.checker == checker::RECOVERY.name);
+        let is_down =
+            verdict.checkers.get(checker::RECOVERY.name).is_some_and(|it| it.valid == Valid::False);
         let recheck = |reading: &History| {
             let reports = run_checkers(reading, request, stop).checkers.into_iter();
             Verdict::merge(reports.filter(|(name, _)| is_down || name != checker::RECOVERY.name))

@@ -84,19 +84,23 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         if !models.contains(&Model::Linearizable) {
             results.push(self.linearizable(&self.options.brief(STEPS_FEW, self.history)));
         }
-        for model in ORDER.into_iter().filter(|model| models.contains(model)) {
-            let result = match implied(model, &results) {
-                Some(result) => result,
-                None => match &registers {
-                    _ if model == Model::Linearizable => self.linearizable(&self.options),
+        // A search must not use up the time before the models that need none were checked.
+        for searches in [false, true] {
+            for model in ORDER.into_iter().filter(|model| models.contains(model)) {
+                if results.iter().any(|result| result.model == model) {
+                    continue;
+                }
+                let result = implied(model, &results).or_else(|| match &registers {
+                    _ if model == Model::Linearizable => Some(self.linearizable(&self.options)),
                     _ if (self.object, model) == (ModelKind::AppendList, Model::Causal) => {
-                        self.causal_lists()
+                        Some(self.causal_lists())
                     }
-                    Err(why) => undecided(model, why),
-                    Ok(registers) => self.one(registers, model),
-                },
-            };
-            results.push(result);
+                    Err(why) => Some(undecided(model, why)),
+                    Ok(registers) if searches => Some(self.search(registers, model)),
+                    Ok(registers) => self.without_search(registers, model),
+                });
+                results.extend(result);
+            }
         }
         // An undecided model may follow from one that was decided later.
         for at in 0..results.len() {
@@ -149,38 +153,39 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
         }
     }
 
-    fn one(&self, registers: &ReadsFrom<'_>, model: Model) -> ModelResult {
-        if let Some(result) = self.impossible(registers, model) {
-            return result;
-        }
-        if model == Model::Sequential {
-            return self.sequential(registers);
+    /// Returns the result for a model, or `None` if that needs a search.
+    fn without_search(&self, registers: &ReadsFrom<'_>, model: Model) -> Option<ModelResult> {
+        let impossible = self.impossible(registers, model);
+        if impossible.is_some() || model == Model::Sequential {
+            return impossible;
         }
         match find(registers, model, &self.options) {
-            Err(why) => undecided(model, &why),
+            Err(why) => Some(undecided(model, &why)),
             Ok(Some(broken)) => {
-                self.violation(model, broken.violations, explain(registers, model, &broken))
+                Some(self.violation(model, broken.violations, explain(registers, model, &broken)))
             }
-            Ok(None) if registers.ambiguous() == 0 => self.no_violation(model, None),
-            Ok(None) if self.is_sequential(registers) => {
-                ModelResult { implied_by: Some(Model::Sequential), ..holds(model) }
-            }
-            Ok(None) => {
-                let options = Options { threads: 1, ..self.options };
-                let rule = Rule {
-                    kind: &format!("not-{model}"),
-                    is_violated: &|part| Ok(find(part, model, &options)?.is_some()),
-                    explain: &|part| {
-                        Some(explain(part, model, &find(part, model, &options).ok()??))
-                    },
-                };
-                let limits = serial::Options { steps: options.steps, stop: options.stop };
-                let mut found = sources::search(registers, &rule, &limits);
-                match found.anomalies.pop() {
-                    Some(anomaly) => self.violation(model, 0, anomaly),
-                    None => self.no_violation(model, found.undecided),
-                }
-            }
+            Ok(None) => (registers.ambiguous() == 0).then(|| self.no_violation(model, None)),
+        }
+    }
+
+    /// Searches for a sequential order, or for the writes that ambiguous reads saw.
+    fn search(&self, registers: &ReadsFrom<'_>, model: Model) -> ModelResult {
+        if model == Model::Sequential {
+            return self.sequential(registers);
+        } else if self.is_sequential(registers) {
+            return ModelResult { implied_by: Some(Model::Sequential), ..holds(model) };
+        }
+        let options = Options { threads: 1, ..self.options };
+        let rule = Rule {
+            kind: &format!("not-{model}"),
+            is_violated: &|part| Ok(find(part, model, &options)?.is_some()),
+            explain: &|part| Some(explain(part, model, &find(part, model, &options).ok()??)),
+        };
+        let limits = serial::Options { steps: options.steps, stop: options.stop };
+        let mut found = sources::search(registers, &rule, &limits);
+        match found.anomalies.pop() {
+            Some(anomaly) => self.violation(model, 0, anomaly),
+            None => self.no_violation(model, found.undecided),
         }
     }
 

@@ -56,7 +56,9 @@ pub(super) fn with_results(
     };
     let returns_contents = |op: &OpView<'_>| {
         let result = op.output().filter(|result| *result != op.input() && success(op).is_none());
-        matches!(op.verb(), "append" | "add") && result.is_some_and(is_contents)
+        let adds =
+            |it: &&Value| op.verb() == "append" || op.verb() == "add" && it.as_list().is_some();
+        result.filter(adds).is_some_and(is_contents)
     };
     match context.group.ops().find(returns_contents) {
         Some(op) if report.outcome == Outcome::Linearizable => {

@@ -339,6 +339,7 @@ pub(super) fn explain(sessions: &Sessions<'_>, guarantee: &str, cycle: &[Demand]
     };
     let key = sessions.key_name(key);
     let what = match guarantee {
+        _ if cycle.len() == 1 => format!("A client read a value of {key} before it wrote it"),
         "read-your-writes" => format!("A client did not read its own latest write to {key}"),
         "monotonic-reads" => format!("A client read a value of {key} and then an older one"),
         "monotonic-writes" => format!("A write to {key} was overtaken by its client's later write"),

@@ -14,7 +14,7 @@
 
 use super::registers::{INITIAL, Node, Read, ReadsFrom};
 use super::serial::Options;
-use super::solver::{Clause, Literal, Proposal, Solution, Solver, Theory, distinct, not};
+use super::solver::{Clause, Literal, Proposal, Solution, Solver, Theory, not};
 use super::weak::Conclusion;
 use super::{Table, TxnId};
 use crate::ddmin::ddmin;
@@ -26,10 +26,10 @@ use std::ops::Range;
 /// Half the number of transactions in the shortest windows. Each overlaps half of the next.
 const STRIDE_MIN: usize = 16;
 /// The budget, in transactions and conflicts visited: a base, and a share for each transaction.
-const STEPS_BASE: usize = 2_000_000;
+const STEPS_BASE: usize = 500_000;
 const STEPS_EACH: usize = 200;
 /// The maximum number of conflicts that an explanation shows.
-const CASES_MAX: usize = 4;
+const CASES_MAX: usize = 3;
 
 /// A model, as checks of unique values. A history that satisfies it must still do so without some
 /// of its reads, and without writes that nobody reads.
@@ -122,7 +122,14 @@ impl Search<'_, '_> {
             for (read, _) in &conflict.picks {
                 self.reads[*read].conflicts.push(self.conflicts.len());
             }
+            let alone = if let [pick] = conflict.picks[..] { Some(pick) } else { None };
             self.conflicts.push(conflict);
+            // The solver would take quadratic time to rule out many writers of one read.
+            if let Some((read, rank)) = alone.filter(|it| it.1 + 1 < self.reads[it.0].ranks) {
+                self.reads[read].chosen = rank + 1;
+                self.recheck(self.reads[read].reader);
+                continue;
+            }
             while let Some(proof) = self.repair()? {
                 if !self.widen(&proof) {
                     return self.explain(&proof).map(Some).ok_or_else(too_hard);
@@ -256,17 +263,26 @@ impl Search<'_, '_> {
     /// Explains a proof case by case.
     fn explain(&self, proof: &[u32]) -> Option<Anomaly> {
         let registers = self.registers;
-        let readers =
-            distinct(self.reads_of(proof).iter().map(|at| self.reads[*at].reader).collect());
-        let mut ops = BTreeSet::from_iter(registers.events(readers));
-        let mut texts =
-            vec!["Some reads fit several writes, but each choice leads to a violation.".to_owned()];
+        let reads: Vec<_> = self.reads_of(proof).iter().map(|at| &self.reads[*at]).collect();
+        let mut ops = BTreeSet::from_iter(registers.events(reads.iter().map(|it| it.reader)));
+        let txn = |node| registers.table().txn(registers.row(node));
+        let &&OpenRead { reader, read, .. } = reads.last()?;
+        let mut texts = vec![format!(
+            "No write explains that client {} read {} in {}{}. There are several candidates.",
+            registers.table().process(txn(reader).session),
+            registers.saw(reader, registers.sources(&read)[0], read.key),
+            registers.name(reader),
+            if reads.len() > 1 { ", whichever writes the other reads saw" } else { "" },
+        )];
         let mut checker = String::new();
         for Conflict { window, picks } in proof.iter().map(|at| &self.conflicts[*at as usize]) {
             let case = (self.rule.explain)(&ReadsFrom::new(&self.part(window, picks)))?;
             let choice = |pick: &Pick| {
                 let OpenRead { reader, read, .. } = self.reads[pick.0];
-                registers.read_from(reader, self.writer(*pick), read.key)
+                let writer = self.writer(*pick);
+                let begin = txn(writer).invoke.filter(|_| writer != INITIAL);
+                let begin = begin.map(|at| format!(" (invoked at event {at})")).unwrap_or_default();
+                registers.read_from(reader, writer, read.key) + &begin
             };
             let choices = picks.iter().map(choice).collect::<Vec<_>>().join(" and ");
             texts.push(format!(
@@ -280,7 +296,7 @@ impl Search<'_, '_> {
             texts.truncate(1 + CASES_MAX);
             texts.push(format!("These are {CASES_MAX} of {} cases.", proof.len()));
         }
-        Some(Anomaly::of(&checker, self.rule.kind, texts.join(" "), Vec::from_iter(ops)))
+        Some(Anomaly::of(&checker, self.rule.kind, texts.join("\n"), Vec::from_iter(ops)))
     }
 }
 

@@ -52,12 +52,16 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("lost-write", "lost writes"),
     ("metastable", "a metastable failure"),
     ("missing-element", "missing elements"),
+    ("monotonic-reads", "reads that go back"),
+    ("monotonic-writes", "reordered writes"),
     ("nonlinearizable", "answers that no order explains"),
     ("not-causal", "reads that contradict their causal past"),
     ("not-conserved", "amounts that do not add up"),
     ("phantom", "values that no operation explains"),
+    ("read-your-writes", "missed own writes"),
     ("reordered", "reordered items"),
     ("resurrected-element", "resurrected elements"),
+    ("session-guarantees", "contradictory orders of writes"),
     ("stale-read", "stale reads"),
     ("thin-air-read", "reads of values that nobody wrote"),
     ("unavailable-after-heal", "nodes that did not recover"),
@@ -65,6 +69,7 @@ const ANOMALY_NAMES: &[(&str, &str)] = &[
     ("unseen", "unseen messages"),
     ("version-gap", "gaps between versions"),
     ("version-twice", "duplicate versions"),
+    ("writes-follow-reads", "writes that overtake their causes"),
 ];
 
 /// Returns the sentence, such as `raft-kv violated serializability: write skew (135 times).`

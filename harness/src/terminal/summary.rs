@@ -283,12 +283,19 @@ pub fn describe_anomaly(
     lines.extend(anomaly.explanation.lines().map(explain));
     lines.extend(draw_timeline(history, &anomaly.ops, style));
     let sql = statements::of(plan, history, anomaly);
-    let known = anomaly.ops.iter().filter(|op| (op.0 as usize) < history.events().len());
-    let operations =
-        if sql.is_empty() { known.map(|op| operation_line(history, *op)).collect() } else { sql };
+    let operations = if sql.is_empty() { operation_lines(history, anomaly) } else { sql };
     lines.extend(operations.iter().map(|line| format!("    {}", text::cut(line, LINE_MAX))));
     lines.extend(events(anomaly));
     lines
+}
+
+/// Returns a line for each of the first events of an anomaly, and counts the others.
+pub fn operation_lines(history: &History, anomaly: &Anomaly) -> Vec<String> {
+    const SHOWN_MAX: usize = 60;
+    let (shown, rest) = anomaly.ops.split_at(anomaly.ops.len().min(SHOWN_MAX));
+    let known = shown.iter().filter(|op| (op.0 as usize) < history.events().len());
+    let more = rest.first().map(|_| format!("and {} more; see `--format json`", rest.len()));
+    known.map(|op| operation_line(history, *op)).chain(more).collect()
 }
 
 /// Returns the events of the order that an anomaly is about, if any.

@@ -317,7 +317,7 @@ fn merge_by_time(drafts: &mut Vec<Draft>, are_ordered: bool, notes: &mut Notes) 
         let turns = *kind == EventType::Invoke && *time == before;
         // A missing invocation will directly follow the previous event of its process.
         if let Some(at) = last.filter(|at| turns || ends && drafts[*at].kind != EventType::Invoke) {
-            has_ties |= *turning.entry(before).or_insert(*process) != *process;
+            has_ties |= turning.insert(before, *process).is_some_and(|it| it != drafts[at].process);
             places[at].1 = 1;
         }
         places.push((*time, if ends { 2 } else { u8::from(turns) }));

@@ -15,6 +15,11 @@ pub(super) fn explain(
     order: &[Node],
     stop: &Stop<'_>,
 ) -> Anomaly {
+    // One step is enough within a session.
+    let node = |at: usize| cycle[at % cycle.len()];
+    let follows = |at| matches!(known(registers, node(at), node(at + 1)), Some(("process", _)));
+    let kept = (0..cycle.len()).filter(|at| !(follows(at + cycle.len() - 1) && follows(*at)));
+    let cycle: Vec<Node> = kept.map(node).collect();
     let pairs = cycle.iter().copied().zip(cycle.iter().copied().cycle().skip(1));
     // The reasons of inferred edges are not stored, because it is cheaper to infer them again.
     let unknown = pairs.clone().filter(|(from, to)| known(registers, *from, *to).is_none());

@@ -65,6 +65,9 @@ fn holds(guarantee: usize, steps: &[Step], key: usize, order: &[i64]) -> bool {
         let before = |process| steps[..second].iter().filter(move |a| a.process == process);
         let no_older = |a: &Step| place(a.version) <= place(b.version);
         let own = || before(b.process).filter(|a| here(a));
+        if b.writes && own().any(|a| a.version == b.version) {
+            return false;
+        }
         // All guarantees except monotonic reads require that a process's own writes are in order.
         if guarantee != 1 && b.writes && !own().filter(|a| a.writes).all(no_older) {
             return false;

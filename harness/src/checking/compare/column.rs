@@ -393,8 +393,11 @@ fn evidence(
             let text = anomaly.explanation.trim_end_matches('.');
             anomaly.explanation = format!("{text}. Note that {note}.");
         }
-        let operations = anomaly.ops.iter().map(|index| summary::operation_line(history, *index));
-        Some(Evidence { model: *model, operations: operations.collect(), anomaly })
+        Some(Evidence {
+            model: *model,
+            operations: summary::operation_lines(history, &anomaly),
+            anomaly,
+        })
     });
     shown.collect()
 }

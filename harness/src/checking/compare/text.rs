@@ -76,7 +76,9 @@ fn print_reasons(column: &Column, style: Style) {
         outln!();
         let violation = violates(&[evidence.model.name().to_owned()]);
         outln!("{} {}", style.bold(&column.name), style.bold(&violation));
-        outln!("{}", wrap(&evidence.anomaly.explanation, 2));
+        for line in evidence.anomaly.explanation.lines() {
+            outln!("{}", wrap(line, 2));
+        }
         for operation in &evidence.operations {
             outln!("  {operation}");
         }
