@@ -175,7 +175,9 @@ fn unanswered_requests<'a>(
         let key = op.key().unwrap_or(op.input()).to_string();
         if is_answer(&op) {
             answered.entry(key.clone()).or_default().insert(node);
-            latest.extend((!is_local(&op)).then_some((node, last)));
+            if !is_local(&op) {
+                latest.extend([(node, last), ("", last)]);
+            }
         }
         let new = Request { node, last, ..Request::default() };
         let request = requests.entry((node, key)).or_insert(new);
@@ -184,11 +186,10 @@ fn unanswered_requests<'a>(
         request.is_open |= op.complete.is_none();
         request.sent.extend((is_sent(&op) && (has_ended || op.complete.is_some())).then_some(last));
     }
-    // Only a run repeats an argument, so other requests without a key need no answer of their own.
+    // Only a run repeats an argument, so otherwise any later answer counts if there is no key.
     requests.retain(|(node, _), request| {
         let has_key = history.op_at(request.last).is_some_and(|op| op.key().is_some());
-        let was_refused = history.op_at(request.last).is_some_and(|op| may_be_answer(&op));
-        is_run || has_key || latest.get(node).is_none_or(|it| *it < request.last && !was_refused)
+        is_run || has_key || latest.get(node).is_none_or(|it| *it < request.last)
     });
     // A try that names no node may have gone to any, but a node that was addressed must answer.
     requests.retain(|(node, key), request| {

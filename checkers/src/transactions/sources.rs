@@ -207,7 +207,7 @@ impl Search<'_, '_> {
         Ok(least.map(|picks| Conflict { window, picks }))
     }
 
-    /// Changes choices to avoid the latest conflict and all that are connected to it by their reads.
+    /// Changes choices to avoid the latest conflict and all that are connected to it by reads.
     /// If that is impossible, returns the conflicts that show it.
     fn repair(&mut self) -> Result<Option<Vec<u32>>, String> {
         let (mut solver, mut literals, mut clauses) =
