@@ -50,15 +50,8 @@ pub struct Claims {
     /// The minimum share of operations that must succeed. Set only for systems whose nodes speak
     /// Maelstrom's protocol.
     pub min_success_share: Option<f64>,
-    /// The events that a run must contain to count as a test, if the history comes from a run.
-    pub expected_events: Option<ExpectedEvents>,
-}
-
-/// Expectations that follow from the plan of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ExpectedEvents {
-    /// Whether at least one planned fault must have taken effect.
-    pub faults: bool,
+    /// Whether at least one planned fault must have taken effect, if the history comes from a run.
+    pub needs_faults: Option<bool>,
 }
 
 /// A history to check, the guarantees claimed for it, and limits on the work.

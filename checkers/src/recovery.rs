@@ -69,7 +69,10 @@ pub fn check(history: &History) -> CheckerReport {
     }
     // Outside a run, which repeats each request until its time is up, only the tries after the last
     // answer of a node count. So do single tries of several requests.
-    let answers = LazyCell::new(|| last_answers(history));
+    let answers = LazyCell::new(|| {
+        let is_run = history.is_run();
+        last_answers(history.ops().filter(|op| is_answer(op) || !is_run && may_be_answer(op)))
+    });
     let late = |it: &Request<'_>| {
         let is_local = history.op_at(it.last).is_some_and(|op| is_local(&op));
         let answer = answers.get(&(it.node, is_local)).copied().flatten();
@@ -105,10 +108,11 @@ pub fn check(history: &History) -> CheckerReport {
 
 /// Returns the end of the last answer of each node, and under `""` that of any. A client may do an
 /// `assign` on its own, so such answers count only under `true`.
-fn last_answers(history: &History) -> BTreeMap<(&str, bool), Option<OpIndex>> {
+fn last_answers<'a>(
+    all: impl Iterator<Item = OpView<'a>>,
+) -> BTreeMap<(&'a str, bool), Option<OpIndex>> {
     let mut answers = BTreeMap::new();
-    let is_run = history.is_run();
-    for op in history.ops().filter(|op| is_answer(op) || !is_run && may_be_answer(op)) {
+    for op in all {
         for node in [final_phase::node(&op), ""] {
             for key in [(node, true), (node, is_local(&op))] {
                 answers.insert(key, op.end().max(answers.get(&key).copied().flatten()));
@@ -123,6 +127,13 @@ fn may_be_answer(op: &OpView<'_>) -> bool {
     (op.verb() != "read" || op.complete.and_then(EventView::error).is_some())
         && is_sent(op)
         && (metastable::is_unclear(op) || metastable::is_answered(op))
+}
+
+/// Returns whether an operation failed because of another one, as happens in a healthy database.
+fn is_abort(op: &OpView<'_>) -> bool {
+    let label = op.complete.and_then(|end| end.error_label()?.as_str()).unwrap_or_default();
+    let words = ["conflict", "deadlock", "serialization", "precondition-failed"];
+    op.outcome == EventType::Fail && words.iter().any(|word| label.to_lowercase().contains(word))
 }
 
 /// Returns whether a client was ready for an operation.
@@ -164,19 +175,19 @@ fn unanswered_requests<'a>(
     begun: EventView<'_>,
     has_ended: bool,
 ) -> Vec<Request<'a>> {
-    let mut requests: BTreeMap<(&str, String), Request<'a>> = BTreeMap::new();
-    let mut answered: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    let (is_run, mut latest) = (history.is_run(), BTreeMap::new());
+    let mut requests: BTreeMap<_, Request<'a>> = BTreeMap::new();
+    let mut answered: BTreeMap<_, BTreeSet<&str>> = BTreeMap::new();
+    let is_run = history.is_run();
     // The operation `crash` ends a client and sends no request.
-    for op in history.ops().filter(|op| op.invoke.index > begun.index && op.f().as_str() != "crash")
-    {
+    let is_final = |op: &OpView<'_>| op.invoke.index > begun.index && op.f().as_str() != "crash";
+    let finals = || history.ops().filter(is_final);
+    for op in finals() {
         let (node, last) = (final_phase::node(&op), op.invoke.index);
         // Without a key, the argument identifies the request.
-        let key = op.key().unwrap_or(op.input()).to_string();
+        let key = (op.key().unwrap_or(op.input()).to_string(), is_local(&op));
         if is_answer(&op) {
-            answered.entry(key.clone()).or_default().insert(node);
-            if !is_local(&op) {
-                latest.extend([(node, last), ("", last)]);
+            for is_local in [key.1, true] {
+                answered.entry((key.0.clone(), is_local)).or_default().insert(node);
             }
         }
         let new = Request { node, last, ..Request::default() };
@@ -187,9 +198,19 @@ fn unanswered_requests<'a>(
         request.sent.extend((is_sent(&op) && (has_ended || op.complete.is_some())).then_some(last));
     }
     // Only a run repeats an argument, so otherwise any later answer counts if there is no key.
+    let latest = last_answers(finals().filter(is_answer));
+    // A client may learn the node only from its errors.
+    let has_nodes = history.ops().any(|op| {
+        op.invoke.node().is_some() || op.output().is_some() && !final_phase::node(&op).is_empty()
+    });
+    // Many aborts may be due to a lock that is stuck.
+    let few_abort = finals().filter(is_abort).count() <= finals().filter(is_answer).count();
     requests.retain(|(node, _), request| {
-        let has_key = history.op_at(request.last).is_some_and(|op| op.key().is_some());
-        is_run || has_key || latest.get(node).is_none_or(|it| *it < request.last)
+        let answer = latest.get(&(if has_nodes { *node } else { "" }, false));
+        history.op_at(request.last).zip(answer).is_none_or(|(op, answer)| {
+            let is_served = *answer > Some(request.last) || few_abort && is_abort(&op);
+            is_run || op.key().is_some() || !is_served
+        })
     });
     // A try that names no node may have gone to any, but a node that was addressed must answer.
     requests.retain(|(node, key), request| {

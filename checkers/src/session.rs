@@ -44,7 +44,7 @@ use crate::history::History;
 use crate::models::Model;
 use crate::transactions::registers::ReadsFrom;
 use crate::transactions::serial;
-use crate::transactions::sources::{self, Rule};
+use crate::transactions::sources::{self, Criterion};
 use crate::transactions::weak::Conclusion;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
 use cycle::Labelled;
@@ -141,7 +141,7 @@ fn try_check(
         let open = undecided.take().or_else(|| operations.omission());
         *undecided = open.filter(|_| anomalies.is_empty() && !all_hold());
         if guarantee != ALL_FOUR {
-            let keys = if anomalies.is_empty() { 0 } else { keys };
+            let keys = if anomalies.is_empty() { 0 } else { keys.max(1) };
             report.details.insert(name.into(), keys.into());
             report.figures.violating_keys.insert(guarantee, keys);
         }
@@ -164,18 +164,23 @@ fn search(
     guarantee: Model,
     options: &Options<'_>,
 ) -> Conclusion {
-    let check = |part: &ReadsFrom<'_>| {
-        let sessions = Sessions::of(history, part);
-        let demands = demand::all(&sessions, options).map_err(|why| why.to_string())?;
-        let (cycles, _) = violations(&sessions, &demands, guarantee);
-        Ok::<_, String>(cycles.first().map(|cycle| anomaly(guarantee.name(), &sessions, cycle)))
+    let cycles = |sessions: &Sessions<'_>| {
+        let demands = demand::all(sessions, options).map_err(|why| why.to_string())?;
+        Ok::<_, String>(violations(sessions, &demands, guarantee).0)
     };
-    let rule = Rule {
+    let criterion = Criterion {
         kind: guarantee.name(),
-        is_violated: &|part| Ok(check(part)?.is_some()),
-        explain: &|part| check(part).ok()?,
+        is_violated: &|part| Ok(!cycles(&Sessions::of(history, part))?.is_empty()),
+        explain: &|part| {
+            let sessions = Sessions::of(history, part);
+            Some(anomaly(guarantee.name(), &sessions, cycles(&sessions).ok()?.first()?))
+        },
     };
-    sources::search(registers, &rule, &serial::Options { steps: options.steps, stop: options.stop })
+    sources::search(
+        registers,
+        &criterion,
+        &serial::Options { steps: options.steps, stop: options.stop },
+    )
 }
 
 /// Returns the cycles that violate a guarantee, and the number of keys with a violation.

@@ -265,8 +265,8 @@ fn run_checkers(history: &History, request: &Request, stop: &(dyn Fn() -> bool +
     let run = |claims: &Claims| checker::run(checkers(), &Case { history, claims, threads, stop });
     let (mut reports, why) = if lacks_operations(history, &request.claims) {
         // The checks of the run may explain why there are none: perhaps no node started.
-        let Claims { expected_events, min_success_share, .. } = request.claims;
-        let of_run = Claims { expected_events, min_success_share, ..Claims::default() };
+        let Claims { needs_faults, min_success_share, .. } = request.claims;
+        let of_run = Claims { needs_faults, min_success_share, ..Claims::default() };
         (run(&of_run), Some(NO_OPERATIONS))
     } else {
         let why = missing_evidence(history).filter(|why| *why != NO_RESULTS || !is_storm(request));

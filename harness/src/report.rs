@@ -63,6 +63,7 @@ use maud::html;
 use quorate_checkers::history::{EventType, History};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::verdict::Verdict;
+use std::borrow::Cow;
 
 const STYLE: &str = concat!(
     include_str!("../assets/report/colours.css"),
@@ -146,12 +147,23 @@ pub fn render(sources: &Sources<'_>) -> String {
 
 /// Returns the report for a history without a plan. If it has no times, all axes count its events.
 pub fn of_history(history: &History, verdict: &Verdict) -> String {
-    let ordered = (!history.has_times()).then(|| history.with_indices_as_times());
-    let history = ordered.as_ref().unwrap_or(history);
+    let origin = history.events().first().map_or(0, |event| event.time().0);
+    let (mut history, mut verdict) = (Cow::Borrowed(history), Cow::Borrowed(verdict));
+    // Otherwise a history with Unix times would be a thin line at the end of each plot.
+    let is_late = history.has_times() && origin > windows::end_of(&history) / 2;
+    if is_late {
+        history = Cow::Owned(history.with_times(|event| event.time.0.saturating_sub(origin)));
+    }
+    if !history.has_times() {
+        history = Cow::Owned(history.with_times(|event| event.index.0.into()));
+    } else if is_late {
+        let note = "the times in pictures and tables count from the first event";
+        verdict.to_mut().notes.push(format!("{note}, at {}", text::moment(origin)));
+    }
     render(&Sources {
         plan: None,
-        history,
-        verdict,
+        history: &history,
+        verdict: &verdict,
         statuses: &[],
         messages: &[],
         links: &[],

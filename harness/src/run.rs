@@ -78,9 +78,10 @@ impl Run {
     pub fn new(mut plan: Plan, file: Option<TargetFile>) -> Result<Run> {
         plan.validate().map_err(usage_error)?;
         let subject = Subject::of(&plan, file)?;
-        let construct = registry::find(&plan.workload).map_err(usage_error_from)?.construct;
+        let entry = registry::find(&plan.workload).map_err(usage_error_from)?;
         let options = plan.workload_options.clone().into();
-        let workload = construct(&options, plan.seed, &plan.members()).map_err(usage_error_from)?;
+        let workload =
+            entry.create(&options, plan.seed, &plan.members()).map_err(usage_error_from)?;
         let request = Request::of_plan(&plan)?;
         if plan.command.is_empty() {
             plan.command = plan.command_line();

@@ -110,7 +110,7 @@ fn register_stack(bencher: Bencher<'_, '_>, threads: usize) {
     let nodes: Vec<NodeId> = (1..=5).map(NodeId).collect();
     drive(bencher, threads, || {
         let entry = registry::WORKLOADS[0];
-        let workload = (entry.construct)(&Options::default(), SEED, &nodes);
+        let workload = entry.create(&Options::default(), SEED, &nodes);
         let main = workload.map(|mut workload| workload.main());
         main.map_or_else(
             |_| source("none"),

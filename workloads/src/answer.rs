@@ -6,7 +6,7 @@ use crate::generator::Invocation;
 use quorate_checkers::value::Value;
 
 /// The operations that take effect only if a condition holds.
-const CONDITIONAL: [&str; 4] = ["cas", "acquire", "transfer", "insert"];
+const CONDITIONAL: [&str; 5] = ["cas", "acquire", "transfer", "insert", "enqueue"];
 
 /// The form of a value that an operation reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +106,9 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         || ["watch", "echo", "place"].contains(&sent.f.as_str())
     {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
-    } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into()) {
+    } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into())
+        || sent.f.as_str() == "cas" && returned == Some(Value::Int(0))
+    {
         (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
     } else {
         return Ok(argument.clone());
@@ -158,7 +160,9 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 24] = [
+    const ANSWERS: [Row; 26] = [
+        ("queue", "enqueue", "1", "false", Err("must be `fail`")),
+        ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "false", Err("must be `fail`")),
         ("lock", "acquire", "1", "false", Err("must be `fail`")),

@@ -37,10 +37,9 @@ pub(crate) fn workload(
     seed: Seed,
     nodes: &[NodeId],
 ) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let (add, read) = (options.weight(&ADD)?, options.weight(&READ)?);
     if add + read == 0 {
-        return Err(OptionError::Conflict("the weights `add` and `read` are both 0"));
+        return Err(OptionError("the weights `add` and `read` are both 0".into()));
     }
     let (keys, mut rng) = (options.number(&KEYS, 0, 1_000)?, seed.stream("main"));
     let load = from_fn(move |_, _| {

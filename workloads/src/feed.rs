@@ -46,7 +46,6 @@ struct Feed {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let load = Load {
         streams: options.number(&STREAMS, 1, 100_000)? as usize,
         has_versions: options.switch(&VERSIONS)?,

@@ -38,7 +38,6 @@ struct List {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let keys = KeyOptions::from_options(options)?.with_writes(POLL_MIN as i64);
     Ok(Box::new(List { keys, seed, nodes: nodes.to_vec() }))
 }

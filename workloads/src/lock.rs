@@ -39,7 +39,6 @@ struct Lock {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let locks = options.number(&LOCKS, 1, 10_000)?;
     let lease_ms = 1000 * options.number(&LEASE, 1, 86_400)?;
     let writes = options.number(&WRITES, 1, 10_000)?;

@@ -97,7 +97,6 @@ struct Client {
 impl Log {
     /// Creates the workload for any database with these nodes.
     pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Log, OptionError> {
-        options.expect_only(OPTIONS)?;
         let writes = options.number(&WRITES, 1, 1_000_000)? as i64;
         let keys = KeyOptions::from_options(options)?.with_writes(writes);
         let subscribe = options.number(&SUBSCRIBE, 0, 1)? == 1;
@@ -107,7 +106,6 @@ impl Log {
 
     /// Creates the workload for nodes that speak Maelstrom's protocol.
     pub fn maelstrom(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Log, OptionError> {
-        options.expect_only(MAELSTROM_OPTIONS)?;
         Ok(Log::of(KeyOptions::from_options(options)?, PART, seed, nodes))
     }
 

@@ -13,9 +13,8 @@ pub use rpc::{Rpc, RpcError};
 use crate::finale::FinalPhase;
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Generator, Invocation};
-use crate::options::Options;
 use crate::replicas::converge;
-use crate::workload::{Constructed, Workload};
+use crate::workload::Workload;
 use quorate_checkers::history::Events;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -37,9 +36,8 @@ struct SingleObject {
 }
 
 /// Creates a workload with a single object, which must be the same on all these nodes in the end.
-pub(crate) fn workload(draw: Draw, options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(&[])?;
-    Ok(Box::new(SingleObject { draw, seed, nodes: nodes.to_vec() }))
+pub(crate) fn workload(draw: Draw, seed: Seed, nodes: &[NodeId]) -> Box<dyn Workload> {
+    Box::new(SingleObject { draw, seed, nodes: nodes.to_vec() })
 }
 
 /// Draws the operations of `echo`: nodes must return what they receive.

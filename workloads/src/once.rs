@@ -14,8 +14,7 @@ use crate::feed::{self, FEED};
 use crate::finale::{FinalPhase, Progress, Task, repeated};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
-use crate::options::Options;
-use crate::workload::{Completion, Constructed, Workload};
+use crate::workload::{Completion, Workload};
 use quorate_checkers::history::{Event, EventType, EventView, Events};
 use quorate_checkers::value::Value;
 use quorate_targets::api::events::{self, Append, Op};
@@ -37,9 +36,8 @@ struct Once {
 }
 
 /// Creates the workload for these nodes.
-pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(&[])?;
-    Ok(Box::new(Once { seed, nodes: nodes.to_vec() }))
+pub(crate) fn workload(seed: Seed, nodes: &[NodeId]) -> Box<dyn Workload> {
+    Box::new(Once { seed, nodes: nodes.to_vec() })
 }
 
 impl Workload for Once {

@@ -27,38 +27,10 @@ pub struct Options {
     given: BTreeMap<String, String>,
 }
 
-/// An invalid option.
+/// The reason why options are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum OptionError {
-    /// The `=` is missing.
-    #[error("option `{given}` is not of the form NAME=VALUE")]
-    NotAPair {
-        /// The argument.
-        given: String,
-    },
-    /// An option was given twice.
-    #[error("option `{name}` is given twice")]
-    Twice {
-        /// Its name.
-        name: String,
-    },
-    /// There is no option with this name.
-    #[error(transparent)]
-    Unknown(UnknownName),
-    /// The value is invalid.
-    #[error("option `{name}` must be {expected}, not `{value}`")]
-    Invalid {
-        /// The name of the option.
-        name: String,
-        /// The given value.
-        value: String,
-        /// A description of valid values.
-        expected: String,
-    },
-    /// The options contradict each other.
-    #[error("{0}")]
-    Conflict(&'static str),
-}
+#[error("{0}")]
+pub struct OptionError(pub(crate) String);
 
 impl From<BTreeMap<String, String>> for Options {
     fn from(given: BTreeMap<String, String>) -> Options {
@@ -76,10 +48,10 @@ impl Options {
             let pair = pair.as_ref();
             let Some((name, value)) = pair.split_once('=').filter(|(name, _)| !name.is_empty())
             else {
-                return Err(OptionError::NotAPair { given: pair.to_owned() });
+                return Err(OptionError(format!("option `{pair}` is not of the form NAME=VALUE")));
             };
             if given.insert(name.to_owned(), value.to_owned()).is_some() {
-                return Err(OptionError::Twice { name: name.to_owned() });
+                return Err(OptionError(format!("option `{name}` is given twice")));
             }
         }
         Ok(Options { given })
@@ -90,7 +62,7 @@ impl Options {
         match self.given.keys().find(|name| specs.iter().all(|spec| spec.name != **name)) {
             Some(name) => {
                 let known = specs.iter().map(|spec| spec.name);
-                Err(OptionError::Unknown(UnknownName::new("option", name, known)))
+                Err(OptionError(UnknownName::new("option", name, known).to_string()))
             }
             None => Ok(()),
         }
@@ -113,7 +85,7 @@ impl Options {
         words: [(&str, T); 2],
     ) -> Result<T, OptionError> {
         let chosen = words.iter().find(|(word, _)| *word == self.text(spec));
-        let invalid = || self.invalid(spec, format!("{} or {}", words[0].0, words[1].0));
+        let invalid = || self.invalid(spec, &format!("{} or {}", words[0].0, words[1].0));
         chosen.map(|(_, meaning)| *meaning).ok_or_else(invalid)
     }
 
@@ -125,10 +97,10 @@ impl Options {
     /// Returns the value of an option that must be a whole number from `least` to `most`.
     pub fn number(&self, spec: &OptionSpec, least: u64, most: u64) -> Result<u64, OptionError> {
         let number = self.text(spec).parse().ok().filter(|number| (least..=most).contains(number));
-        number.ok_or_else(|| self.invalid(spec, format!("a whole number from {least} to {most}")))
+        number.ok_or_else(|| self.invalid(spec, &format!("a whole number from {least} to {most}")))
     }
 
-    fn invalid(&self, spec: &OptionSpec, expected: String) -> OptionError {
-        OptionError::Invalid { name: spec.name.into(), value: self.text(spec).into(), expected }
+    fn invalid(&self, spec: &OptionSpec, expected: &str) -> OptionError {
+        OptionError(format!("option `{}` must be {expected}, not `{}`", spec.name, self.text(spec)))
     }
 }

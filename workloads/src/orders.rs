@@ -49,13 +49,12 @@ struct Orders(Shop);
 
 /// Creates the workload.
 pub(crate) fn workload(options: &Options, seed: Seed, _: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let weight = |spec| options.weight(spec);
     let weights =
         Weights { place: weight(&PLACE)?, cancel: weight(&CANCEL)?, read: weight(&READ)? };
     if weights.place == 0 {
         let nothing = "the weight `place` is 0: there would be no orders to read or cancel";
-        return Err(OptionError::Conflict(nothing));
+        return Err(OptionError(nothing.into()));
     }
     let names = |prefix, at_once, orders| {
         let at_once = options.number(at_once, 1, 10_000)?;

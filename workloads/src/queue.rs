@@ -60,7 +60,6 @@ struct Queue {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let dead_letters = options.number(&DEAD_LETTERS, 0, 1)? == 1;
     let queues = options.number(&QUEUES, 1, 1000)?;
     let weights = [options.number(&ENQUEUE, 1, 1_000_000)? as u32, options.weight(&DEQUEUE)?];

@@ -82,7 +82,6 @@ struct Roles {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let bounds = KeyBounds {
         keys_at_once: options.number(&KEYS, 1, 10_000)? as usize,
         operations_per_key: options.number(&OPS_PER_KEY, 0, u64::MAX)?,
@@ -94,7 +93,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
     };
     let weights = [options.weight(&READ)?, options.weight(&WRITE)?, options.weight(&CAS)?];
     if weights == [0; 3] {
-        return Err(OptionError::Conflict("the weights `read`, `write` and `cas` are all 0"));
+        return Err(OptionError("the weights `read`, `write` and `cas` are all 0".into()));
     }
     let roles = Roles { readers, weights };
     Ok(Box::new(Register { bounds, roles, seed, nodes: nodes.to_vec() }))

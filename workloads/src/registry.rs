@@ -16,9 +16,6 @@ use quorate_targets::names::UnknownName;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 
-/// Creates a workload from its options, the seed of its random choices, and the nodes.
-pub type Construct = fn(&Options, Seed, nodes: &[NodeId]) -> Constructed;
-
 /// A workload in the table.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
@@ -32,8 +29,16 @@ pub struct Entry {
     pub options: &'static [OptionSpec],
     /// The checks for its histories, unless the user chooses others.
     pub checks: &'static [Check],
-    /// Creates the workload.
-    pub construct: Construct,
+    /// Creates the workload. It gets no other options than its own.
+    construct: fn(&Options, Seed, &[NodeId]) -> Constructed,
+}
+
+impl Entry {
+    /// Creates the workload from its options, the seed of its random choices, and the nodes.
+    pub fn create(&self, options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
+        options.expect_only(self.options)?;
+        (self.construct)(options, seed, nodes)
+    }
 }
 
 /// All workloads, in the order of lists.
@@ -108,7 +113,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "pairs of conditional inserts, of which only one may succeed",
         options: &[],
         checks: &[Check::At(&[Model::UpdateSerializable], &checker::G2), STATS],
-        construct: g2::workload,
+        construct: |_, _, nodes| Ok(g2::workload(nodes)),
     },
     Entry {
         name: "closed-predicate",
@@ -203,7 +208,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "repeated requests with an idempotency key, which must take effect exactly once",
         options: &[],
         checks: &[Check::By(&checker::EXACTLY_ONCE), STATS],
-        construct: once::workload,
+        construct: |_, seed, nodes| Ok(once::workload(seed, nodes)),
     },
     Entry {
         name: "lock",
@@ -234,14 +239,14 @@ pub const WORKLOADS: &[Entry] = &[
         name: "unique-ids",
         about: "nodes generate unique identifiers",
         checks: &[Check::By(&checker::UNIQUE_IDS), STATS],
-        construct: |options, seed, _| maelstrom::workload(maelstrom::GENERATE, options, seed, &[]),
+        construct: |_, seed, _| Ok(maelstrom::workload(maelstrom::GENERATE, seed, &[])),
         ..ECHO
     },
     BROADCAST,
     Entry {
         name: "g-set",
         about: "adds to one set, which must reach every node",
-        construct: |options, seed, nodes| maelstrom::workload(maelstrom::ADD, options, seed, nodes),
+        construct: |_, seed, nodes| Ok(maelstrom::workload(maelstrom::ADD, seed, nodes)),
         ..BROADCAST
     },
     Entry {
@@ -284,16 +289,14 @@ const ECHO: Entry = Entry {
     about: "nodes echo messages",
     options: &[],
     checks: &[Check::By(&checker::ECHO), STATS],
-    construct: |options, seed, _| maelstrom::workload(maelstrom::ECHO, options, seed, &[]),
+    construct: |_, seed, _| Ok(maelstrom::workload(maelstrom::ECHO, seed, &[])),
 };
 
 const BROADCAST: Entry = Entry {
     name: "broadcast",
     about: "nodes forward messages, which must reach every node",
     checks: &[Check::By(&checker::SET), CONVERGENCE, STATS],
-    construct: |options, seed, nodes| {
-        maelstrom::workload(maelstrom::BROADCAST, options, seed, nodes)
-    },
+    construct: |_, seed, nodes| Ok(maelstrom::workload(maelstrom::BROADCAST, seed, nodes)),
     ..ECHO
 };
 

@@ -28,7 +28,6 @@ pub const OPTIONS: &[OptionSpec] = &[TOKENS, KEYS_MAX, OWN, WRITE];
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let has_tokens = options.switch(&TOKENS)?;
     // Limited because a token contains every key that was seen.
     let keys_max = options.number(&KEYS_MAX, 1, 200)?;

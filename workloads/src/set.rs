@@ -35,12 +35,11 @@ const REMEMBERED_MAX: usize = 100;
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let kind = options.choice(&TYPE, [("g-set", SetKind::GSet), ("or-set", SetKind::OrSet)])?;
     let remove = if kind == SetKind::OrSet { options.weight(&REMOVE)? } else { 0 };
     let weights = [options.weight(&ADD)?, options.weight(&READ)?, remove];
     if weights[0] == 0 {
-        return Err(OptionError::Conflict("the weight `add` is 0: there would be nothing to read"));
+        return Err(OptionError("the weight `add` is 0: there would be nothing to read".into()));
     }
     let load = Load {
         adds_per_key: options.number(&ADDS_PER_KEY, 1, u64::MAX)?,

@@ -29,7 +29,6 @@ struct Storm {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let keys = options.number(&KEYS, 1, 1_000_000)? as i64;
     let skipped = options.number(&SKIP, 0, nodes.len().saturating_sub(1) as u64)? as usize;
     Ok(Box::new(Storm { keys, nodes: nodes[skipped..].to_vec(), seed }))

@@ -59,7 +59,6 @@ struct Watch {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let watchers = match options.text(&WATCHERS) {
         "n" => nodes.len(),
         _ => options.number(&WATCHERS, 1, 100_000)? as usize,

@@ -15,7 +15,7 @@ use crate::history::History;
 use crate::linearizable::{self, ModelKind, Options};
 use crate::models::{self, Model};
 use crate::transactions::registers::{Node, ReadsFrom};
-use crate::transactions::sources::{self, Rule};
+use crate::transactions::sources::{self, Criterion};
 use crate::transactions::weak::Graph;
 use crate::transactions::{Table, serial};
 use crate::verdict::{Anomaly, Valid};
@@ -176,13 +176,13 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             return ModelResult { implied_by: Some(Model::Sequential), ..holds(model) };
         }
         let options = Options { threads: 1, ..self.options };
-        let rule = Rule {
+        let criterion = Criterion {
             kind: &format!("not-{model}"),
             is_violated: &|part| Ok(find(part, model, &options)?.is_some()),
             explain: &|part| Some(explain(part, model, &find(part, model, &options).ok()??)),
         };
         let limits = serial::Options { steps: options.steps, stop: options.stop };
-        let mut found = sources::search(registers, &rule, &limits);
+        let mut found = sources::search(registers, &criterion, &limits);
         match found.anomalies.pop() {
             Some(anomaly) => self.violation(model, 0, anomaly),
             None => self.no_violation(model, found.undecided),
@@ -235,7 +235,11 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
             return self.no_violation(Model::Sequential, found.undecided);
         }
         let violations = sequential::keys_broken(registers, &found.anomalies, &self.options);
-        violated(Model::Sequential, violations, found.anomalies.swap_remove(0))
+        // The search has treated each operation as a transaction.
+        let mut anomaly = found.anomalies.swap_remove(0);
+        anomaly.explanation =
+            anomaly.explanation.replacen("transactions read", "operations did", 1);
+        violated(Model::Sequential, violations, anomaly)
     }
 }
 

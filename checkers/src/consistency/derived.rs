@@ -19,9 +19,6 @@ pub(super) struct Demand {
 pub(super) enum Contradiction {
     /// A write comes before a read of the initial value.
     Initial { from: Node, reader: Node },
-    /// Each of two operations must come before the other. If both are the same, it must come
-    /// before itself.
-    Before { from: Node, to: Node },
     /// A cycle of demands and of the order that the model preserves.
     Cycle(Vec<Node>),
 }
@@ -38,18 +35,13 @@ pub(super) fn causes(
     let mut done = BTreeSet::new();
     // Pairs whose order has to be proven, each with the number of demands that the proof may
     // use. A demand follows only from those found before it.
-    let mut open: Vec<(Node, Node, usize)> = Vec::new();
     let all = demands.len();
-    match contradiction {
-        Contradiction::Initial { from, reader } => open.push((*from, *reader, all)),
-        Contradiction::Before { from, to } => {
-            open.extend([(*from, *to, all), (*to, *from, all)]);
-        }
+    let mut open = match contradiction {
+        Contradiction::Initial { from, reader } => vec![(*from, *reader, all)],
         Contradiction::Cycle(cycle) => {
-            let next = cycle.iter().skip(1).chain(cycle.first());
-            open.extend(cycle.iter().zip(next).map(|(a, b)| (*a, *b, all)));
+            cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(a, b)| (*a, *b, all)).collect()
         }
-    }
+    };
     let registers = views.registers;
     let into = Grouped::new(registers.len(), || demands.iter().map(|one| one.to).zip(0..all));
     let mut paths = Paths::new(registers.len());

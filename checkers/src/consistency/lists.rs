@@ -20,6 +20,7 @@ use crate::transactions::weak::Graph;
 use crate::transactions::{Action, Outcome, Table};
 use crate::value::Value;
 use crate::verdict::Anomaly;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns whether all operations append to lists or read them. Without appends, a list that is not
@@ -65,6 +66,7 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
     for append in writes {
         lists.entry(op(append).key()).or_default().push(append);
     }
+    let (_, initial) = filling(history, ModelKind::AppendList);
     for read in reads {
         if options.is_stopped() {
             return Err(Unknown::Stopped.to_string());
@@ -72,7 +74,10 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
         let seen: Vec<Node> = registers.reads(read).iter().filter_map(|r| r.writer()).collect();
         let known: BTreeSet<Node> = seen.iter().copied().collect();
         let mut all = lists.get(&op(read).key()).into_iter().flatten().copied();
-        if let Some(append) = all.find(|one| views.before(*one, read) && !known.contains(one)) {
+        let list = op(read).output().and_then(Value::as_list).unwrap_or_default();
+        let list = LazyCell::new(|| list.iter().skip(initial.len()).collect::<BTreeSet<_>>());
+        let lacks = |one: &Node| !known.contains(one) && !list.contains(op(*one).input());
+        if let Some(append) = all.find(|one| views.before(*one, read) && lacks(one)) {
             let (append, read) = (op(append), op(read));
             let (element, words) = (append.input(), describe(&append));
             let text = format!("lacks {element}, although {words} is in its causal past");
@@ -121,8 +126,7 @@ fn appends(history: &History) -> Appends<'_> {
 }
 
 /// Returns a table in which each append writes a register of its own, and each read reads those of
-/// its elements. Omits elements with several appends. Fails if no appends can produce the list of a
-/// read.
+/// its elements that have only one append. Fails if no appends can produce the list of a read.
 fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anomaly>> {
     let (_, initial) = filling(history, ModelKind::AppendList);
     let mut table = Table::default();
@@ -130,7 +134,6 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
         let Process::Client(process) = op.process() else { continue };
         let wrong = |kind, text: String| Box::new(violation(kind, op, &[], &text));
         let (elements, action): (_, fn(_) -> _) = match (op.verb(), op.output()) {
-            ("append", _) if matches!(appends.get(&(op.key(), op.input())), Some(None)) => continue,
             // A crashed append ends its session, so it is in no causal past unless it was read.
             ("append", _) if outcome(&op) != EventType::Fail => {
                 (std::slice::from_ref(op.input()), Action::Write)
@@ -150,7 +153,7 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
                 let text = format!("contains {element}, which no append can have added");
                 return Err(wrong("thin-air-read", text));
             };
-            let Some(append) = append else { continue };
+            let Some(append) = append.or((op.verb() == "append").then_some(op)) else { continue };
             if !seen.insert(append.position) {
                 return Err(wrong("duplicated-element", format!("contains {element} twice")));
             }

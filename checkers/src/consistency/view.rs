@@ -114,7 +114,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
         let views = self.views;
         let reader = self.nodes.start + at as Node;
         if self.count(at, self.own) > at as u32 {
-            return Err(Contradiction::Before { from: reader, to: reader });
+            return Err(Contradiction::Cycle(vec![reader]));
         }
         for read in views.registers.reads(reader) {
             let Some(source) = read.writer() else { continue };
@@ -150,7 +150,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
         }
         self.demands.push(Demand { from, to, reader });
         if views.before(to, from) {
-            return Err(Contradiction::Before { from: to, to: from });
+            return Err(Contradiction::Cycle(vec![to, from]));
         }
         self.sources.entry(to).or_default().push(from);
         let begin = own.unwrap_or_else(|| self.entry(to));
@@ -194,8 +194,7 @@ impl<'v, 'r, 't> View<'v, 'r, 't> {
             }
             let last = views.first(slot) + count - 1;
             if slot == self.own && count > at as u32 {
-                let to = self.nodes.start + at as Node;
-                return Err(Contradiction::Before { from: last, to });
+                return Err(Contradiction::Cycle(vec![last, self.nodes.start + at as Node]));
             }
             self.rows[at * width + slot] = count;
             grew = true;

@@ -3,8 +3,8 @@
 //!
 //! The grammar is that of the EDN specification (edn-format), plus what Clojure itself prints:
 //! ratios, `##NaN` and `##Inf`, octal escapes, hexadecimal numbers as in `#object[...]`, maps with
-//! a namespace (`#:a{:b 1}`), and `#<Socket ...>` and `#"regex"`, which become strings. `::auto`
-//! keywords, metadata, quotes and functions are rejected, because they are not data.
+//! a namespace (`#:a{:b 1}`), and `#<Socket ...>`, `#'var` and `#"regex"`, which become strings.
+//! `::auto` keywords, metadata, quotes and functions are rejected, because they are not data.
 //!
 //! Nesting is limited to [`DEPTH_MAX`], so that no input can overflow the stack.
 
@@ -181,6 +181,7 @@ impl<'a> Scanner<'a> {
                 self.at += length + 1;
                 Ok(Value::str(&self.text[begin..self.at]))
             }
+            Some(b'\'') => Ok(Value::str(format!("#{}", self.token()))),
             Some(b'"') => text::pattern(self).map(Value::str),
             Some(b':') => {
                 self.at += 1;

@@ -411,7 +411,7 @@ fn collect<'a>(
             accesses.push(Access { object, value: &Value::Null, writes: false, begin, end: None });
         }
         "cas" => {
-            let Some([old, new]) = op.input().as_list() else { return (!may_read).then_some(()) };
+            let Some([old, new]) = op.input().as_list() else { return Some(()) };
             add(None, old, false);
             // One that replaces a value by itself cannot be the origin of that value.
             // Nor is one that failed the origin of a usual initial value.

@@ -168,10 +168,10 @@ impl History {
         self.events().last().is_none_or(EventView::is_timed)
     }
 
-    /// Returns this history with the index of each event as its time.
+    /// Returns this history with other times, in nanoseconds. They must keep their order.
     #[must_use]
-    pub fn with_indices_as_times(&self) -> History {
-        let timed = |event: Event| Event { time: Nanos(event.index.0.into()), ..event };
+    pub fn with_times(&self, time: impl Fn(&Event) -> u64) -> History {
+        let timed = |event: Event| Event { time: Nanos(time(&event)), ..event };
         self.with_events(self.events().iter().map(Event::from).map(timed))
     }
 

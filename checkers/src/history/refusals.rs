@@ -221,14 +221,23 @@ impl History {
         Some(self.with_events(added.into_iter().chain(events)))
     }
 
-    /// Returns a test for adds. A word that an `append` to a text returns is no status, because it
-    /// may be the whole text.
-    fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool + Copy + use<> {
+    /// Returns a test for adds. A word that an `append` to a text returns is no status if it ends
+    /// with some argument, because it may be the whole text.
+    fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool {
         let finds_text =
             |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
-        let has_lists = self.names().contains("append") && !self.ops().any(finds_text);
+        let has_texts = self.names().contains("append") && self.ops().any(finds_text);
+        let arguments = self.ops().take_while(|_| has_texts).map(|op| op.input());
+        let pieces: BTreeSet<_> =
+            arguments.chain([self.initial()]).filter_map(Value::as_str).collect();
+        let is_contents = move |text: &str| {
+            text.is_empty() || text.char_indices().rev().any(|(at, _)| pieces.contains(&text[at..]))
+        };
         move |op| match op.verb() {
-            "append" => has_lists || op.output().is_some_and(Value::is_number),
+            "append" => {
+                let result = op.output().filter(|it| has_texts && *it != op.input() && !it.is_ok());
+                !result.and_then(Value::as_str).is_some_and(&is_contents)
+            }
             verb => ADDS.contains(&verb),
         }
     }
@@ -298,7 +307,7 @@ impl History {
             let is_word = *count > 1 || !text.contains(char::is_numeric);
             is_word && !usual.contains(&Some(word)) && !word.is_ok()
         });
-        for op in self.ops().filter(is_add).filter(|_| !counts.is_empty()) {
+        for op in self.ops().filter(&is_add).filter(|_| !counts.is_empty()) {
             by_item
                 .entry((op.key(), op.input()))
                 .and_modify(|it| *it = None)

@@ -42,6 +42,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
 
 /// Rejects a valid report if an add returned a list, or a text that ends with a piece that was
 /// added. That may be the contents before or after the add, and then may show a lost update.
+/// Rejects a violation after a write that returned false, which may only mean that its key existed.
 pub(super) fn with_results(
     context: &KeyContext<'_, '_>,
     report: KeyReport,
@@ -60,9 +61,18 @@ pub(super) fn with_results(
             |it: &&Value| op.verb() == "append" || op.verb() == "add" && it.as_list().is_some();
         result.filter(adds).is_some_and(is_contents)
     };
-    match context.group.ops().find(returns_contents) {
-        Some(op) if report.outcome == Outcome::Linearizable => {
+    let blamed = report.anomaly.as_ref().map(|it| context.history.ops_at(&it.ops));
+    let is_unclear = |op: &OpView<'_>| {
+        op.verb() == "write"
+            && outcome(op) != op.outcome
+            && blamed.as_ref().is_none_or(|all| all.iter().any(|it| !it.precedes(op)))
+    };
+    match report.outcome {
+        Outcome::Linearizable if let Some(op) = context.group.ops().find(returns_contents) => {
             Err(malformed_output(&op, "its element or a status"))
+        }
+        Outcome::Violation if let Some(op) = context.group.ops().find(is_unclear) => {
+            Err(malformed_output(&op, "its argument or null"))
         }
         _ => Ok(report),
     }

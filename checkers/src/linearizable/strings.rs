@@ -109,6 +109,9 @@ fn text(value: &Value) -> Option<&str> {
 
 /// Checks one string by the search.
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
+    let reads = context.group.ops().filter(|op| op.verb() == "read");
+    let texts: BTreeSet<&str> = reads.filter_map(|op| op.output()?.as_str()).collect();
+    let is_read = |piece: &str| texts.iter().rev().any(|text| text.contains(piece));
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendString>>, Unknown> {
         let owned = |value| text(value).map(str::to_owned);
         let input = || owned(op.input()).ok_or_else(|| malformed_input(op, "a string"));
@@ -119,6 +122,8 @@ pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
                 let seen = seen.ok_or_else(|| malformed_output(op, "a string"))?;
                 Some((StringInput::Get, Some(Some(seen))))
             }
+            // The search would try all orders of these.
+            ("append", EventType::Info | EventType::Invoke) if !is_read(&input()?) => None,
             ("append", _) => Some((StringInput::Append(input()?), Some(None))),
             ("write", _) => Some((StringInput::Put(input()?), Some(None))),
             _ => return Err(unsupported(op, "a string")),

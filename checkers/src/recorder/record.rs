@@ -1,6 +1,6 @@
 //! Turns the calls of clients into events: assigns process numbers, and converts results.
 
-use crate::history::{Event, EventType, Names, OpIndex, Process};
+use crate::history::{ASKS, Event, EventType, Names, OpIndex, Process, verb};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
@@ -74,6 +74,7 @@ fn apply_answer(event: &mut Event, answer: Value) {
             event.kind = EventType::Fail;
             event.error = Some(Value::list([Value::str("precondition-failed")]));
         }
+        (f, answer) if ASKS.contains(&verb(f, || &event.value)) => event.value = answer,
         // Without a result, the completion repeats the argument, as usual in histories.
         ("cas", Value::Bool(true)) | (_, Value::Null) => {}
         ("add" | "insert" | "remove" | "delete" | "contains", result @ Value::Bool(_)) => {

@@ -24,7 +24,7 @@ fn return_values_become_results() {
     recorder.cas("x", 1, 2).ok(true);
     recorder.read("x").ok(Some(2_u32));
     recorder.invoke("add", 7_u64).ok(true);
-    recorder.invoke("dequeue", ()).ok(None::<i32>);
+    recorder.invoke("dequeue", 100).ok(None::<i32>);
     let completions: Vec<String> = lines(&recorder).into_iter().skip(1).step_by(2).collect();
     let expected = [
         r#"{"index":1,"process":0,"type":"fail","f":"cas","key":"x","value":[1,2],"error":["precondition-failed"]}"#,

@@ -166,28 +166,17 @@ impl Edges {
         own: Option<usize>,
         why: DependencyKind,
     ) {
-        let Some(own) = own.filter(|own| range.contains(own)) else {
-            return self.push_subrange(source, tree_over, range, why);
-        };
-        self.push_subrange(source, tree_over, range.start..own, why);
-        self.push_subrange(source, tree_over, own + 1..range.end, why);
-    }
-
-    /// Adds edges to a range of targets. If the range is long, these are edges to the few joints
-    /// that together lead to exactly this range, as in a segment tree.
-    fn push_subrange(
-        &mut self,
-        source: u32,
-        tree_over: &mut RangeTree<'_>,
-        range: std::ops::Range<usize>,
-        why: DependencyKind,
-    ) {
+        if let Some(own) = own.filter(|own| range.contains(own)) {
+            self.push_range(source, tree_over, range.start..own, None, why);
+            return self.push_range(source, tree_over, own + 1..range.end, None, why);
+        }
         if range.len() <= DIRECT_MAX {
             for target in &tree_over.targets[range] {
                 self.push(source, *target, why);
             }
             return;
         }
+        // A few joints together lead to exactly this range, as in a segment tree.
         let count = tree_over.targets.len();
         let tree = self.tree(tree_over);
         let node = |at: usize| tree_over.node(tree, at);

@@ -8,7 +8,7 @@
 use super::registers::ReadsFrom;
 use super::serial::{self, Effort, Goal};
 use super::shape::table_of;
-use super::sources::{self, Rule};
+use super::sources::{self, Criterion};
 use super::stop::Stop;
 use super::weak::{self, Conclusion, Level};
 use super::{Action, AnomalyKind, KindSet, Table, ValueId, Workload, elements, parse};
@@ -199,12 +199,12 @@ pub fn weak_level(
     } else if registers.has_lists() {
         return found;
     }
-    let rule = Rule {
+    let criterion = Criterion {
         kind: level.anomaly(),
         is_violated: &|part| Ok(weak::is_violated(part, level, &Stop::when(&stopped))),
         explain: &|part| weak::check_until(part, level, &stopped).anomalies.pop(),
     };
-    sources::search(registers, &rule, options)
+    sources::search(registers, &criterion, options)
 }
 
 fn goal(model: Model) -> Option<Goal> {

@@ -450,7 +450,7 @@ impl Report<'_, '_> {
         let has_rows = self.workload == Workload::ClosedPredicate;
         // A value that was read too early, or twice, may come from the attempt before a retry.
         let may_hide_abort = AnomalyKind::DirtyUpdate.implies().with(G1b).contains(kind)
-            && (has(FutureRead) || has(DuplicateElements));
+            && (has(FutureRead) || has(DuplicateElements) || has(G1b));
         let lacks_steps = |id| self.table.ops(id).is_empty();
         match kind {
             _ if has(AnomalyKind::GarbageRead) && self.table.ids().any(lacks_steps) => true,

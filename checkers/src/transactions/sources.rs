@@ -28,12 +28,14 @@ const STRIDE_MIN: usize = 16;
 /// The budget, in transactions and conflicts visited: a base, and a share for each transaction.
 const STEPS_BASE: usize = 500_000;
 const STEPS_EACH: usize = 200;
+/// The number of likely writers that are considered for each read at first.
+const WIDTH_MIN: usize = 4;
 /// The maximum number of conflicts that an explanation shows.
 const CASES_MAX: usize = 3;
 
 /// A model, as checks of unique values. A history that satisfies it must still do so without some
 /// of its reads, and without writes that nobody reads.
-pub(crate) struct Rule<'a> {
+pub(crate) struct Criterion<'a> {
     /// The type of anomaly for a violation.
     pub(crate) kind: &'a str,
     /// Checks a history. An error explains why it is undecided.
@@ -48,9 +50,11 @@ struct OpenRead {
     read: Read,
     /// The rank of the current choice.
     chosen: usize,
-    /// The number of ranks that may be chosen. It grows only if none of them fits, because unlikely
-    /// writers cause conflicts that only long windows show.
-    ranks: usize,
+    /// The number of writers that were considered. It grows only if none of them fits, because
+    /// unlikely writers cause conflicts that only long windows show.
+    width: usize,
+    /// Those of them that may be chosen.
+    ranked: Vec<Node>,
     /// The numbers of its conflicts.
     conflicts: Vec<usize>,
 }
@@ -66,7 +70,7 @@ struct Conflict {
 
 struct Search<'a, 't> {
     registers: &'a ReadsFrom<'t>,
-    rule: &'a Rule<'a>,
+    criterion: &'a Criterion<'a>,
     options: &'a Options<'a>,
     /// In the order of the table.
     reads: Vec<OpenRead>,
@@ -78,23 +82,23 @@ struct Search<'a, 't> {
     steps_left: Cell<usize>,
 }
 
-/// Searches for writers of the ambiguous reads with which a history satisfies a rule. Its other
-/// reads must show no violation.
+/// Searches for writers of the ambiguous reads with which a history satisfies a criterion. Its
+/// other reads must show no violation.
 pub(crate) fn search(
     registers: &ReadsFrom<'_>,
-    rule: &Rule<'_>,
+    criterion: &Criterion<'_>,
     options: &Options<'_>,
 ) -> Conclusion {
     let steps = options.steps.min((STEPS_BASE + STEPS_EACH * registers.len()) as u64);
     let steps_left = Cell::new(steps as usize);
     let (reads, writers, conflicts, unchecked) = Default::default();
     let mut search =
-        Search { registers, rule, options, reads, writers, conflicts, unchecked, steps_left };
+        Search { registers, criterion, options, reads, writers, conflicts, unchecked, steps_left };
     for &reader in registers.by_row() {
         for &read in registers.reads(reader).iter().filter(|read| read.writer().is_none()) {
-            let in_order = || by_row(registers, registers.sources(&read).to_vec());
-            let ranks = search.writers.entry(read.choice()).or_insert_with(in_order).len().min(4);
-            search.reads.push(OpenRead { reader, read, chosen: 0, ranks, conflicts: Vec::new() });
+            let ranked = search.likely_writers(reader, read, WIDTH_MIN);
+            let (width, conflicts) = (WIDTH_MIN, Vec::new());
+            search.reads.push(OpenRead { reader, read, chosen: 0, width, ranked, conflicts });
             search.recheck(reader);
         }
     }
@@ -122,10 +126,11 @@ impl Search<'_, '_> {
             for (read, _) in &conflict.picks {
                 self.reads[*read].conflicts.push(self.conflicts.len());
             }
-            let alone = if let [pick] = conflict.picks[..] { Some(pick) } else { None };
             self.conflicts.push(conflict);
             // The solver would take quadratic time to rule out many writers of one read.
-            if let Some((read, rank)) = alone.filter(|it| it.1 + 1 < self.reads[it.0].ranks) {
+            if let [(read, rank)] = self.conflicts[self.conflicts.len() - 1].picks[..]
+                && rank + 1 < self.reads[read].ranked.len()
+            {
                 self.reads[read].chosen = rank + 1;
                 self.recheck(self.reads[read].reader);
                 continue;
@@ -155,15 +160,23 @@ impl Search<'_, '_> {
         self.unchecked.insert((stride, 0));
     }
 
-    /// Returns the writer of a rank: first those that began before the read ended, from the latest
-    /// back, and then the others.
-    fn writer(&self, (read, rank): Pick) -> Node {
-        let OpenRead { reader, read, .. } = self.reads[read];
-        let txn = |node| self.registers.table().txn(self.registers.row(node));
-        let (writers, end) =
-            (&self.writers[&read.choice()], txn(reader).complete.or(txn(reader).invoke));
+    /// Ranks `width` writers of a read: first those that began before it ended, from the latest
+    /// back, and then the others. No model allows the later writes of its own session, so they are
+    /// omitted, except for a first rank that may have to explain this.
+    fn likely_writers(&mut self, reader: Node, read: Read, width: usize) -> Vec<Node> {
+        let registers = self.registers;
+        let in_order = || by_row(registers, registers.sources(&read).to_vec());
+        let writers = self.writers.entry(read.choice()).or_insert_with(in_order);
+        let txn = |node| registers.table().txn(registers.row(node));
+        let end = txn(reader).complete.or(txn(reader).invoke);
         let begun = writers.partition_point(|it| *it == INITIAL || txn(*it).invoke < end);
-        writers[begun.checked_sub(rank + 1).unwrap_or(rank)]
+        let mut all = writers[..begun].iter().rev().chain(&writers[begun..]).copied().take(width);
+        let future = reader..registers.session_nodes(registers.session(reader)).end;
+        all.next().into_iter().chain(all.filter(|it| !future.contains(it))).collect()
+    }
+
+    fn writer(&self, (read, rank): Pick) -> Node {
+        self.reads[read].ranked[rank]
     }
 
     /// Returns the positions of those `items` whose `node` is in a window.
@@ -194,7 +207,7 @@ impl Search<'_, '_> {
         let all: Vec<Pick> = reads.map(|read| (read, self.reads[read].chosen)).collect();
         let mut attempt = |least: &mut Option<Vec<Pick>>, picks: &[Pick]| {
             let part = self.part(&window, picks);
-            let fails = (self.rule.is_violated)(&ReadsFrom::new(&part))?;
+            let fails = (self.criterion.is_violated)(&ReadsFrom::new(&part))?;
             // This comes last, because a check that was stopped proves nothing.
             self.spend(part.len())?;
             *least = fails.then(|| picks.to_vec()).or(least.take());
@@ -217,12 +230,14 @@ impl Search<'_, '_> {
             let avoid = |&(read, rank): &Pick| {
                 let add = || {
                     open.extend(&self.reads[read].conflicts);
-                    solver.add_sources(read as u32, self.reads[read].ranks)
+                    solver.add_sources(read as u32, self.reads[read].ranked.len())
                 };
                 not(literals.entry(read).or_insert_with(add)[rank])
             };
             if seen.insert(conflict) {
-                let literals = self.conflicts[conflict].picks.iter().map(avoid).collect();
+                let has_choice = |(read, _): &&Pick| self.reads[*read].ranked.len() > 1;
+                let picks = self.conflicts[conflict].picks.iter().filter(has_choice);
+                let literals = picks.map(avoid).collect();
                 clauses.push(Clause { literals, proof: vec![conflict as u32] });
             }
         }
@@ -252,23 +267,26 @@ impl Search<'_, '_> {
     fn widen(&mut self, proof: &[u32]) -> bool {
         let mut is_wider = false;
         for at in self.reads_of(proof) {
-            let OpenRead { read, ranks, .. } = &mut self.reads[at];
-            let all = self.registers.sources(read).len();
-            is_wider |= *ranks < all;
-            *ranks = all.min(2 * *ranks);
+            let OpenRead { reader, read, width, .. } = self.reads[at];
+            if width < self.registers.sources(&read).len() {
+                self.reads[at].ranked = self.likely_writers(reader, read, 2 * width);
+                (self.reads[at].width, is_wider) = (2 * width, true);
+            }
         }
         is_wider
     }
 
-    /// Explains a proof case by case.
+    /// Explains a proof case by case. The events of the cases that the text shows come first.
     fn explain(&self, proof: &[u32]) -> Option<Anomaly> {
         let registers = self.registers;
         let reads: Vec<_> = self.reads_of(proof).iter().map(|at| &self.reads[*at]).collect();
-        let mut ops = BTreeSet::from_iter(registers.events(reads.iter().map(|it| it.reader)));
         let txn = |node| registers.table().txn(registers.row(node));
         let &&OpenRead { reader, read, .. } = reads.last()?;
+        let mut shown = BTreeSet::from_iter(registers.events([reader]));
+        let mut all = BTreeSet::from_iter(registers.events(reads.iter().map(|it| it.reader)));
         let mut texts = vec![format!(
-            "No write explains that client {} read {} in {}{}. There are several candidates.",
+            "No write explains that client {} read {} in {}{}. The key has this value more than \
+             once, and a client cannot read its own later writes.",
             registers.table().process(txn(reader).session),
             registers.saw(reader, registers.sources(&read)[0], read.key),
             registers.name(reader),
@@ -276,7 +294,7 @@ impl Search<'_, '_> {
         )];
         let mut checker = String::new();
         for Conflict { window, picks } in proof.iter().map(|at| &self.conflicts[*at as usize]) {
-            let case = (self.rule.explain)(&ReadsFrom::new(&self.part(window, picks)))?;
+            let case = (self.criterion.explain)(&ReadsFrom::new(&self.part(window, picks)))?;
             let choice = |pick: &Pick| {
                 let OpenRead { reader, read, .. } = self.reads[pick.0];
                 let writer = self.writer(*pick);
@@ -289,20 +307,21 @@ impl Search<'_, '_> {
                 "Suppose that {choices}. {}.",
                 case.explanation.trim_end_matches('.')
             ));
-            ops.extend(case.ops);
+            if texts.len() <= 1 + CASES_MAX { &mut shown } else { &mut all }.extend(case.ops);
             checker = case.checker;
         }
         if proof.len() > CASES_MAX {
             texts.truncate(1 + CASES_MAX);
             texts.push(format!("These are {CASES_MAX} of {} cases.", proof.len()));
         }
-        Some(Anomaly::of(&checker, self.rule.kind, texts.join("\n"), Vec::from_iter(ops)))
+        let ops = shown.iter().chain(all.difference(&shown)).copied().collect();
+        Some(Anomaly::of(&checker, self.criterion.kind, texts.join("\n"), ops))
     }
 }
 
 fn too_hard() -> String {
     "some reads return a value that their key had several times, and the search for the writes that \
-     they saw was given up"
+     they saw was given up; write each value only once, and delete less often"
         .to_owned()
 }
 

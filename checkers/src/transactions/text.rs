@@ -75,8 +75,7 @@ impl Table {
         if elements.len() <= 2 * ENDING {
             return self.elements_text(elements);
         }
-        let ending = self.elements_text(&elements[elements.len() - ENDING..]);
-        format!("[… {}", ending.trim_start_matches('['))
+        self.elements_text(&elements[elements.len() - ENDING..]).replacen('[', "[… ", 1)
     }
 
     /// Formats rows, such as `{x 1, y 2}`.

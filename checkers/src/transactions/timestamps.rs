@@ -97,7 +97,7 @@ pub fn check(history: &History, sessions: bool) -> CheckerReport {
                 return CheckerReport::unknown(format!("{but} {why}."));
             }
             let text = format!("{but} no order of the commits fits this and the other snapshots");
-            replay.anomaly("stale-snapshot-read", text, &[id]);
+            replay.anomaly("stale-snapshot-read", text, &[id], None);
         }
     }
     replay.unsure += parse::skipped(history, Workload::Register).count();
@@ -343,7 +343,7 @@ impl<'t> Replay<'t> {
         if commit < start {
             let name = self.table.name(id);
             let text = format!("{name} committed at {commit}, before its snapshot of {start}");
-            self.anomaly("time-goes-back", text, &[id]);
+            self.anomaly("time-goes-back", text, &[id], None);
         }
         for op in self.table.ops(id) {
             let Action::Write(value) = op.action else { continue };
@@ -357,7 +357,7 @@ impl<'t> Replay<'t> {
                     self.table.key(op.key),
                     self.table.name(other)
                 );
-                self.anomaly("write-conflict", text, &[other, id]);
+                self.anomaly("write-conflict", text, &[other, id], None);
             }
             self.state[key] = (value, commit, Some(id));
         }
@@ -387,7 +387,7 @@ impl<'t> Replay<'t> {
                     self.table.name(id),
                     self.table.name(other)
                 );
-                self.anomaly("stale-snapshot", text, &[other, id]);
+                self.anomaly("stale-snapshot", text, &[other, id], None);
             }
             // The replay put a read-only transaction after the writers of its timestamp.
             let is_reader =
@@ -411,27 +411,17 @@ impl<'t> Replay<'t> {
         let subject = (is_unwritten && there.is_null()).then(|| (key.into(), value.into()));
         let there = if subject.is_some() { "no write of it".into() } else { there.to_string() };
         let text = format!("{} reads {key} = {value}, but {place} {there}", self.table.name(id));
-        self.anomaly_about(subject, kind, text, &[id]);
-    }
-
-    fn anomaly(&mut self, kind: &str, explanation: String, ids: &[TxnId]) {
-        self.anomaly_about(None, kind, explanation, ids);
+        self.anomaly(kind, text, &[id], subject);
     }
 
     /// Anomalies with a subject have their own limit, so that they cannot crowd out certain ones.
-    fn anomaly_about(
-        &mut self,
-        subject: Option<(Json, Json)>,
-        kind: &str,
-        explanation: String,
-        ids: &[TxnId],
-    ) {
+    fn anomaly(&mut self, kind: &str, text: String, ids: &[TxnId], subject: Option<(Json, Json)>) {
         self.count += 1;
         let is_alike =
             |it: &&Anomaly| it.kind == kind && it.evidence.subject.is_some() == subject.is_some();
         if self.anomalies.iter().filter(is_alike).count() < REPORTED_MAX {
             let ops = self.table.events(ids.iter().map(|id| id.0));
-            let mut anomaly = Anomaly::of(CHECKER, kind, explanation, ops);
+            let mut anomaly = Anomaly::of(CHECKER, kind, text, ops);
             anomaly.evidence.subject = subject;
             self.anomalies.push(anomaly);
         }

@@ -18,7 +18,7 @@ use crate::plan::nemesis::FaultKind;
 use crate::plan::{Plan, SubjectKind};
 use crate::usage::usage_error_from;
 use anyhow::Result;
-use quorate_checkers::checker::{Claims, ExpectedEvents, TIMESTAMPS};
+use quorate_checkers::checker::{Claims, TIMESTAMPS};
 use quorate_checkers::models::{Family, Model};
 use quorate_checkers::orders;
 use quorate_checkers::transactions::{KeyRules, Options, Workload};
@@ -148,12 +148,12 @@ pub(super) fn with_run(claims: Claims, plan: &Plan) -> Claims {
     Claims {
         // Maelstrom nodes that exchange no messages are not affected by partitions, and runs that
         // were shrunk may have no faults left. In a storm, a lack of answers is the result.
-        expected_events: Some(ExpectedEvents {
-            faults: !plan.nemesis.is_empty()
+        needs_faults: Some(
+            !plan.nemesis.is_empty()
                 && !plan.is_maelstrom()
                 && plan.scenario().is_none()
                 && (plan.script.is_none() || !plan.schedule.is_empty()),
-        }),
+        ),
         min_success_share: match plan.subject_kind() {
             SubjectKind::Maelstrom(nodes) => Some(nodes.availability.unwrap_or(0.0)),
             _ => None,

@@ -140,6 +140,9 @@ pub(super) fn doubt(
     if !objects.is_empty() && linearizable::guess(history).is_empty() {
         let blamed = verdict.anomalies.iter().flat_map(|anomaly| history.ops_at(&anomaly.ops));
         let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
+        if let Some(why) = shapes::change_of_other_keys(history, &keys, verdict) {
+            return Some(why);
+        }
         let fits = |op: &OpView<'_>| !is_counter || matches!(op.verb(), "add" | "read");
         let own = history.part(|op| keys.contains(&op.key()) && fits(op), |_| true);
         all.extend(readings(&own, claims));
@@ -165,11 +168,7 @@ pub(super) fn doubt(
         }
         let is_unrelated = |it: &Anomaly| it.evidence.doubted && !remaining.blames(history, it);
         verdict.anomalies.sort_by_cached_key(is_unrelated);
-        for (model, valid) in &mut verdict.models {
-            if *valid == Valid::False && certain.models.get(model) != Some(&Valid::False) {
-                *valid = Valid::Unknown;
-            }
-        }
+        withdraw(verdict, &certain, &why);
     }
     let has_excused = models::excuse_missing_causes(history, verdict);
     let doubted = verdict.anomalies.iter().filter(|anomaly| anomaly.evidence.doubted);
@@ -184,6 +183,20 @@ pub(super) fn doubt(
     verdict.notes.extend(super::spelling::number_as_text(history));
     models::forget_boundaries(verdict, has_excused);
     of_excerpt(history, objects, &found, &kinds)
+}
+
+/// Makes the violated models and checks "unknown" that are not violated in the `certain` reading.
+fn withdraw(verdict: &mut Verdict, certain: &Verdict, why: &str) {
+    for (model, valid) in &mut verdict.models {
+        if *valid == Valid::False && certain.models.get(model) != Some(&Valid::False) {
+            *valid = Valid::Unknown;
+        }
+    }
+    for (name, report) in verdict.checkers.iter_mut().filter(|it| it.1.valid == Valid::False) {
+        if certain.checkers.get(name).is_some_and(|it| it.valid != Valid::False) {
+            (report.valid, report.why) = (Valid::Unknown, Some(why.to_owned()));
+        }
+    }
 }
 
 /// Checks whether an operation is a transaction that does not say what it did.

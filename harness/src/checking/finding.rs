@@ -4,6 +4,7 @@
 //! an exception: their explanations are proofs. For these, the sentence is made from the evidence.
 
 use crate::text;
+use quorate_checkers::consistency;
 use quorate_checkers::evidence::Cycle;
 use quorate_checkers::meaning;
 use quorate_checkers::verdict::Anomaly;
@@ -27,13 +28,14 @@ const TRANSACTIONS: &[(&str, &str)] = &[
 
 /// Returns the finding as a whole sentence.
 pub(super) fn finding(anomaly: &Anomaly) -> String {
-    let of_cycle = anomaly.evidence.cycle.as_ref().map(of_cycle);
+    let noun = if anomaly.checker == consistency::CHECKER { "operation" } else { "transaction" };
+    let of_cycle = anomaly.evidence.cycle.as_ref().map(|cycle| of_cycle(cycle, noun));
     // The explanations of the weaker models begin with a legend.
     let meaning =
         meaning(&anomaly.checker, &anomaly.kind).filter(|_| anomaly.explanation.starts_with("A: "));
     let phrase = of_cycle.or_else(|| of_transaction(anomaly)).or(meaning.map(str::to_owned));
     let phrase = phrase.unwrap_or_else(|| match &anomaly.evidence.proof {
-        Some(proof) => with_noun(first_sentence(proof)),
+        Some(proof) => with_noun(first_sentence(proof), noun),
         None => first_sentence(&anomaly.explanation),
     });
     let phrase = text::cut(&text::visible(&phrase), LENGTH_MAX);
@@ -44,7 +46,7 @@ pub(super) fn finding(anomaly: &Anomaly) -> String {
 }
 
 /// Joins the steps of a cycle: `T1 did not see T2's write of x, although T2 ended before T1 began`.
-fn of_cycle(cycle: &Cycle) -> String {
+fn of_cycle(cycle: &Cycle, noun: &str) -> String {
     let kind = |at: usize| cycle.steps[at].kind.as_str();
     let is_proof = |at| !cycle.names.is_empty() && kind(at) == "ww";
     // What follows a colon explains the step.
@@ -64,18 +66,18 @@ fn of_cycle(cycle: &Cycle) -> String {
                 _ => format!("{one}, but {other}"),
             }
         }
-        _ => format!("{} transactions contradict each other: {}", texts.len(), texts.join(", ")),
+        _ => format!("{} {noun}s contradict each other: {}", texts.len(), texts.join(", ")),
     };
     if text.chars().count() < LENGTH_MAX {
-        return with_noun(text);
+        return with_noun(text, noun);
     }
-    format!("{} transactions contradict each other: each must come before the next", texts.len())
+    format!("{} {noun}s contradict each other: each must come before the next", texts.len())
 }
 
 /// Turns `T1 read ...` into `transaction T1 read ...`.
-fn with_noun(text: String) -> String {
+fn with_noun(text: String, noun: &str) -> String {
     let is_numbered = text.strip_prefix('T').is_some_and(|rest| rest.starts_with(char::is_numeric));
-    if is_numbered { format!("transaction {text}") } else { text }
+    if is_numbered { format!("{noun} {text}") } else { text }
 }
 
 fn of_transaction(anomaly: &Anomaly) -> Option<String> {

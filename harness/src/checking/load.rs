@@ -45,6 +45,12 @@ impl LoadedHistory {
         for note in self.notes.iter().chain(&self.missing) {
             errln!("{note}");
         }
+        // Unix times in milliseconds look like this.
+        let ends = [self.history.events().first(), self.history.events().last()];
+        let [first, last] = ends.map(|event| event.map_or(0, |event| event.time().0));
+        if first.checked_ilog10() == Some(12) && last < first + 1_000_000 {
+            errln!("the history lasts less than 1 ms; `time` must be in nanoseconds");
+        }
     }
 
     /// Checks the history. The verdict notes the parts of the run that are missing.

@@ -19,14 +19,14 @@ pub(super) static RUN: Checker = Checker {
 
 /// Returns why a run tested less than it planned, if it did.
 fn incomplete(case: &Case<'_>) -> Option<String> {
-    let expected = case.claims.expected_events?;
+    let needs_faults = case.claims.needs_faults?;
     if let Some(why) = final_phase::unfinished(case.history) {
         return Some(why);
     }
     if !case.history.nemesis().any(|event| event.f().as_str() == recovery::FINAL_PHASE) {
         return Some("the run was cut short: the final phase is missing".to_owned());
     }
-    if !expected.faults {
+    if !needs_faults {
         return None;
     }
     if !windows::any_took_effect(case.history) {
@@ -51,7 +51,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_checkers::checker::{Claims, ExpectedEvents};
+    use quorate_checkers::checker::Claims;
     use quorate_checkers::final_phase::{MAIN_PHASE, RUN_ENDED};
     use quorate_checkers::history::jsonl;
 
@@ -89,8 +89,7 @@ mod tests {
             let lines: Vec<String> =
                 events.map(|(at, rest)| format!(r#"{{"time":{at},"process":{rest}}}"#)).collect();
             let history = jsonl::read(lines.join("\n").as_bytes(), "test").unwrap();
-            let expected_events = Some(ExpectedEvents { faults: true });
-            let claims = &Claims { expected_events, ..Claims::default() };
+            let claims = &Claims { needs_faults: Some(true), ..Claims::default() };
             let why = incomplete(&Case { history: &history, claims, threads: 1, stop: &|| false });
             assert_eq!(why.is_none(), is_enough, "{during} {after:?} {last:?}: {why:?}");
         }

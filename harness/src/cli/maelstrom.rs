@@ -1,13 +1,15 @@
 //! `quorate maelstrom`: Maelstrom's command line and protocol, without a JVM.
 
 mod levels;
-mod nodes;
 mod plan;
 
 use super::exit_code;
+use super::new::NODES;
 use super::run::Output;
+use crate::outln;
 use crate::plan::duration;
 use crate::plan::maelstrom::{LatencyDist, Topology, defaults};
+use crate::terminal::output::write_folder;
 use crate::usage::usage_error;
 use anyhow::Result;
 use clap::Subcommand;
@@ -30,7 +32,14 @@ pub struct Args {
 enum Command {
     Test(Box<Test>),
     Levels(levels::Args),
-    New(nodes::Args),
+    /// Write example nodes in Python: a correct one and a buggy one for each workload.
+    #[command(after_help = "Example:\n  quorate maelstrom new nodes\n  \
+        quorate maelstrom test -w echo --bin nodes/echo.py --time-limit 5")]
+    New {
+        /// Folder to create
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
+    },
     /// Browse results in a web browser, as `quorate serve`
     Serve(super::serve::Args),
     #[command(hide = true)]
@@ -174,7 +183,13 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     match &args.command {
         Command::Test(args) => test(args),
         Command::Levels(args) => levels::main(args),
-        Command::New(args) => nodes::main(args),
+        Command::New { folder } => {
+            write_folder(folder, NODES)?;
+            let shown = folder.display();
+            let next = format!("maelstrom test -w echo --bin {shown}/echo.py --time-limit 5");
+            outln!("wrote {shown}. Next: quorate {next}");
+            Ok(ExitCode::SUCCESS)
+        }
         Command::Serve(args) => super::serve::main(args),
         Command::Analyze(_) => Err(usage_error(
             "`analyze` is not supported. To check a run again: quorate check results/latest",

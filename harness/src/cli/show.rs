@@ -53,7 +53,10 @@ pub struct Args {
 
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
-    let kind = args.kind.as_deref().map(event_type).transpose()?;
+    if let Some(kind) = args.kind.as_deref() {
+        let why = format!("--type {kind:?} is not valid: use invoke, ok, fail or info");
+        ensure!(EventType::ALL.iter().any(|it| it.as_str() == kind), usage_error(why));
+    }
     if let Some(process) = args.process.as_deref().filter(|process| *process != "nemesis") {
         let why = format!("--process {process:?} is neither a number nor `nemesis`");
         ensure!(process.parse::<u64>().is_ok(), usage_error(why));
@@ -63,7 +66,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     loaded.print_notes();
     let filters = [&args.key, &args.process, &args.f, &args.kind];
     if args.around.is_some() || filters.into_iter().any(Option::is_some) {
-        let events = pick(args, kind, &loaded.history)?;
+        let events = pick(args, &loaded.history)?;
         print_events(args, &loaded.history, &events)?;
     } else {
         loaded.history.apply_setup();
@@ -90,17 +93,7 @@ fn print_verdict(args: &Args, loaded: &load::LoadedHistory) -> Result<()> {
     Ok(())
 }
 
-fn event_type(text: &str) -> Result<EventType> {
-    EventType::ALL.into_iter().find(|kind| kind.as_str() == text).ok_or_else(|| {
-        usage_error(format!("--type {text:?} is not valid: use invoke, ok, fail or info"))
-    })
-}
-
-fn pick<'a>(
-    args: &Args,
-    kind: Option<EventType>,
-    history: &'a History,
-) -> Result<Vec<EventView<'a>>> {
+fn pick<'a>(args: &Args, history: &'a History) -> Result<Vec<EventView<'a>>> {
     let len = history.events().len();
     if let Some(index) = args.around.filter(|index| *index as usize >= len) {
         let why = format!("the history has {}", text::count_plain(len, "event"));
@@ -113,7 +106,7 @@ fn pick<'a>(
         .filter(|event| args.key.is_none() || key(history, *event).map(text::plain) == args.key)
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process().to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f().as_str() == f))
-        .filter(|event| kind.is_none_or(|kind| event.kind() == kind))
+        .filter(|event| args.kind.as_ref().is_none_or(|kind| event.kind().as_str() == kind))
         .collect())
 }
 

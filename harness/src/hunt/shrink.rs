@@ -8,8 +8,6 @@
 //! any change also changes the nodes' random timeouts, a smaller plan may be tried with a few other
 //! seeds. The result is small, but not necessarily minimal.
 
-mod nodes;
-
 use crate::hunt::parameters::supports;
 use crate::hunt::trial::{self, Failure};
 use crate::plan::Plan;
@@ -21,6 +19,7 @@ use anyhow::{Result, bail};
 use quorate_checkers::ddmin::ddmin;
 use quorate_checkers::final_phase;
 use quorate_checkers::history::Nanos;
+use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{self, Conditions, Delay, Detail};
 use std::convert::Infallible;
@@ -238,7 +237,7 @@ impl Shrinker<'_> {
         let is_supported = |size: &u16| supports(&self.best.target, *size, &[], [].into());
         let sizes: Vec<u16> = (1..self.best.nodes).filter(is_supported).collect();
         for size in sizes {
-            if self.attempt(nodes::reduced(&self.best, size)) {
+            if self.attempt(with_nodes(&self.best, size)) {
                 break;
             }
         }
@@ -337,4 +336,18 @@ impl Shrinker<'_> {
             }
         }
     }
+}
+
+/// Moves a plan to a smaller cluster. Operations and faults of removed nodes go to the others.
+fn with_nodes(plan: &Plan, size: u16) -> Plan {
+    let mut plan = Plan { nodes: size, ..plan.clone() };
+    let place = |node: NodeId| NodeId((node.0.max(1) - 1) % size + 1);
+    for next in plan.script.iter_mut().flat_map(|script| &mut script.operations) {
+        next.at.iter_mut().for_each(|node| *node = place(*node));
+    }
+    plan.schedule.retain_mut(|scheduled| match &mut scheduled.action {
+        Action::Begin(fault) => fault.fit(size),
+        Action::End(_) => true,
+    });
+    plan
 }

@@ -62,7 +62,7 @@ fn sentence(lanes: &[Lane]) -> String {
     let Some(all) = lanes.first() else { return String::new() };
     let lengths = || all.gaps.iter().map(|(begin, end)| end - begin);
     match all.gaps.len() {
-        0 => "At least one node was answering at all times.".to_owned(),
+        0 => "No long period was found in which no node answered.".to_owned(),
         many => format!(
             "No node answered in {}, {} in total, the longest {}.",
             text::count(many, "period"),

@@ -38,8 +38,14 @@ pub fn of_history(
                     "--dot supports only transactions, and reads and writes of registers; {key}{error}"
                 ))
             })?;
-            let title = group.key.map(|key| format!("key {key}"));
-            register(&mut out, history, &precedence, number, title.as_deref());
+            if let Some(key) = group.key {
+                let title = quoted(&[format!("key {key}")]);
+                let _ = writeln!(out, "  subgraph cluster_{number} {{\n  label={title};");
+            }
+            register(&mut out, history, &precedence, number);
+            if group.key.is_some() {
+                out.push_str("  }\n");
+            }
         }
     }
     out.push_str("}\n");
@@ -79,7 +85,8 @@ fn transactions(out: &mut String, history: &History, graph: &Graph<Dependency>) 
     }
     for op in history.ops().filter(|op| drawn[op.position]) {
         let mut lines = vec![format!("client {} (index {})", op.process(), op.invoke.index)];
-        let steps = op.output().unwrap_or(op.input()).as_list().unwrap_or_default();
+        let steps = op.output().filter(|it| !it.is_null()).unwrap_or(op.input());
+        let steps = steps.as_list().unwrap_or_default();
         lines.extend(steps.iter().map(|step| match step.as_list() {
             Some(words) => words.iter().map(plain).collect::<Vec<_>>().join(" "),
             None => plain(step),
@@ -93,17 +100,7 @@ fn is_order(why: DependencyKind) -> bool {
 }
 
 /// Adds the graph of one key: a node for each value with its write and its reads.
-fn register(
-    out: &mut String,
-    history: &History,
-    precedence: &Precedence,
-    number: usize,
-    title: Option<&str>,
-) {
-    if let Some(title) = title {
-        let title = quoted(&[title.to_owned()]);
-        let _ = writeln!(out, "  subgraph cluster_{number} {{\n  label={title};");
-    }
+fn register(out: &mut String, history: &History, precedence: &Precedence, number: usize) {
     let early = match precedence.order() {
         Err(NoOrder::Early { write, .. }) => Some(write),
         _ => None,
@@ -140,9 +137,6 @@ fn register(
             }
             out.push_str(";\n");
         }
-    }
-    if title.is_some() {
-        out.push_str("  }\n");
     }
 }
 

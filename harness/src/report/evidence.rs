@@ -48,8 +48,8 @@ pub(super) fn points(history: &History, anomaly: &Anomaly) -> Vec<(u32, u64)> {
 
 /// Returns when an operation began and ended, on the axis of the report.
 fn times(history: &History, operation: &Operation) -> (u64, Option<u64>) {
-    let indices = (operation.index.into(), operation.completion.map(u64::from));
-    if history.has_times() { (operation.start, operation.end) } else { indices }
+    let time = |index: u32| history.events().get(index as usize).map(|event| event.time().0);
+    (time(operation.index).unwrap_or(operation.start), operation.completion.and_then(time))
 }
 
 fn linearized(anomaly: &Anomaly) -> &[LinearizedOperation] {
@@ -96,24 +96,15 @@ pub(super) fn neighbours<'a>(
 pub(super) fn whole(anomaly: &Anomaly) -> Markup {
     // Convert to a value first, which sorts the names.
     let json = serde_json::to_value(&anomaly.evidence).unwrap_or_default();
-    html! {
-        @if json.as_object().is_some_and(|fields| !fields.is_empty()) {
-            details {
-                summary { "Evidence as JSON" }
-                pre.json tabindex="0" { (pretty(&json)) }
-            }
-        }
+    if json.as_object().is_none_or(serde_json::Map::is_empty) {
+        return html! {};
     }
-}
-
-fn pretty(json: &Json) -> String {
-    let text = serde_json::to_string_pretty(json).unwrap_or_default();
-    let text = text::visible(&text);
-    if text.len() <= JSON_MAX {
-        return text;
+    let mut shown = text::visible(&format!("{json:#}"));
+    if shown.len() > JSON_MAX {
+        let kept: String = shown.chars().take(JSON_MAX / 4).collect();
+        shown = format!("{kept}\n… {} bytes in all; verdict.json has the rest", shown.len());
     }
-    let kept: String = text.chars().take(JSON_MAX / 4).collect();
-    format!("{kept}\n… {} bytes in all; verdict.json has the rest", text.len())
+    html! { details { summary { "Evidence as JSON" } pre.json tabindex="0" { (shown) } } }
 }
 
 /// Shows the longest valid order step by step, and why it ends, if the evidence contains it.

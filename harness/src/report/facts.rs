@@ -23,7 +23,11 @@ pub(super) fn section(sources: &Sources<'_>) -> Markup {
             (operations(sources))
             @if let Some(decided) = sources.plan {
                 h3 { "Plan" }
-                (command(&decided.command))
+                div.command {
+                    code id="command" tabindex="0" { (text::visible(&decided.command)) }
+                    button type="button" data-copy="command" hidden { "Copy" }
+                }
+                p.quiet { "Run this command to repeat the test" }
                 @if decided.is_maelstrom() {
                     p.quiet { "A rerun has the same operations and faults, and the same latency and loss for the n-th message on each link. The order in which processes answer may differ." }
                 }
@@ -48,7 +52,11 @@ fn checkers(sources: &Sources<'_>) -> Markup {
                     @for (name, report) in &sources.verdict.checkers {
                         tr {
                             th scope="row" { (text::label(name)) }
-                            td { (word(report.valid)) }
+                            @if summary::is_overruled(sources.verdict, name) {
+                                td { (summary::OVERRULED) }
+                            } @else {
+                                td { (word(report.valid)) }
+                            }
                             td { (summary::algorithms(&report.figures)) }
                             @let why = text::visible(report.why.as_deref().unwrap_or_default());
                             td { (text::cut(&why, 240)) }
@@ -71,16 +79,12 @@ fn checkers(sources: &Sources<'_>) -> Markup {
 /// `verdict.json`.
 fn details(report: &CheckerReport) -> String {
     const MOST: usize = 200;
-    let details: Vec<String> = report
-        .details
-        .iter()
-        .filter_map(|(name, value)| match value {
-            Json::Array(_) | Json::Object(_) | Json::Null => None,
-            Json::String(text) => Some(format!("{name} {text}")),
-            other => Some(format!("{name} {other}")),
-        })
-        .collect();
-    text::cut(&text::visible(&details.join(", ")), MOST)
+    let details = report.details.iter().filter_map(|(name, value)| match value {
+        Json::Array(_) | Json::Object(_) | Json::Null => None,
+        Json::String(text) => Some(format!("{name} {text}")),
+        other => Some(format!("{name} {other}")),
+    });
+    text::cut(&text::visible(&details.collect::<Vec<_>>().join(", ")), MOST)
 }
 
 /// Shows for each kind of operation the number of each outcome, and the latency if successful.
@@ -109,16 +113,6 @@ fn operations(sources: &Sources<'_>) -> Markup {
                 }))
             }
         }
-    }
-}
-
-fn command(command: &str) -> Markup {
-    html! {
-        div.command {
-            code id="command" tabindex="0" { (text::visible(command)) }
-            button type="button" data-copy="command" hidden { "Copy" }
-        }
-        p.quiet { "Run this command to repeat the test" }
     }
 }
 

@@ -175,13 +175,8 @@ struct Poll<'a> {
     has_it: bool,
 }
 
-/// A lost message.
-struct LostMessage<'a> {
-    key: &'a Value,
-    value: &'a Value,
-    /// Its offset, if the database returned one.
-    offset: Option<i64>,
-}
+/// The log and the value of a lost message, and its offset if the database returned one.
+type LostMessage<'a> = (&'a Value, &'a Value, Option<i64>);
 
 /// Describes what happened to a lost message, from the client that sent it to those that missed
 /// it.
@@ -191,14 +186,16 @@ pub(super) fn path(
     anomaly: &Anomaly,
     windows: &[Window],
 ) -> Markup {
-    let Some((send, message)) = lost(history, anomaly) else {
+    let Some((send, message @ (key, value, offset))) = lost(history, anomaly) else {
         return feeds::path(history, feeds, anomaly, windows).unwrap_or_default();
     };
     let when = |op: &OpView<'_>| ops::end(op).unwrap_or(ops::start(op));
-    let node = |op: &OpView<'_>| op.invoke.node().map_or_else(String::new, text::label);
-    let log = text::label(&text::plain(message.key));
+    let node = |op: &OpView<'_>| {
+        op.invoke.node().map_or_else(String::new, |node| format!(" at {}", text::label(node)))
+    };
+    let log = text::label(&text::plain(key));
     let (got, missed): (Vec<_>, Vec<_>) =
-        polls(history, &send, &message).into_iter().partition(|reading| reading.has_it);
+        polls(history, &send, message).into_iter().partition(|reading| reading.has_it);
     // For `unseen`, this operation read the log to its end without finding the message.
     let last = anomaly.ops.last().and_then(|index| history.op_at(*index));
     let last = last.filter(|_| anomaly.kind == "unseen");
@@ -208,22 +205,23 @@ pub(super) fn path(
         ol {
             li {
                 (ops::moment(history, ops::start(&send))) ": client " (send.process()) " sends "
-                (text::label(&text::plain(message.value))) " to log " (log) " at " (node(&send))
+                (text::label(&text::plain(value))) " to log " (log) (node(&send))
             }
             li {
                 (ops::moment(history, when(&send))) ": it is acknowledged"
-                @if let Some(offset) = message.offset { ", at offset " (offset) }
+                @if let Some(offset) = offset { ", at offset " (offset) }
             }
             @if let Some(Poll { op, .. }) = got.first() {
                 li {
-                    (ops::moment(history, when(op))) ": client " (op.process()) " polls it at " (node(op))
+                    (ops::moment(history, when(op))) ": client " (op.process())
+                    " polls it" (node(op))
                     @if got.len() > 1 { ", the first of " (text::count(got.len(), "poll")) }
                 }
             }
             @for fault in parts::active(history, windows, when(&send), until) { li { (fault) } }
             @for Poll { op, first, last, .. } in missed.iter().take(MISSED_MAX) {
                 li {
-                    (ops::moment(history, when(op))) ": client " (op.process()) " polls log " (log) " at "
+                    (ops::moment(history, when(op))) ": client " (op.process()) " polls log " (log)
                     (node(op)) " and gets the offsets " (first) " to " (last) ", without it"
                 }
             }
@@ -250,29 +248,29 @@ fn lost<'a>(history: &'a History, anomaly: &Anomaly) -> Option<(OpView<'a>, Lost
     // To the checker, "5" and 5 are the same log.
     let (name, lost) = (text::plain(&name.into()), Value::from(lost));
     let mut sent = log::sent(result(&send)?);
-    let (key, value, offset) = sent.find(|sent| text::plain(sent.0) == name && *sent.1 == lost)?;
-    Some((send, LostMessage { key, value, offset }))
+    Some((send, sent.find(|sent| text::plain(sent.0) == name && *sent.1 == lost)?))
 }
 
 /// Returns the polls that returned a message, and those that missed it. A poll missed the message
 /// if the poll began after the message was acknowledged, and if the reader moved from below the
 /// message's offset to above it.
-fn polls<'a>(history: &'a History, send: &OpView<'a>, lost: &LostMessage<'a>) -> Vec<Poll<'a>> {
+fn polls<'a>(history: &'a History, send: &OpView<'a>, lost: LostMessage<'a>) -> Vec<Poll<'a>> {
+    let (key, value, offset) = lost;
+    let name = text::plain(key);
     let mut reached: BTreeMap<Process, i64> = BTreeMap::new();
     let mut readings = Vec::new();
     for op in history.ops() {
         let Some(result) = result(&op) else { continue };
         let (mut span, mut has_it) = (None, false);
-        for message in log::messages(result).filter(|m| !m.is_sent && m.key == lost.key) {
+        for message in log::messages(result).filter(|m| !m.is_sent && text::plain(m.key) == name) {
             let (first, last) = span.unwrap_or((message.offset, message.offset));
             span = Some((message.offset.min(first), message.offset.max(last)));
-            has_it |= message.value == lost.value;
+            has_it |= message.value == value;
         }
         let Some((first, last)) = span else { continue };
         let previous = reached.insert(op.process(), last).unwrap_or(i64::MAX).min(first);
-        let is_later = send.complete.is_some_and(|event| event.index < op.invoke.index);
         let passes = |offset| previous < offset && offset < last;
-        if has_it || is_later && lost.offset.is_some_and(passes) {
+        if has_it || send.precedes(&op) && offset.is_some_and(passes) {
             readings.push(Poll { op, first, last, has_it });
         }
     }

@@ -52,6 +52,7 @@ pub(super) fn label(op: &OpView<'_>) -> String {
             steps.iter().map(|step| cycle::mop(step, None)).collect::<Vec<_>>().join(", ")
         }
         (f, _, Value::Null) if op.output().is_none() => f.to_owned(),
+        (f, input, _) if op.short_result().is_some() => format!("{f} {input} → {value}"),
         (f, ..) => format!("{f} {value}"),
     };
     let mark = match op.outcome {

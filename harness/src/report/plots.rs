@@ -40,7 +40,7 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window], feeds: &[Feed<'
                 @let drawn = of_operations(sources.history, windows, end);
                 @let [rate, availability, latencies, quantiles] = drawn;
                 figure {
-                    figcaption { "Rate, without the final reads" (outcomes) @if windows.len() <= axis::BANDS_MAX { (fault_key(windows)) } }
+                    figcaption { "Rate, without the final phase" (outcomes) @if windows.len() <= axis::BANDS_MAX { (fault_key(windows)) } }
                     (rate)
                 }
                 (availability)

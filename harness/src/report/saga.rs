@@ -10,14 +10,14 @@
 //! only once. In a text, [`SELF`] replaces the name of the order.
 
 use super::columns::{Table, packed, push_row, zigzag};
-use super::inactivity;
+use super::inactivity::{self, Gap};
 use super::{Sources, embed, text};
 use crate::run::messages::{Fate, Message};
 use maud::{Markup, html};
 use quorate_checkers::history::History;
 use quorate_checkers::orders::{self, events::EventKind, events::OrderEvent, events::Saga};
 use quorate_checkers::value::Value;
-use serde::Serialize;
+use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of orders without an anomaly. They are spread evenly over the run.
@@ -85,32 +85,6 @@ struct Row {
     took: Option<u64>,
 }
 
-/// The information that the scripts need in addition to the columns.
-#[derive(Serialize)]
-struct Data {
-    orders: Columns,
-    story: Columns,
-    lines: Vec<String>,
-    gaps: Vec<Gap>,
-    /// The anomalies about orders: the number of the anomaly, and that of the order.
-    findings: Vec<(usize, usize)>,
-}
-
-#[derive(Serialize)]
-struct Columns {
-    count: usize,
-    columns: &'static [&'static str],
-}
-
-/// A period in which the node of a line was down or paused.
-#[derive(Serialize)]
-struct Gap {
-    line: usize,
-    begin: u64,
-    end: Option<u64>,
-    still: bool,
-}
-
 /// The orders of a run, in the order in which they began.
 pub(super) struct Sagas<'a> {
     shown: Vec<Saga<'a>>,
@@ -153,6 +127,7 @@ impl<'a> Sagas<'a> {
         let about = |(at, anomaly): (usize, &quorate_checkers::verdict::Anomaly)| {
             Some((at + 1, self.number(&anomaly.evidence.order.as_ref()?.order)?))
         };
+        // The anomalies about orders: the number of the anomaly, and that of the order.
         let findings: Vec<(usize, usize)> =
             sources.verdict.anomalies.iter().enumerate().filter_map(about).collect();
         let named = findings.iter().map(|(_, number)| *number).collect();
@@ -162,13 +137,14 @@ impl<'a> Sagas<'a> {
             let (kept, left) = messages.remove(&at).unwrap_or_default();
             encoder.push(saga, &lines.rows(saga, &kept), left);
         }
-        let data = Data {
-            orders: Columns { count: self.shown.len(), columns: &ORDER_COLUMNS },
-            story: Columns { count: encoder.count, columns: &ROW_COLUMNS },
-            gaps: lines.gaps(sources),
-            lines: lines.names,
-            findings,
-        };
+        // What the scripts need in addition to the columns.
+        let data = json!({
+            "orders": { "count": self.shown.len(), "columns": ORDER_COLUMNS },
+            "story": { "count": encoder.count, "columns": ROW_COLUMNS },
+            "lines": lines.names,
+            "gaps": lines.gaps(sources),
+            "findings": findings,
+        });
         html! {
             (embed::json("sagas", &data))
             (embed::bytes("orders-columns", &packed(&encoder.orders, &[])))
@@ -337,16 +313,14 @@ impl Lifelines {
     }
 
     /// Returns when the nodes with a line were down or paused.
-    fn gaps(&self, sources: &Sources<'_>) -> Vec<Gap> {
+    fn gaps(&self, sources: &Sources<'_>) -> Vec<Json> {
         let mut gaps = Vec::new();
         for (node, absences) in inactivity::of(sources.history) {
             let Some(line) = self.of_node.get(&node).copied() else { continue };
-            gaps.extend(absences.iter().map(|gap| Gap {
-                line,
-                begin: gap.begin,
-                end: gap.end,
-                still: gap.what.stays_alive,
-            }));
+            for Gap { what, begin, end } in absences {
+                let still = what.stays_alive;
+                gaps.push(json!({ "line": line, "begin": begin, "end": end, "still": still }));
+            }
         }
         gaps
     }

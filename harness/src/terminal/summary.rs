@@ -9,6 +9,7 @@ use crate::run::results::file;
 use crate::terminal::out::Style;
 use crate::terminal::timeline;
 use crate::text;
+use quorate_checkers::checker;
 use quorate_checkers::evidence::Saga;
 use quorate_checkers::figures::{Availability, Figures, OrderCounts};
 use quorate_checkers::history::{History, OpIndex, Process};
@@ -150,12 +151,23 @@ fn print_counts(history: &History, style: Style) {
     }
 }
 
+/// What the list of checks says instead of "valid" if [`is_overruled`].
+pub const OVERRULED: &str = "found nothing by itself";
+
+/// Checks whether a checker of transactions passed, but another one found a violation in them.
+pub fn is_overruled(verdict: &Verdict, name: &str) -> bool {
+    let group = [checker::TRANSACTIONS.name, checker::ISOLATION.name, checker::TIMESTAMPS.name];
+    let is = |name: &str, valid| verdict.checkers.get(name).is_some_and(|it| it.valid == valid);
+    group.contains(&name) && is(name, Valid::True) && group.iter().any(|it| is(it, Valid::False))
+}
+
 fn print_checkers(verdict: &Verdict, style: Style) {
     let width = verdict.checkers.keys().map(String::len).max().unwrap_or(0);
     for (name, report) in &verdict.checkers {
         let word = match (report.valid, &report.why) {
             // The checker did not apply to this history. The text says why.
             (Valid::True, Some(why)) => style.dim(why),
+            _ if is_overruled(verdict, name) => style.dim(OVERRULED),
             (valid, _) => style.verdict(valid, &format!("{:7}", text::verdict(valid))),
         };
         let by = if report.figures.algorithms.is_empty() { "" } else { "  by " };

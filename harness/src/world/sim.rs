@@ -23,7 +23,7 @@ use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::{NodeId, Status};
 use quorate_targets::registry::Target;
 use quorate_targets::sim::{
-    self, Cluster, Conditions, Detail, Fault, Gate, Injected, RoleChange, Setup, Stop, Work, trace,
+    self, Cluster, Conditions, Detail, Fault, Gate, Injected, RoleChange, Setup, Stop, Work,
 };
 use quorate_targets::storm::{self, service::DISCARDED};
 use std::collections::BTreeMap;
@@ -97,7 +97,6 @@ impl Simulated {
         trial: Option<Detail>,
     ) -> Result<Simulated> {
         let mut setup = Setup::new(plan.nodes).with_conditions(conditions);
-        setup.trace_max = trace::TRACE_MAX;
         setup.detail = trial.unwrap_or(setup.detail);
         setup.message_log_max =
             if trial.is_none_or(|detail| detail == Detail::Payloads) { MESSAGES_MAX } else { 0 };

@@ -114,7 +114,7 @@ impl Bench {
         let urls = BTreeMap::from([(N1, Url::parse(url).unwrap())]);
         let client = Client::at(&urls, limit, None).unwrap();
         let entry = registry::find(workload).unwrap();
-        let workload = (entry.construct)(&Options::default(), Seed(1), &[N1]).unwrap();
+        let workload = entry.create(&Options::default(), Seed(1), &[N1]).unwrap();
         Bench { client, workload }
     }
 

@@ -810,3 +810,16 @@ fn keys_that_were_not_counted_get_no_count() {
     let text = expect(&quorate(bench.path(), &["compare", "two.jsonl"]), 0);
     assert!(text.contains("session-guarantees   no\n"), "{text}");
 }
+
+#[test]
+fn a_long_proof_by_cases_shows_the_read_that_it_blames() {
+    let bench = tempfile::tempdir().unwrap();
+    let write_x = |value| (0, "write", "x", value);
+    let mut steps: Vec<_> = (0..100).flat_map(|n| [json!(-1), json!(n)]).map(write_x).collect();
+    steps.push((0, "read", "x", json!(-1)));
+    write(&bench.path().join("h.jsonl"), &steps);
+    let text = expect(&quorate(bench.path(), &["check", "h.jsonl", "--model", "causal"]), 1);
+    let is_read =
+        |line: &str| line.contains("401") && line.contains(" ok ") && line.contains("read");
+    assert!(text.lines().any(is_read) && text.contains("more; see `--format json`"), "{text}");
+}

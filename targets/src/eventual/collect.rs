@@ -43,11 +43,12 @@ impl Eventual {
         let before =
             if is_unchecked { u64::MAX } else { now.saturating_sub(self.options.grace_ns) };
         let old = self.store.iter().filter(|(_, cell)| cell.has_tombstones(before));
-        let old: Vec<Key> = old.map(|(key, _)| key.clone()).take(CHECKS_MAX).collect();
+        let is_own = |key: &&Key| is_unchecked || self.homes(key).first() == Some(&self.config.id);
+        let old: Vec<Key> = old.map(|it| it.0).filter(is_own).take(CHECKS_MAX).cloned().collect();
         for key in old {
             if is_unchecked {
                 self.purge_tombstones(key, before, cx);
-            } else if self.homes(&key).first() == Some(&self.config.id) {
+            } else {
                 self.ask_all_nodes(&key, before, earlier.remove(&key), cx);
             }
         }

@@ -134,16 +134,8 @@ impl MessageLog {
         }
         let text = debug_text(message).into();
         let (outcome, ended, again) = (Fate::Open, None, None);
-        self.messages.push_back(MessageRecord {
-            number,
-            from,
-            to,
-            sent,
-            outcome,
-            ended,
-            again,
-            text,
-        });
+        let record = MessageRecord { number, from, to, sent, outcome, ended, again, text };
+        self.messages.push_back(record);
     }
 
     /// Records the outcome of a message, if the message is still kept.

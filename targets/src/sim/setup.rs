@@ -3,7 +3,7 @@
 use super::disk::DiskBehaviour;
 use super::network::Link;
 use super::time::{Delay, Nanos};
-use super::trace::{Detail, TRACE_MAX};
+use super::trace::Detail;
 use crate::bugs::Bug;
 use crate::node::{Config, NodeId};
 
@@ -25,8 +25,6 @@ pub struct Setup {
     pub timers: bool,
     /// The level of detail of the trace.
     pub detail: Detail,
-    /// The maximum number of trace entries.
-    pub trace_max: usize,
     /// The number of messages to record; 0 disables recording.
     pub message_log_max: usize,
 }
@@ -48,7 +46,6 @@ impl Setup {
             boot: uniform(5_000, 15_000),
             timers: true,
             detail: Detail::Events,
-            trace_max: TRACE_MAX,
             message_log_max: 0,
         }
     }

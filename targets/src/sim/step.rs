@@ -21,7 +21,6 @@ impl Simulation {
     /// Passes an input to a node, if it is running.
     pub(super) fn step(&mut self, node: usize, input: AnyInput) -> Result<(), Stop> {
         self.counts.events += 1;
-        self.counts.steps += u64::from(self.hosts[node].is_up());
         let mut effects = std::mem::take(&mut self.effects);
         let records_roles = self.trace.keeps_payloads() || self.message_log.is_enabled();
         let before = if records_roles { self.nodes.status(node) } else { None };

@@ -10,7 +10,7 @@ use crate::node::{NodeId, Status};
 use std::collections::VecDeque;
 use std::fmt::{self, Debug, Write as _};
 
-/// The default number of entries.
+/// The number of entries that a simulation keeps.
 pub const TRACE_MAX: usize = 1 << 16;
 
 /// The level of detail.
@@ -130,11 +130,6 @@ impl Trace {
         self.entries.iter()
     }
 
-    /// Returns the number of entries that were dropped.
-    pub fn dropped(&self) -> u64 {
-        self.dropped
-    }
-
     /// Returns a hash of all entries without their texts, including dropped ones.
     pub fn digest(&self) -> u64 {
         self.digest
@@ -149,14 +144,8 @@ impl Trace {
     pub(super) fn role_change(&mut self, time: Nanos, node: NodeId, status: &Status) {
         if self.keeps_payloads() {
             let (kind, text) = (EventKind::Role, Some(status.role.as_str().into()));
-            self.push(Entry {
-                time,
-                kind,
-                node: Some(node),
-                peer: None,
-                number: status.term,
-                text,
-            });
+            let number = status.term;
+            self.push(Entry { time, kind, node: Some(node), peer: None, number, text });
         }
     }
 
@@ -185,16 +174,9 @@ impl Trace {
         if self.detail == Detail::Digest {
             return;
         }
-        let payload = payload.filter(|_| self.detail == Detail::Payloads);
+        let text = payload.filter(|_| self.keeps_payloads()).map(|it| format!("{it:?}").into());
         let id = |index: usize| NodeId(index as u16 + 1);
-        self.push(Entry {
-            time,
-            kind,
-            node: node.map(id),
-            peer: peer.map(id),
-            number,
-            text: payload.map(|payload| format!("{payload:?}").into_boxed_str()),
-        });
+        self.push(Entry { time, kind, node: node.map(id), peer: peer.map(id), number, text });
     }
 }
 
@@ -234,7 +216,7 @@ mod tests {
     #[test]
     fn a_full_trace_drops_the_oldest_entries() {
         let trace = trace(Detail::Events, 1);
-        assert_eq!(trace.dropped(), 2);
+        assert_eq!(trace.dropped, 2);
         let expected = "(2 earlier events omitted)\n1.500000000 deliver n2<n1   #7\n";
         assert_eq!(trace.to_string(), expected);
     }

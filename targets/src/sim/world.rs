@@ -20,7 +20,7 @@ use super::node_host::{NodeHost, Nodes, ProcessState};
 use super::queue::{QUEUE_MAX, Queue};
 use super::setup::Setup;
 use super::time::Nanos;
-use super::trace::{EventKind, Trace};
+use super::trace::{EventKind, TRACE_MAX, Trace};
 use crate::erased::{AnyEffect, AnyInput, Payload};
 use crate::node::{NodeId, Status};
 use crate::seed::Seed;
@@ -38,8 +38,6 @@ pub const INSTANT_MAX: u64 = 1_000_000;
 pub struct Counts {
     /// Events that did something: deliveries, timers, requests, answers, syncs, boots, alarms.
     pub events: u64,
-    /// Inputs that nodes handled.
-    pub steps: u64,
     /// Messages that nodes sent.
     pub sent: u64,
     /// Messages that nodes received, duplicates included.
@@ -105,7 +103,7 @@ impl Simulation {
             tokens: 0,
             stop: None,
             effects: Vec::new(),
-            trace: Trace::new(setup.detail, setup.trace_max),
+            trace: Trace::new(setup.detail, TRACE_MAX),
             message_log: MessageLog::new(setup.message_log_max),
             counts: Counts::default(),
             work: Work::default(),

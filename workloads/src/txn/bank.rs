@@ -58,7 +58,6 @@ struct Bank {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     Ok(Box::new(Bank {
         accounts: options.number(&ACCOUNTS, 2, 10_000)? as i64,
         total: options.number(&TOTAL, 0, 1 << 40)? as i64,

@@ -25,7 +25,6 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[ROWS];
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let rows = options.number(&ROWS, 1, 100_000)? as i64;
     let (mut rng, mut written) = (seed.stream("causal-reverse"), 0_i64);
     let load = from_fn(move |_, _| {

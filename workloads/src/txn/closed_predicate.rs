@@ -41,7 +41,6 @@ const PREFIX: &str = "row/";
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let rows = options.number(&ROWS, 1, 5_000)? as i64;
     let (mut rng, mut fresh) = (seed.stream("closed-predicate"), 0);
     // Whether each row was deleted, which happens only once.

@@ -12,21 +12,18 @@
 use super::{Transactions, key_number, micro_op, rows_or_argument};
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
-use crate::options::Options;
-use crate::workload::Constructed;
+use crate::workload::Workload;
 use quorate_targets::api::txn::{Kind, MicroOp};
 use quorate_targets::node::NodeId;
-use quorate_targets::seed::Seed;
 
-/// Creates the workload for these nodes. There are no options.
-pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(&[])?;
+/// Creates the workload for these nodes.
+pub(crate) fn workload(nodes: &[NodeId]) -> Box<dyn Workload> {
     let mut rows = 0_i64..;
     let load = from_fn(move |_, _| {
         rows.next().map(|row| Invocation::new("insert").key(row / 2).value(row))
     });
     let workload = Transactions::new(load, nodes, |_| vec![Invocation::new("read").key(0)]);
-    Ok(Box::new(workload.with_keys(ops, rows_or_argument)))
+    Box::new(workload.with_keys(ops, rows_or_argument))
 }
 
 fn ops(invocation: &Invocation) -> Vec<MicroOp> {

@@ -30,7 +30,6 @@ const NEWEST_OF_TEN: u32 = 7;
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let size = options.number(&GROUP, 2, 100)? as i64;
     let (mut rng, mut fresh) = (seed.stream("long-fork"), 0_i64);
     let load = from_fn(move |_, _| {

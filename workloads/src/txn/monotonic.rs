@@ -25,7 +25,6 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[COUNTERS];
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let counters = options.number(&COUNTERS, 1, 10_000)? as i64;
     let mut rng = seed.stream("monotonic");
     let load = from_fn(move |_, _| {

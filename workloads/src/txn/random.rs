@@ -59,14 +59,12 @@ pub(crate) fn workload(
     nodes: &[NodeId],
 ) -> Constructed {
     let (least, most) = if style == Style::Mini {
-        options.expect_only(MINI_OPTIONS)?;
         (1, 2)
     } else {
-        options.expect_only(OPTIONS)?;
         (options.number(&MIN_TXN_LENGTH, 1, 1_000)?, options.number(&MAX_TXN_LENGTH, 1, 1_000)?)
     };
     if least > most {
-        return Err(OptionError::Conflict("`min-txn-length` is above `max-txn-length`"));
+        return Err(OptionError("`min-txn-length` is above `max-txn-length`".into()));
     }
     let (mut keys, mut rng) = (Keys::new(KeyOptions::from_options(options)?), seed.stream("txn"));
     let load = from_fn(move |_, _| {

@@ -28,7 +28,6 @@ const SLOW_EVERY: u64 = 5_000_000_000;
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Constructed {
-    options.expect_only(OPTIONS)?;
     let mut next_slow = if options.switch(&LONG)? { 0 } else { u64::MAX };
     let mut fresh = 0_i64;
     let load = from_fn(move |context, _| {

@@ -62,8 +62,8 @@ impl Driver {
         let cluster = Cluster::new(world, Policy::default());
         let options = Options::parse(run.options).unwrap();
         let nodes: Vec<_> = cluster.members().collect();
-        let construct = registry::find(run.workload).unwrap().construct;
-        let workload = construct(&options, seed, &nodes).unwrap();
+        let entry = registry::find(run.workload).unwrap();
+        let workload = entry.create(&options, seed, &nodes).unwrap();
         let thread = |n| Thread { process: Process::Client(n), free: true };
         Driver {
             cluster,

@@ -13,7 +13,7 @@ use quorate_workloads::workload::{Completion, Workload};
 
 fn construct(name: &str, options: &[String], nodes: &[NodeId]) -> Box<dyn Workload> {
     let options = Options::parse(options).unwrap();
-    (registry::find(name).unwrap().construct)(&options, Seed(1), nodes).unwrap()
+    registry::find(name).unwrap().create(&options, Seed(1), nodes).unwrap()
 }
 
 /// A queue that delivers its only message late.

@@ -11,8 +11,8 @@ use quorate_workloads::registry;
 #[test]
 fn each_acquired_lock_is_used_and_released() {
     let options = Options::parse(["writes=2"]).unwrap();
-    let construct = registry::find("lock").unwrap().construct;
-    let mut workload = construct(&options, Seed(1), &[NodeId(1)]).unwrap();
+    let entry = registry::find("lock").unwrap();
+    let mut workload = entry.create(&options, Seed(1), &[NodeId(1)]).unwrap();
     let setup = Setup { operations_max: 300, ..Setup::clients(3) };
     let events = simulate(&mut *workload.main(), &setup, &mut imperfect(&setup));
     let got = events.iter().filter(|e| e.kind == EventType::Ok && e.f.as_str() == "acquire");

@@ -19,7 +19,7 @@ fn orders(options: &[&str]) -> Box<dyn Workload> {
     let entry = registry::find("orders").expect("it is there");
     let nodes: Vec<NodeId> = (1..=5).map(NodeId).collect();
     let options = Options::parse(options).expect("well-formed");
-    (entry.construct)(&options, Seed(7), &nodes).expect("good options")
+    entry.create(&options, Seed(7), &nodes).expect("good options")
 }
 
 #[test]

@@ -97,7 +97,7 @@ fn nodes() -> Vec<NodeId> {
 fn register(seed: Seed, options: &[&str]) -> Box<dyn Workload> {
     let entry = registry::find("register").expect("it is there");
     let options = Options::parse(options).expect("well-formed");
-    (entry.construct)(&options, seed, &nodes()).expect("good options")
+    entry.create(&options, seed, &nodes()).expect("good options")
 }
 
 /// A run of both phases, on ten threads.

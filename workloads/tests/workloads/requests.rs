@@ -17,7 +17,7 @@ use serde_json::json;
 fn construct(options: &[&str]) -> Result<Box<dyn Workload>, String> {
     let entry = registry::find("register").map_err(|error| error.to_string())?;
     let options = Options::parse(options).map_err(|error| error.to_string())?;
-    (entry.construct)(&options, Seed(1), &[NodeId(1)]).map_err(|error| error.to_string())
+    entry.create(&options, Seed(1), &[NodeId(1)]).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn each_workload_is_found_by_name_and_accepts_its_defaults() {
         assert_eq!(registry::find(entry.name).map(|found| found.name), Ok(entry.name));
         let spelt_out = entry.options.iter().map(|spec| format!("{}={}", spec.name, spec.default));
         let options = Options::parse(spelt_out).expect("defaults are well-formed");
-        assert!((entry.construct)(&options, Seed(1), &[NodeId(1)]).is_ok(), "{}", entry.name);
+        assert!(entry.create(&options, Seed(1), &[NodeId(1)]).is_ok(), "{}", entry.name);
         assert!(!entry.checks.is_empty(), "{} checks nothing", entry.name);
     }
     let error = registry::find("registre").expect_err("there is none");

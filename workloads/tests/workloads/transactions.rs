@@ -82,7 +82,7 @@ impl System for Store<'_> {
 fn construct(name: &str, options: &[&str], seed: Seed) -> Box<dyn Workload> {
     let options = Options::parse(options).unwrap();
     let nodes = [NodeId(1), NodeId(2), NodeId(3)];
-    (registry::find(name).unwrap().construct)(&options, seed, &nodes).unwrap()
+    registry::find(name).unwrap().create(&options, seed, &nodes).unwrap()
 }
 
 /// Runs the main and the final phase, and returns the history.
@@ -267,7 +267,7 @@ fn invalid_options_are_explained() {
         ("g2", &["keys=3"], "unknown option `keys`"),
     ] {
         let parsed = Options::parse(options).unwrap();
-        let made = (registry::find(name).unwrap().construct)(&parsed, Seed(1), &[NodeId(1)]);
+        let made = registry::find(name).unwrap().create(&parsed, Seed(1), &[NodeId(1)]);
         let error = made.err().map(|error| error.to_string()).unwrap_or_default();
         assert!(error.contains(expected), "{name} {options:?}: {error}");
     }

@@ -75,8 +75,12 @@ impl Universe {
         let by = |own: bool| all.iter().find(|written| (written.txn == txn) == own);
         // The transaction's own later write explains the read only if no other transaction's
         // write does.
-        let writer = by(false).map(|written| written.txn);
-        let failed = writer.is_some_and(|by| table.txn(TxnId(by)).outcome == Outcome::Fail);
+        let of = |id| table.txn(TxnId(id));
+        let is_aborted = |id| of(id).outcome == Outcome::Fail;
+        let aborted =
+            all.iter().find(|it| is_aborted(it.txn) && of(it.txn).invoke < of(txn).complete);
+        let writer = aborted.or(by(false)).map(|written| written.txn);
+        let failed = writer.is_some_and(is_aborted);
         let kind = match (writer, by(true)) {
             (Some(_), _) if failed => AnomalyKind::G1a,
             (Some(_), _) => AnomalyKind::G1b,

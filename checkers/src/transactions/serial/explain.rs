@@ -33,18 +33,12 @@ pub(super) fn lost_update(
     Anomaly::of(CHECKER, "lost-update", explanation, registers.events([first, second]))
 }
 
-/// Reports that `part` has no order. Its rows are the nodes `rows` of `whole`, and `model` is the
-/// weakest goal of its kind that it violates.
-pub(super) fn impossible(
-    whole: &ReadsFrom<'_>,
-    part: &ReadsFrom<'_>,
-    rows: &[Node],
-    model: Goal,
-    options: &Options<'_>,
-) -> Anomaly {
+/// Reports that `part` has no order. `model` is the weakest goal of its kind that it violates.
+pub(super) fn impossible(part: &ReadsFrom<'_>, model: Goal, options: &Options<'_>) -> Anomaly {
+    let rows = part.by_row();
     let mut problem = Problem::new(part, model);
     let proof = prove(&mut problem, model, 0, options);
-    let (shown, rest) = part.by_row().split_at(rows.len().min(TRANSACTIONS_MAX));
+    let (shown, rest) = rows.split_at(rows.len().min(TRANSACTIONS_MAX));
     let mut transactions: Vec<String> = shown.iter().map(|node| part.describe(*node)).collect();
     transactions.extend((!rest.is_empty()).then(|| format!("and {} more", rest.len())));
     let subject = match model {
@@ -68,7 +62,7 @@ pub(super) fn impossible(
     let shown = (!proof.cycle.is_empty()).then(|| part.cycle_evidence(&proof.cycle));
     let mut evidence = shown.unwrap_or_default();
     evidence.more.insert("transactions".into(), rows.len().into());
-    let ops = whole.events(rows.iter().copied());
+    let ops = part.events(rows.iter().copied());
     Anomaly { evidence, ..Anomaly::of(CHECKER, &proof.kind, explanation, ops) }
 }
 

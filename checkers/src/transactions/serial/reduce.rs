@@ -13,7 +13,7 @@ use super::problem::Problem;
 use super::search::Search;
 use super::{Decision, Goal, Options, decide, explain};
 use crate::ddmin::ddmin;
-use crate::transactions::registers::{INITIAL, Node, ReadsFrom};
+use crate::transactions::registers::{INITIAL, Node, Read, ReadsFrom, Write};
 use crate::transactions::solver::distinct;
 use crate::transactions::{Action, KeyId, Table, ValueId};
 use crate::verdict::Anomaly;
@@ -26,12 +26,13 @@ const STEPS_PER_PART: u64 = 20_000;
 const WORK_MAX: usize = 4_000_000;
 
 /// A read or write that is kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Item {
     node: Node,
-    write: bool,
-    /// Its index among the node's reads or writes.
-    at: u32,
+    key: u32,
+    value: ValueId,
+    /// `None` for a write.
+    read: Option<Read>,
 }
 
 /// Returns the transactions that these links depend on.
@@ -86,75 +87,58 @@ impl Parts<'_, '_, '_> {
 
     /// Explains in words why a part has no valid order.
     pub(super) fn report(&self, part: &[Item]) -> Anomaly {
-        let (table, rows) = self.table(part);
+        let table = self.table(part);
         let small = ReadsFrom::new(&table);
         let model = self.model.weaker().find(|model| self.has_no_order(&small, *model));
         let model = model.unwrap_or(self.model);
-        explain::impossible(self.registers, &small, &rows, model, self.options)
+        explain::impossible(&small, model, self.options)
     }
 
     fn items(&self, nodes: &[Node]) -> Vec<Item> {
-        let of = |node: &Node| {
-            let reads = 0..self.registers.reads(*node).len() as u32;
-            let writes = 0..self.registers.writes(*node).len() as u32;
-            let kept = |write: bool| move |at: u32| Item { node: *node, write, at };
-            reads.map(kept(false)).chain(writes.map(kept(true))).collect::<Vec<Item>>()
-        };
-        nodes.iter().flat_map(of).collect()
+        let (table, mut items) = (self.registers.table(), Vec::new());
+        for &node in nodes {
+            for &read in self.registers.reads(node) {
+                let Action::Read(value) = table.all_ops()[read.op as usize].action else {
+                    continue;
+                };
+                items.push(Item { node, key: read.key, value, read: Some(read) });
+            }
+            let kept = |&Write { key, value }: &Write| Item { node, key, value, read: None };
+            items.extend(self.registers.writes(node).iter().map(kept));
+        }
+        items
     }
 
     /// Removes reads of which some possible writer is missing.
     fn closed(&self, items: &[Item]) -> Vec<Item> {
-        let written: BTreeSet<(Node, u32)> = items
-            .iter()
-            .filter(|kept| kept.write)
-            .map(|kept| (kept.node, self.registers.writes(kept.node)[kept.at as usize].key))
-            .collect();
+        let writes = items.iter().filter(|kept| kept.read.is_none());
+        let written: BTreeSet<(Node, u32)> = writes.map(|kept| (kept.node, kept.key)).collect();
         let there = |node: Node, key: u32| node == INITIAL || written.contains(&(node, key));
-        let has_writers = |kept: &Item| {
-            let read = self.registers.reads(kept.node)[kept.at as usize];
-            self.registers.sources(&read).iter().all(|writer| there(*writer, read.key))
-        };
-        items.iter().filter(|kept| kept.write || has_writers(kept)).copied().collect()
+        let has_writers =
+            |read: Read| self.registers.sources(&read).iter().all(|node| there(*node, read.key));
+        items.iter().filter(|kept| kept.read.is_none_or(has_writers)).copied().collect()
     }
 
-    /// Converts a part into its own table, and returns the original node of each row.
-    fn table(&self, items: &[Item]) -> (Table, Vec<Node>) {
+    /// Converts a part into its own table.
+    fn table(&self, items: &[Item]) -> Table {
         let source = self.registers.table();
         let mut table = Table::with_initial(source.value(ValueId::NIL));
-        let mut rows = Vec::new();
         for of_node in items.chunk_by(|a, b| a.node == b.node) {
-            let node = of_node[0].node;
-            table.begin_like(source, self.registers.row(node));
-            rows.push(node);
+            table.begin_like(source, self.registers.row(of_node[0].node));
             for kept in of_node {
-                let (key, value) = if kept.write {
-                    let write = self.registers.writes(node)[kept.at as usize];
-                    (write.key, write.value)
-                } else {
-                    let read = self.registers.reads(node)[kept.at as usize];
-                    match source.all_ops()[read.op as usize].action {
-                        Action::Read(value) => (read.key, value),
-                        _ => continue,
-                    }
-                };
-                let key = table.key_id(source.key(KeyId(key)));
-                let value = table.value_id(source.value(value));
-                let action = if kept.write { Action::Write } else { Action::Read };
+                let key = table.key_id(source.key(KeyId(kept.key)));
+                let value = table.value_id(source.value(kept.value));
+                let action = if kept.read.is_some() { Action::Read } else { Action::Write };
                 table.push(key, action(value));
             }
         }
-        (table, rows)
+        table
     }
 
     /// Returns whether a part has no valid order. Returns false if the budget runs out.
     pub(super) fn impossible(&mut self, items: &[Item]) -> bool {
         self.checked += items.len();
-        if self.is_exhausted() {
-            return false;
-        }
-        let (table, _) = self.table(items);
-        self.has_no_order(&ReadsFrom::new(&table), self.model)
+        !self.is_exhausted() && self.has_no_order(&ReadsFrom::new(&self.table(items)), self.model)
     }
 
     fn is_exhausted(&self) -> bool {

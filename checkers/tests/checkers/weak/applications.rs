@@ -148,11 +148,11 @@ fn feed_by_definition(history: &History) -> Valid {
 /// Checks that the polls and views of the final phase have all acknowledged events.
 fn end_by_definition(history: &History) -> Valid {
     let finals = |f| done(history, f).into_iter().filter(|op| is_final(history, interval(op).0));
-    let (mut read, mut has_ended) = (0, false);
+    let (mut read, mut end) = (0, None);
     for poll in finals("poll") {
-        has_ended |= after(&poll) == read;
+        end = Some(poll).filter(|poll| after(poll) == read).or(end);
         while passes(&poll, read + 1) {
-            (read, has_ended) = (read + 1, false);
+            (read, end) = (read + 1, None);
         }
     }
     let viewed = finals("view").map(|view| numbers(view.output().unwrap())[0]).max();
@@ -167,8 +167,13 @@ fn end_by_definition(history: &History) -> Valid {
     let (mut is_violated, mut is_open) = (false, has_stalled);
     for op in done(history, "append") {
         let has_it = |poll| entries(&poll).iter().any(|entry| entry[1] == event(&op));
-        is_violated |=
-            has_ended && !is_final(history, interval(&op).1) && !finals("poll").any(has_it);
+        let is_missing = !is_final(history, interval(&op).1) && !finals("poll").any(has_it);
+        if let Some(end) = end.filter(|_| is_missing) {
+            // A long poll may have found the event after the last final poll had missed it.
+            let mut finds = done(history, "poll").into_iter().filter(|poll| has_it(*poll));
+            is_violated |= finds.all(|poll| is_before(&poll, &end));
+            is_open = true;
+        }
         is_open |= !done(history, "poll").into_iter().any(has_it);
         is_open |=
             viewed.is_some() && viewed < field(op.output().unwrap(), "position").max(Some(newest));

@@ -2,8 +2,10 @@
 
 use quorate_checkers::history::{ADDS, ASKS, EventType, History, OpView};
 use quorate_checkers::invariants::feed;
+use quorate_checkers::recovery;
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
+use quorate_checkers::verdict::{Anomaly, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
@@ -150,4 +152,30 @@ fn missing_argument(history: &History) -> Option<String> {
         op.f(),
         op.invoke.index
     ))
+}
+
+/// Describes an unsupported operation that may have changed these `keys` before all violations.
+pub(super) fn change_of_other_keys(
+    history: &History,
+    keys: &BTreeSet<Option<&Value>>,
+    verdict: &Verdict,
+) -> Option<String> {
+    let known =
+        [&ADDS[..], &ASKS, &["write", "cas", "init", "acquire", "release", "remove", "contains"]]
+            .concat();
+    let is_blamed = |key: &Value| keys.contains(&Some(key));
+    let change = history.ops().find(|op| {
+        let has_blamed = |key: &Value| key.as_list().unwrap_or_default().iter().any(is_blamed);
+        op.outcome != EventType::Fail
+            && !known.contains(&op.verb())
+            && !keys.contains(&op.key())
+            && (op.key().is_none_or(has_blamed) || is_blamed(op.input()))
+    })?;
+    let is_explained = |anomaly: &Anomaly| {
+        anomaly.checker != recovery::CHECKER
+            && history.ops_at(&anomaly.ops).iter().any(|op| !op.precedes(&change))
+    };
+    let advice = "Record its effect on each key, or leave it out";
+    let why = format!("`{}` may have changed other keys. {advice}", change.f());
+    verdict.anomalies.iter().all(is_explained).then_some(why)
 }
