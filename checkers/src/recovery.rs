@@ -133,7 +133,8 @@ fn may_be_answer(op: &OpView<'_>) -> bool {
 fn is_abort(op: &OpView<'_>) -> bool {
     let label = op.complete.and_then(|end| end.error_label()?.as_str()).unwrap_or_default();
     let words = ["conflict", "deadlock", "serialization", "precondition-failed"];
-    op.outcome == EventType::Fail && words.iter().any(|word| label.to_lowercase().contains(word))
+    let is_named = |word: &&str| label.starts_with(word) || label.ends_with(word);
+    op.outcome == EventType::Fail && words.iter().any(is_named)
 }
 
 /// Returns whether a client was ready for an operation.

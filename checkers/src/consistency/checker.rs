@@ -130,11 +130,12 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
     /// Returns whether a short search shows that a history with repeated values is sequentially
     /// consistent.
     fn is_sequential(&self, registers: &ReadsFrom<'_>) -> bool {
-        let options = Options { steps: self.options.steps.min(STEPS_FEW), ..self.options };
+        let options =
+            serial::Options { steps: self.options.steps.min(STEPS_FEW), stop: self.options.stop };
         *self.is_sequential.get_or_init(|| {
             self.operations.as_ref().is_ok_and(|ops| !ops.has_omissions())
                 && registers.ambiguous() > 0
-                && sequential::check(registers, &options).valid() == Valid::True
+                && serial::finds_order(registers, serial::Goal::SessionSerializable, &options)
         })
     }
 

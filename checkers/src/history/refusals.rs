@@ -5,11 +5,14 @@ use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
 use crate::linearizable::{Returns, refusal, returns, success};
 use crate::transactions::steps;
 use crate::value::Value;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of statuses of which all combinations are tried. If there are more, the
 /// adds with the last ones get an unknown outcome.
 const STATUSES_MAX: usize = 3;
+/// The maximum length of a status that an append to a text returns.
+const WORD_BYTES_MAX: usize = 80;
 
 /// Returns whether a result is a status that means success.
 fn is_success(result: &Value) -> bool {
@@ -224,14 +227,15 @@ impl History {
     /// Returns a test for adds. A word that an `append` to a text returns is no status if it ends
     /// with some argument, because it may be the whole text.
     fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool {
-        let finds_text =
-            |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
-        let has_texts = self.names().contains("append") && self.ops().any(finds_text);
+        let has_texts = self.names().contains("append") && !self.last_texts().is_empty();
         let arguments = self.ops().take_while(|_| has_texts).map(|op| op.input());
         let pieces: BTreeSet<_> =
             arguments.chain([self.initial()]).filter_map(Value::as_str).collect();
         let is_contents = move |text: &str| {
-            text.is_empty() || text.char_indices().rev().any(|(at, _)| pieces.contains(&text[at..]))
+            !(1..=WORD_BYTES_MAX).contains(&text.len())
+                || [text, text.trim_end()]
+                    .iter()
+                    .any(|it| it.char_indices().any(|(at, _)| pieces.contains(&it[at..])))
         };
         move |op| match op.verb() {
             "append" => {
@@ -240,6 +244,20 @@ impl History {
             }
             verb => ADDS.contains(&verb),
         }
+    }
+
+    /// Returns the items of the initial value, and those of whole collections that were written.
+    fn items_without_adds(&self) -> BTreeSet<&Value> {
+        let initial = self.initial();
+        let lists = initial.as_map().into_iter().flatten().map(|it| &it.1).chain([initial]);
+        let all = lists.chain(self.ops().filter(|op| op.verb() == "write").map(|op| op.input()));
+        all.flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it))).collect()
+    }
+
+    /// Returns the last text that was read from each key.
+    fn last_texts(&self) -> BTreeMap<Option<&Value>, &str> {
+        let reads = self.ops().filter(|op| op.verb() == "read");
+        reads.filter_map(|op| Some((op.key(), op.output()?.as_str()?))).collect()
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.
@@ -271,9 +289,9 @@ impl History {
         let is_enqueue = |verb| is_queue || matches!(verb, "enqueue" | "push" | "append");
         let is_code = |it: &Value| !matches!(it, Value::Null | Value::Bool(false));
         let all = || self.adds().filter(|(op, it)| is_enqueue(op.verb()) && is_code(it));
-        let results: BTreeSet<_> = all().map(|(_, result)| result.as_int()).collect();
+        let results: BTreeSet<_> = all().filter_map(|(_, result)| result.as_int()).collect();
         results.len() > 1
-            && results.iter().all(|result| matches!(result, Some(..=1)))
+            && results.iter().all(|result| *result <= 1)
             && all().any(|(op, result)| result != op.input())
     }
 
@@ -314,13 +332,7 @@ impl History {
                 .or_insert(op.output());
         }
         // An initial or a written item may be found although its add was refused.
-        let initial = self.initial();
-        let lists = initial.as_map().into_iter().flatten().map(|it| &it.1).chain([initial]);
-        let written = self.ops().filter(|op| op.verb() == "write").map(|op| op.input());
-        let old: BTreeSet<_> = lists
-            .chain(written)
-            .flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it)))
-            .collect();
+        let old = self.items_without_adds();
         by_item.retain(|(_, item), _| !old.contains(item));
         let found =
             || self.ops().filter(|op| !is_add(op)).filter_map(|op| Some((op, op.output()?)));
@@ -338,8 +350,24 @@ impl History {
                 }
             }
         }
+        let last = LazyCell::new(|| self.last_texts());
+        for (&(key, piece), status) in &by_item {
+            let Some(word) = status.filter(|it| !are_codes && counts.contains_key(it)) else {
+                continue;
+            };
+            let pieces = by_item.keys().filter(|it| it.0 == key).filter_map(|it| it.1.as_str());
+            if last.get(&key).zip(piece.as_str()).is_some_and(|(text, it)| shows(text, it, pieces))
+            {
+                counts.remove(word);
+            }
+        }
         texts().filter(|(_, text)| counts.contains_key(text)).collect()
     }
+}
+
+/// Returns whether a text contains a piece that none of `all` the others contains or is part of.
+fn shows<'a>(text: &str, piece: &str, mut all: impl Iterator<Item = &'a str>) -> bool {
+    text.contains(piece) && all.all(|it| it == piece || !it.contains(piece) && !piece.contains(it))
 }
 
 /// Returns the value that a `cas` expects.

@@ -110,8 +110,10 @@ fn text(value: &Value) -> Option<&str> {
 /// Checks one string by the search.
 pub(super) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
     let reads = context.group.ops().filter(|op| op.verb() == "read");
-    let texts: BTreeSet<&str> = reads.filter_map(|op| op.output()?.as_str()).collect();
-    let is_read = |piece: &str| texts.iter().rev().any(|text| text.contains(piece));
+    let mut texts: Vec<&str> = reads.filter_map(|op| op.output()?.as_str()).collect();
+    texts.sort_unstable_by(|one, other| other.cmp(one));
+    texts.dedup_by(|next, longer| longer.starts_with(*next));
+    let is_read = |piece: &str| texts.iter().any(|text| text.contains(piece));
     let read = |op: &OpView<'_>| -> Result<Option<InputOutput<AppendString>>, Unknown> {
         let owned = |value| text(value).map(str::to_owned);
         let input = || owned(op.input()).ok_or_else(|| malformed_input(op, "a string"));

@@ -41,7 +41,7 @@ use reduce::Parts;
 use saturate::Saturation;
 use search::Search;
 use std::borrow::Cow;
-use std::mem::take;
+use std::cell::LazyCell;
 
 /// The budget of the first attempt, in addition to one step for each transaction. Most orders are
 /// found within it. If one is not, a stronger model is tried before the rest of the budget is
@@ -200,23 +200,11 @@ pub fn check_with_effort(
     if !anomalies.is_empty() {
         return (found(anomalies), Effort::default());
     }
-    let mut is_untried = true;
-    let mut strict = || take(&mut is_untried).then(|| strict_order(registers, goal, options))?;
-    if is_ambiguous(registers)
-        && let Some(effort) = strict()
-    {
-        return (Conclusion::default(), effort);
-    }
+    let strict = LazyCell::new(|| strict_order(registers, goal, options));
+    let strict = || *strict;
     // An order that respects sessions satisfies the goal too, and is quicker to find.
     let stronger = goal.with_sessions().unwrap_or(goal);
-    let few = few_steps(registers, options);
-    let (mut decided, mut effort) = decide(registers, stronger, &few);
-    if matches!(decided, Decision::Open) && options.steps > few.steps {
-        if let Some(effort) = strict() {
-            return (Conclusion::default(), effort);
-        }
-        (decided, effort) = decide(registers, stronger, options);
-    }
+    let (mut decided, mut effort) = decide_in_stages(registers, stronger, options, strict);
     let parts = |model| Parts { registers, model, options, checked: 0 };
     // If there is no such order, the smallest part without one usually shows that sessions were
     // not the reason.
@@ -250,6 +238,32 @@ pub fn check_with_effort(
             let why = format!("the search for an order was given up after {work}");
             (Conclusion::unknown(why), effort)
         }
+    }
+}
+
+/// Returns whether an order is found. Unlike [`check`], it does not explain why a search failed,
+/// which can take much longer than the search.
+pub(crate) fn finds_order(registers: &ReadsFrom<'_>, goal: Goal, options: &Options<'_>) -> bool {
+    let strict = LazyCell::new(|| strict_order(registers, goal, options));
+    without_choices(registers, goal, options).is_empty()
+        && matches!(decide_in_stages(registers, goal, options, || *strict).0, Decision::Possible)
+}
+
+/// Tries a short search and the `strict` order, before it spends the whole budget.
+fn decide_in_stages(
+    registers: &ReadsFrom<'_>,
+    goal: Goal,
+    options: &Options<'_>,
+    strict: impl Fn() -> Option<Effort>,
+) -> (Decision, Effort) {
+    let strict = || Some((Decision::Possible, strict()?));
+    let few = few_steps(registers, options);
+    let first = is_ambiguous(registers).then(strict).flatten();
+    match first.unwrap_or_else(|| decide(registers, goal, &few)) {
+        (Decision::Open, _) if options.steps > few.steps => {
+            strict().unwrap_or_else(|| decide(registers, goal, options))
+        }
+        decided => decided,
     }
 }
 

@@ -160,16 +160,16 @@ pub(super) fn change_of_other_keys(
     keys: &BTreeSet<Option<&Value>>,
     verdict: &Verdict,
 ) -> Option<String> {
-    let known =
-        [&ADDS[..], &ASKS, &["write", "cas", "init", "acquire", "release", "remove", "contains"]]
-            .concat();
+    let changes = ["write", "cas", "init", "acquire", "release", "remove"];
+    let harmless = ["contains", "crash", "keys", "mget", "ping", "scan", "size"];
+    let known = [&ADDS[..], &ASKS, &changes, &harmless].concat();
     let is_blamed = |key: &Value| keys.contains(&Some(key));
     let change = history.ops().find(|op| {
         let has_blamed = |key: &Value| key.as_list().unwrap_or_default().iter().any(is_blamed);
         op.outcome != EventType::Fail
             && !known.contains(&op.verb())
             && !keys.contains(&op.key())
-            && (op.key().is_none_or(has_blamed) || is_blamed(op.input()))
+            && (op.key().is_none_or(has_blamed) || !op.input().is_number() && is_blamed(op.input()))
     })?;
     let is_explained = |anomaly: &Anomaly| {
         anomaly.checker != recovery::CHECKER
