@@ -275,33 +275,50 @@ impl Oracle<'_> {
         kinds
     }
 
-    /// Returns the successful transactions that follow an assignment.
-    fn reading(&self, begin: usize) -> Vec<usize> {
+    /// Returns the operations that read a log after an assignment. A repeated assignment keeps the
+    /// position, so they go on unless they had reached the end, or a group may have moved it.
+    fn following(&self, begin: usize, log: u8) -> Vec<usize> {
+        let groups = self.ops.iter().any(|op| op.act == Action::Subscribe);
         let mine = |op: &usize| self.ops[*op].process == self.ops[begin].process;
-        let is_txn = |op: &usize| matches!(self.ops[*op].act, Action::Txn(..));
-        let rest = (begin + 1..self.ops.len()).filter(mine).take_while(is_txn);
-        rest.filter(|op| self.ops[*op].outcome == "ok").collect()
+        let mut ops = Vec::new();
+        for op in (begin + 1..self.ops.len()).filter(mine) {
+            match &self.ops[op].act {
+                Action::Txn(..) => {}
+                Action::Assign(logs, false)
+                    if logs.contains(&log) && !groups && !self.has_ended(&ops) => {}
+                _ => break,
+            }
+            ops.push(op);
+        }
+        ops
+    }
+
+    /// Returns those of them that succeeded.
+    fn reading(&self, begin: usize, log: u8) -> Vec<usize> {
+        self.following(begin, log).into_iter().filter(|op| self.ops[*op].outcome == "ok").collect()
+    }
+
+    /// Returns whether these operations end with three empty polls.
+    fn has_ended(&self, ops: &[usize]) -> bool {
+        let done = ops.iter().rev().filter(|op| self.ops[**op].outcome == "ok");
+        let is_txn = |op: usize| matches!(self.ops[op].act, Action::Txn(..));
+        let empty = done.take_while(|op| is_txn(**op) && self.polled(**op).is_empty());
+        // Transactions that only send do not show that the end was reached.
+        empty.filter(|op| self.sent(**op).is_empty()).count() >= 3
     }
 
     /// Returns whether the reads after an assignment reached the end of a log, and the highest
     /// offset.
     fn reached(&self, begin: usize, log: u8) -> (bool, Option<i64>) {
-        let reading = self.reading(begin);
-        // Transactions that only send do not show that the end was reached.
-        let last = reading.iter().rposition(|op| !self.polled(*op).is_empty());
-        let empty = reading[last.map_or(0, |last| last + 1)..].iter();
-        let empty = empty.filter(|op| self.sent(**op).is_empty()).count() >= 3;
+        let reading = self.reading(begin, log);
         let message =
             reading.iter().flat_map(|op| self.polled(*op)).filter(|message| message.0 == log);
-        (empty, message.filter_map(|message| message.2).max())
+        (self.has_ended(&reading), message.filter_map(|message| message.2).max())
     }
 
     /// Returns whether no transaction after an assignment got a message of a log.
     fn is_empty(&self, begin: usize, log: u8) -> bool {
-        let mine = |op: &usize| self.ops[*op].process == self.ops[begin].process;
-        let is_txn = |op: &usize| matches!(self.ops[*op].act, Action::Txn(..));
-        let rest = (begin + 1..self.ops.len()).filter(mine).take_while(is_txn);
-        rest.flat_map(|op| self.polled(op)).all(|message| message.0 != log)
+        self.following(begin, log).iter().flat_map(|op| self.polled(*op)).all(|it| it.0 != log)
     }
 
     /// Returns the assignment that begins the reading which decides about a log.
@@ -318,8 +335,8 @@ impl Oracle<'_> {
     }
 
     /// Returns whether a reading got a message.
-    fn got(&self, begin: usize, value: u32) -> bool {
-        self.reading(begin).iter().flat_map(|op| self.polled(*op)).any(|got| got.1 == value)
+    fn got(&self, begin: usize, log: u8, value: u32) -> bool {
+        self.reading(begin, log).iter().flat_map(|op| self.polled(*op)).any(|got| got.1 == value)
     }
 
     /// Returns whether nothing was sent to a log from this operation on.
@@ -330,7 +347,7 @@ impl Oracle<'_> {
     /// Returns whether a transaction on a log crashed before `sender`, and may still be open when a
     /// reading ends.
     fn is_blocked(&self, begin: usize, log: u8, sender: usize) -> bool {
-        let end = self.reading(begin).into_iter().rfind(|op| self.sent(*op).is_empty());
+        let end = self.reading(begin, log).into_iter().rfind(|op| self.sent(*op).is_empty());
         let is_seen = |message: &Observed| self.reader(message.1).is_some_and(|op| Some(op) < end);
         let is_on_log = |op: &usize| self.sent(*op).iter().any(|message| message.0 == log);
         let mut crashed =
@@ -349,7 +366,7 @@ impl Oracle<'_> {
             || later.any(|&(log, value, _)| {
                 let is_sent = self.sender(value).is_some_and(|op| self.ops[op].outcome != "fail");
                 let is_beyond = is_sent && self.offset(value) > self.reached(begin, log).1;
-                (is_beyond || self.deciding(log) == Some(begin) && !self.got(begin, value))
+                (is_beyond || self.deciding(log) == Some(begin) && !self.got(begin, log, value))
                     && (is_due(value) || self.is_quiet(begin, log))
             })
     }
@@ -360,7 +377,7 @@ impl Oracle<'_> {
         if let Some(begin) = self.deciding(log)
             && self.ops[sender].outcome == "ok"
             && sender < begin
-            && !self.got(begin, value)
+            && !self.got(begin, log, value)
         {
             let (ended, reached) = self.reached(begin, log);
             if offset.is_some() && offset < reached {
