@@ -99,7 +99,7 @@ pub struct Sources<'a> {
 impl Sources<'_> {
     /// Checks whether these are all faults. Other tools do not record when theirs took effect.
     fn knows_faults(&self, windows: &[windows::Window]) -> bool {
-        self.plan.is_some() || !windows.is_empty()
+        self.plan.is_some() || windows.iter().any(|window| window.certain)
     }
 }
 

@@ -89,8 +89,6 @@ pub struct FinalPhase {
     due: BTreeSet<(Nanos, usize)>,
     /// The clients that have the state of a task.
     clients: BTreeMap<usize, Process>,
-    /// The task whose operation was returned last, and its thread.
-    offered: Option<(usize, usize)>,
     /// The task that each thread runs.
     in_flight: BTreeMap<usize, usize>,
     turn: RoundRobin,
@@ -201,10 +199,6 @@ impl FinalPhase {
 
 impl Generator for FinalPhase {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
-        // If the last operation was not invoked, an outer combinator has dropped it on purpose.
-        if let Some((_, number)) = self.offered.take() {
-            self.close(number);
-        }
         let now = context.time;
         while self.open.is_empty() {
             let Some(stage) = self.stages.pop_front() else { return Next::Done };
@@ -222,7 +216,7 @@ impl Generator for FinalPhase {
         {
             self.due.remove(&entry);
             self.turn.take(&[thread]);
-            self.offered = Some((thread, entry.1));
+            self.in_flight.insert(thread, entry.1);
             let invocation = open.task.next(context.threads[thread].process);
             return Next::Op { thread, invocation };
         }
@@ -233,9 +227,6 @@ impl Generator for FinalPhase {
 
     fn update(&mut self, _: &Context<'_>, thread: usize, event: &Event) {
         if event.kind == EventType::Invoke {
-            if let Some((_, number)) = self.offered.take_if(|(offered, _)| *offered == thread) {
-                self.in_flight.insert(thread, number);
-            }
             return;
         }
         let Some(number) = self.in_flight.remove(&thread) else { return };

@@ -7,6 +7,9 @@
 //!
 //! The causal order is computed as for registers, with one register for each element. Each read
 //! then takes O(a + e · sessions), for e elements and a appends to its list.
+//!
+//! If an element was appended several times, it is unclear which append a read saw. A violation
+//! must then show in the number of copies, and a history is valid if the likeliest choice fits.
 
 use super::Options;
 use super::causal::proof;
@@ -20,7 +23,6 @@ use crate::transactions::weak::Graph;
 use crate::transactions::{Action, Outcome, Table};
 use crate::value::Value;
 use crate::verdict::Anomaly;
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns whether all operations append to lists or read them. Without appends, a list that is not
@@ -40,8 +42,45 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
     if history.initial().as_map().is_some() {
         return Err("the initial value must be one list for all keys".to_owned());
     }
-    let appends = appends(history);
-    let table = match elements(history, &appends) {
+    let mut appends = appends(history);
+    if let Some(anomaly) = find(history, &appends, Repeats::Count, options)? {
+        return Ok(Some(anomaly));
+    }
+    if let Some((&(key, element), _)) = appends.iter().find(|(_, all)| all.len() > 1) {
+        postpone_unread(history, &mut appends);
+        if find(history, &appends, Repeats::InOrder, options)?.is_some() {
+            return Err(format!(
+                "{element} was appended several times{}, so it is unclear which append a read saw",
+                on_key(key)
+            ));
+        }
+    }
+    match history.ops().find(returns_list) {
+        Some(op) => Err(format!(
+            "the append at index {} returned a list, not its element or a status",
+            op.invoke.index
+        )),
+        None => Ok(None),
+    }
+}
+
+/// What is assumed about an element that was appended several times.
+#[derive(Clone, Copy, PartialEq)]
+enum Repeats {
+    /// Nothing; its copies are only counted.
+    Count,
+    /// The n-th copy in each read is that of its n-th append.
+    InOrder,
+}
+
+/// Returns the first violation under this assumption.
+fn find(
+    history: &History,
+    appends: &Appends<'_>,
+    repeats: Repeats,
+    options: &Options<'_>,
+) -> Result<Option<Anomaly>, String> {
+    let table = match elements(history, appends, repeats) {
         Ok(table) => table,
         Err(anomaly) => return Ok(Some(*anomaly)),
     };
@@ -66,22 +105,33 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
     for append in writes {
         lists.entry(op(append).key()).or_default().push(append);
     }
-    let (_, initial) = filling(history, ModelKind::AppendList);
+    let counts = repeats == Repeats::Count && appends.values().any(|all| all.len() > 1);
+    // For each list, the first read of each session with some number of copies of an element.
+    let mut shown: BTreeMap<_, BTreeMap<(&Value, usize, usize), Node>> = BTreeMap::new();
     for read in reads {
         if options.is_stopped() {
             return Err(Unknown::Stopped.to_string());
         }
         let seen: Vec<Node> = registers.reads(read).iter().filter_map(|r| r.writer()).collect();
         let known: BTreeSet<Node> = seen.iter().copied().collect();
-        let mut all = lists.get(&op(read).key()).into_iter().flatten().copied();
-        let list = op(read).output().and_then(Value::as_list).unwrap_or_default();
-        let list = LazyCell::new(|| list.iter().skip(initial.len()).collect::<BTreeSet<_>>());
-        let lacks = |one: &Node| !known.contains(one) && !list.contains(op(*one).input());
-        if let Some(append) = all.find(|one| views.before(*one, read) && lacks(one)) {
-            let (append, read) = (op(append), op(read));
-            let (element, words) = (append.input(), describe(&append));
-            let text = format!("lacks {element}, although {words} is in its causal past");
-            return Ok(Some(violation("not-causal", read, &[append], &text)));
+        let copies = if counts { copies(history, appends, &op(read)) } else { BTreeMap::new() };
+        let has = |element: &Value| copies.get(element).copied().unwrap_or(0);
+        let all = lists.get(&op(read).key()).into_iter().flatten().copied();
+        let mut unseen: BTreeMap<&Value, Vec<OpView<'_>>> = BTreeMap::new();
+        for append in all.filter(|it| views.before(*it, read) && !known.contains(it)).map(op) {
+            let (element, same) = (append.input(), unseen.entry(append.input()).or_default());
+            same.push(append);
+            if same.len() > has(element) {
+                return Ok(Some(missing(op(read), element, has(element), same)));
+            }
+        }
+        let shown = shown.entry(op(read).key()).or_default();
+        let more = shown.iter().find(|(it, by)| it.1 > has(it.0) && views.before(**by, read));
+        if let Some(((element, ..), earlier)) = more {
+            return Ok(Some(missing(op(read), element, has(element), &[op(*earlier)])));
+        }
+        for (element, count) in copies {
+            shown.entry((element, count, views.slot(read))).or_insert(read);
         }
         if let Some([early, late]) = reversed(&views, &seen).map(|pair| pair.map(|at| op(seen[at])))
         {
@@ -90,19 +140,22 @@ pub(super) fn causal(history: &History, options: &Options<'_>) -> Result<Option<
             return Ok(Some(violation("not-causal", op(read), &[early, late], &text)));
         }
     }
-    if let Some(((key, element), _)) = appends.iter().find(|(_, only)| only.is_none()) {
-        return Err(format!(
-            "{element} was appended several times{}, so it is unclear which append a read saw",
-            on_key(*key)
-        ));
-    }
-    match history.ops().find(returns_list) {
-        Some(op) => Err(format!(
-            "the append at index {} returned a list, not its element or a status",
-            op.invoke.index
-        )),
-        None => Ok(None),
-    }
+    Ok(None)
+}
+
+/// Describes a read with fewer `copies` of an element than these operations of its `past` show.
+fn missing(read: OpView<'_>, element: &Value, copies: usize, past: &[OpView<'_>]) -> Anomaly {
+    let what = if copies == 0 { element.to_string() } else { format!("a copy of {element}") };
+    let cause = match past {
+        [one] => format!("{} is", describe(one)),
+        all => format!("{} appends of it are", all.len()),
+    };
+    violation(
+        "not-causal",
+        read,
+        past,
+        &format!("lacks {what}, although {cause} in its causal past"),
+    )
 }
 
 /// Returns whether an append returned what may be the list before or after it. That may show a
@@ -112,22 +165,58 @@ fn returns_list(op: &OpView<'_>) -> bool {
     op.verb() == "append" && matches!(result.and_then(Value::as_list), Some([_, ..]))
 }
 
-/// The appends that may have happened, by list and element; `None` if there are several.
-type Appends<'a> = BTreeMap<(Option<&'a Value>, &'a Value), Option<OpView<'a>>>;
+/// The appends that may have happened, by list and element.
+type Appends<'a> = BTreeMap<(Option<&'a Value>, &'a Value), Vec<OpView<'a>>>;
 
 /// Returns the appends that may have happened.
 fn appends(history: &History) -> Appends<'_> {
     let mut appends = Appends::new();
     let happened = |op: &OpView<'_>| op.f().as_str() == "append" && outcome(op) != EventType::Fail;
     for op in history.ops().filter(happened) {
-        appends.entry((op.key(), op.input())).and_modify(|only| *only = None).or_insert(Some(op));
+        appends.entry((op.key(), op.input())).or_default().push(op);
     }
     appends
 }
 
+/// Counts the elements of a read that were appended several times.
+fn copies<'a>(
+    history: &History,
+    appends: &Appends<'_>,
+    read: &OpView<'a>,
+) -> BTreeMap<&'a Value, usize> {
+    let list = read.output().and_then(Value::as_list).unwrap_or_default();
+    let mut copies = BTreeMap::new();
+    for element in list.iter().skip(filling(history, ModelKind::AppendList).1.len()) {
+        if appends.get(&(read.key(), element)).is_some_and(|all| all.len() > 1) {
+            *copies.entry(element).or_default() += 1;
+        }
+    }
+    copies
+}
+
+/// Moves the appends that timed out behind their retries, unless some read needs them.
+fn postpone_unread<'a>(history: &'a History, appends: &mut Appends<'a>) {
+    let mut seen = BTreeSet::new();
+    for read in history.ops().filter(|op| op.verb() == "read") {
+        seen.extend(copies(history, appends, &read).into_iter().map(|it| (read.key(), it)));
+    }
+    for (&(key, element), all) in appends {
+        let most = (1..=all.len()).rfind(|count| seen.contains(&(key, (element, *count))));
+        let crashed = all.iter().filter(|op| op.outcome != EventType::Ok);
+        let unread = crashed.rev().take(all.len() - most.unwrap_or(0)).last().map(|op| op.position);
+        all.sort_by_key(|op| {
+            op.outcome != EventType::Ok && unread.is_some_and(|at| op.position >= at)
+        });
+    }
+}
+
 /// Returns a table in which each append writes a register of its own, and each read reads those of
-/// its elements that have only one append. Fails if no appends can produce the list of a read.
-fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anomaly>> {
+/// the appends that it is known to have seen. Fails if no appends can produce the list of a read.
+fn elements(
+    history: &History,
+    appends: &Appends<'_>,
+    repeats: Repeats,
+) -> Result<Table, Box<Anomaly>> {
     let (_, initial) = filling(history, ModelKind::AppendList);
     let mut table = Table::default();
     for op in history.ops() {
@@ -147,16 +236,22 @@ fn elements(history: &History, appends: &Appends<'_>) -> Result<Table, Box<Anoma
         };
         let session = table.session(process);
         table.begin(session, Outcome::Ok, Some(op.invoke.index), op.end());
-        let mut seen = BTreeSet::new();
+        let mut seen: BTreeMap<usize, usize> = BTreeMap::new();
         for element in elements {
-            let Some(append) = appends.get(&(op.key(), element)) else {
+            let Some(all) = appends.get(&(op.key(), element)) else {
                 let text = format!("contains {element}, which no append can have added");
                 return Err(wrong("thin-air-read", text));
             };
-            let Some(append) = append.or((op.verb() == "append").then_some(op)) else { continue };
-            if !seen.insert(append.position) {
-                return Err(wrong("duplicated-element", format!("contains {element} twice")));
-            }
+            let count = *seen.entry(all[0].position).and_modify(|it| *it += 1).or_insert(1);
+            let append = match all.get(count - 1) {
+                _ if op.verb() == "append" => &op,
+                None => {
+                    let text = format!("contains {element} more often than it was appended");
+                    return Err(Box::new(violation("duplicated-element", op, all, &text)));
+                }
+                Some(_) if all.len() > 1 && repeats == Repeats::Count => continue,
+                Some(append) => append,
+            };
             let name = Value::from(append.position as u64);
             let (key, value) = (table.key_id(&name), table.value_id(&name));
             table.push(key, action(value));

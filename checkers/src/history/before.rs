@@ -105,7 +105,8 @@ impl History {
         let (inits, value) = (|| self.ops().filter(is_init), self.op(0).input().clone());
         let is_done =
             |op: OpView<'_>| op.outcome != EventType::Info && op.end() < Some(first.invoke.index);
-        let keys = inits().filter(|op| op.outcome == EventType::Ok).map(|op| op.key());
+        let has_set = |op: &OpView<'_>| op.output().is_some_and(|it| *it != Value::Bool(false));
+        let keys = inits().filter(has_set).map(|op| op.key());
         let (verbs, keys) = (self.verbs(), keys.collect::<BTreeSet<_>>());
         let finds_items = |op: OpView<'_>| {
             op.verb() == "read" && op.output().is_some_and(|it| it.as_items().is_some())
@@ -146,8 +147,8 @@ impl History {
         let has_transactions = is_transactional(self);
         let committed = LazyCell::new(move || committed_invocations(self));
         let ops = self.ops().filter(move |op| match op.verb() {
-            "init" if op.outcome != EventType::Fail => !op.input().is_null(),
-            "init" => is_transaction(op),
+            _ if op.outcome == EventType::Fail && op.f().as_str() == "init" => is_transaction(op),
+            "init" => !op.input().is_null(),
             _ => !has_transactions || is_transaction(op),
         });
         ops.map(move |op| {

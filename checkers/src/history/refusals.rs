@@ -2,7 +2,7 @@
 //! recorded as `ok`, default values that mean a missing key, and deletes that found nothing.
 
 use super::{ADDS, Event, EventType, History, ORIGINAL_PROCESS, OpView, Process};
-use crate::linearizable::{Returns, refusal, returns, success};
+use crate::linearizable::{Returns, ends_with_any, last_pieces, refusal, returns, success};
 use crate::transactions::steps;
 use crate::value::Value;
 use std::cell::LazyCell;
@@ -11,8 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The maximum number of statuses of which all combinations are tried. If there are more, the
 /// adds with the last ones get an unknown outcome.
 const STATUSES_MAX: usize = 3;
-/// The maximum length of a status that an append to a text returns.
-const WORD_BYTES_MAX: usize = 80;
 
 /// Returns whether a result is a status that means success.
 fn is_success(result: &Value) -> bool {
@@ -227,15 +225,13 @@ impl History {
     /// Returns a test for adds. A word that an `append` to a text returns is no status if it ends
     /// with some argument, because it may be the whole text.
     fn is_add(&self) -> impl Fn(&OpView<'_>) -> bool {
-        let has_texts = self.names().contains("append") && !self.last_texts().is_empty();
-        let arguments = self.ops().take_while(|_| has_texts).map(|op| op.input());
-        let pieces: BTreeSet<_> =
-            arguments.chain([self.initial()]).filter_map(Value::as_str).collect();
+        let is_text =
+            |op: OpView<'_>| op.verb() == "read" && op.output().and_then(Value::as_str).is_some();
+        let has_texts = self.names().contains("append") && self.ops().any(is_text);
+        let arguments = self.ops().map(|op| op.input()).chain([self.initial()]);
+        let ends_with_piece = LazyCell::new(|| ends_with_any(arguments));
         let is_contents = move |text: &str| {
-            !(1..=WORD_BYTES_MAX).contains(&text.len())
-                || [text, text.trim_end()]
-                    .iter()
-                    .any(|it| it.char_indices().any(|(at, _)| pieces.contains(&it[at..])))
+            text.is_empty() || ends_with_piece(text) || ends_with_piece(text.trim_end())
         };
         move |op| match op.verb() {
             "append" => {
@@ -252,12 +248,6 @@ impl History {
         let lists = initial.as_map().into_iter().flatten().map(|it| &it.1).chain([initial]);
         let all = lists.chain(self.ops().filter(|op| op.verb() == "write").map(|op| op.input()));
         all.flat_map(|it| it.as_items().unwrap_or(std::slice::from_ref(it))).collect()
-    }
-
-    /// Returns the last text that was read from each key.
-    fn last_texts(&self) -> BTreeMap<Option<&Value>, &str> {
-        let reads = self.ops().filter(|op| op.verb() == "read");
-        reads.filter_map(|op| Some((op.key(), op.output()?.as_str()?))).collect()
     }
 
     /// Returns the adds that were recorded as `ok`, with their results.
@@ -350,24 +340,16 @@ impl History {
                 }
             }
         }
-        let last = LazyCell::new(|| self.last_texts());
-        for (&(key, piece), status) in &by_item {
-            let Some(word) = status.filter(|it| !are_codes && counts.contains_key(it)) else {
-                continue;
-            };
-            let pieces = by_item.keys().filter(|it| it.0 == key).filter_map(|it| it.1.as_str());
-            if last.get(&key).zip(piece.as_str()).is_some_and(|(text, it)| shows(text, it, pieces))
-            {
-                counts.remove(word);
+        let keys = (!are_codes && !counts.is_empty()).then(|| self.by_key());
+        for group in keys.iter().flat_map(super::Partition::groups) {
+            for piece in last_pieces(&group).iter().filter_map(Value::as_list).flatten() {
+                if let Some(Some(status)) = by_item.get(&(group.key, piece)) {
+                    counts.remove(status);
+                }
             }
         }
         texts().filter(|(_, text)| counts.contains_key(text)).collect()
     }
-}
-
-/// Returns whether a text contains a piece that none of `all` the others contains or is part of.
-fn shows<'a>(text: &str, piece: &str, mut all: impl Iterator<Item = &'a str>) -> bool {
-    text.contains(piece) && all.all(|it| it == piece || !it.contains(piece) && !piece.contains(it))
 }
 
 /// Returns the value that a `cas` expects.

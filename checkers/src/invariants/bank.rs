@@ -112,7 +112,8 @@ impl Bank {
             };
             let balances = balances_of(initial).filter(|_| group.key.is_none()).unwrap_or_default();
             let negative =
-                balances.iter().any(|(_, sum)| sum.as_int().is_some_and(i64::is_negative));
+                balances.iter().any(|(_, sum)| sum.as_int().is_some_and(i64::is_negative))
+                    || tried().any(|op| op.input().get("negative") == Some(&Value::Bool(true)));
             let opened = if balances.is_empty() { opened } else { Some(OpIndex(0)) };
             return Ok(Bank { total, accounts: None, negative: negative.then_some(true), opened });
         };

@@ -191,7 +191,8 @@ impl<'a> Store<'a> {
     /// Learns what a put wrote. Returns `None` if it is malformed.
     fn put(&mut self, op: OpView<'a>) -> Option<()> {
         let Some(output) = op.output() else {
-            for pair in pairs(op.input())? {
+            let are_known = |all: &Vec<_>| !all.is_empty() || op.outcome == EventType::Fail;
+            for pair in pairs(op.input()).filter(are_known)? {
                 let attempts = self.attempts.entry(pair).or_default();
                 match op.outcome {
                     EventType::Fail => attempts.failed = Some(op),

@@ -27,6 +27,7 @@ use crate::model::{AppendList, ListInput, ListOutput};
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use crate::{FxMap, FxSet};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// The element before this one is unknown.
@@ -49,10 +50,10 @@ pub(super) fn with_results(
 ) -> Result<KeyReport, Unknown> {
     let added = context.group.ops().map(|op| op.input());
     let last = added.map(|added| added.as_list().and_then(<[Value]>::last).unwrap_or(added));
-    let pieces: BTreeSet<&str> = last.filter_map(Value::as_str).collect();
+    let ends_with_piece = LazyCell::new(|| super::ends_with_any(last));
     let is_contents = |result: &Value| match result.as_str() {
         _ if result.is_ok() => false,
-        Some(text) => text.char_indices().rev().any(|(at, _)| pieces.contains(&text[at..])),
+        Some(text) => ends_with_piece(text),
         None => matches!(result.as_list(), Some([_, ..])),
     };
     let returns_contents = |op: &OpView<'_>| {
@@ -72,7 +73,7 @@ pub(super) fn with_results(
             Err(malformed_output(&op, "its element or a status"))
         }
         Outcome::Violation if let Some(op) = context.group.ops().find(is_unclear) => {
-            Err(malformed_output(&op, "its argument or null"))
+            Err(malformed_output(&op, "its argument or null; record a refusal as `fail`"))
         }
         _ => Ok(report),
     }

@@ -26,7 +26,7 @@ use super::options::Unknown;
 use super::{ModelKind, Outcome};
 use crate::history::OpView;
 use crate::model::{PriorityQueue, Queue, Stack, UnorderedQueue};
-use calls::{Action, ContainerCalls};
+use calls::{Action, ContainerCall, ContainerCalls};
 use lifetimes::{Contradiction, Lifetime, Lifetimes, NONE};
 
 /// Checks one container. If adds return only 0 and 1, a full container may have refused some of
@@ -98,13 +98,22 @@ fn by_intervals(
                         one choice of these items: ";
             anomaly.explanation.insert_str(0, text);
         }
+        let has_deadline =
+            |op: &OpView<'_>| context.deadlines.and_then(|it| it.get(op.position)).is_some();
+        if context.history.ops_at(&anomaly.ops).iter().any(has_deadline) {
+            anomaly.explanation.push_str(" An add that timed out ends at its deadline.");
+        }
         return Some(decided(Algorithm::Intervals, Some(anomaly)));
     } else if let Some(anomaly) = part.as_ref().and_then(|_| repeats::excess(context, container)) {
         return Some(decided(Algorithm::Intervals, Some(anomaly)));
     }
-    // The intervals cannot represent deadlines, but a violation without them is also one with them.
+    // The intervals lack the other deadlines, but a violation without them is also one with them.
+    let is_bounded = |call: &ContainerCall| {
+        (part.is_some() || call.action == Action::TakeUnknown)
+            && context.deadline(call.op as usize).is_some()
+    };
     let fits = || part.is_none() || repeats::fit(context, container, order);
-    (context.deadlines.is_none() && fits()).then(|| decided(Algorithm::Intervals, None))
+    (!container.calls.iter().any(is_bounded) && fits()).then(|| decided(Algorithm::Intervals, None))
 }
 
 /// Decides by the intervals of the items, if that is possible. Also returns whether a contradiction

@@ -50,6 +50,12 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         let anomaly = explain(context, &calls, &why, &(note + &from.unwrap_or_default()));
         return Ok(decided(Algorithm::Levels, Some(anomaly)));
     }
+    if shape.is_none()
+        && !context.must_search
+        && let Some(anomaly) = out_of_bounds(context, &calls)
+    {
+        return Ok(decided(Algorithm::Bounds, Some(anomaly)));
+    }
     // Sums show the order of the steps, so the search with them is much shorter than without.
     let by_results = match results::check(context, &mut calls) {
         Ok(Some(report)) if !matches!(report.outcome, Outcome::Unknown(_)) => return Ok(report),
@@ -61,6 +67,42 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
         Some((_, false)) => decided(Algorithm::Levels, None),
     };
     Ok(if report.outcome == Outcome::Violation { report } else { by_results?.unwrap_or(report) })
+}
+
+/// The number of crashed calls up to which the search is fast. It finds the earliest violation.
+const CRASHES_FEW: usize = 3;
+
+/// Finds a read that is too low or too high, whichever of the open steps took effect (as in
+/// Jepsen's `counter`). The search would first try all sums of the crashed steps.
+fn out_of_bounds(context: &KeyContext<'_, '_>, calls: &ModelCalls<Counter>) -> Option<Anomaly> {
+    calls.calls.iter().filter(|call| call.complete.is_none()).nth(CRASHES_FEW)?;
+    let begins = calls.calls.iter().enumerate().map(|(at, call)| (call.invoke, false, at));
+    let ends = begins.clone().filter_map(|(.., at)| Some((calls.calls[at].complete?, true, at)));
+    let mut events: Vec<_> = begins.chain(ends).collect();
+    events.sort_unstable();
+    // The sums of the negative and of the positive steps.
+    let (mut begun, mut ended) = ([0; 2], [0; 2]);
+    let mut ended_before = vec![ended; calls.calls.len()];
+    for (_, is_end, at) in events {
+        match (calls.calls[at].input, is_end) {
+            (CounterInput::Add(by), false) => begun[usize::from(by > 0)] += i128::from(by),
+            (CounterInput::Add(by), true) => ended[usize::from(by > 0)] += i128::from(by),
+            (CounterInput::Read, false) => ended_before[at] = ended,
+            (CounterInput::Read, true) => {
+                let (low, high) = (begun[0] + ended_before[at][1], ended_before[at][0] + begun[1]);
+                if !(low..=high).contains(&calls.calls[at].output??.into()) {
+                    let read = context.op(calls.ops[at] as usize);
+                    let text = format!(
+                        "During {}, the counter must have been between {low} and {high}, whichever \
+                         of the open additions took effect.",
+                        describe(&read)
+                    );
+                    return Some(context.anomaly("nonlinearizable", &[read], &text));
+                }
+            }
+        }
+    }
+    None
 }
 
 /// Returns the amount of the first call, if it is an addition that ended before the next call

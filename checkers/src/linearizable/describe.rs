@@ -1,6 +1,6 @@
 //! Describes operations, their results, times and keys for explanations.
 
-use crate::history::{EventType, Nanos, OpIndex, OpView};
+use crate::history::{ADDS, EventType, Nanos, OpIndex, OpView};
 use crate::value::Value;
 use std::fmt;
 
@@ -14,6 +14,7 @@ pub(crate) fn success(op: &OpView<'_>) -> Option<bool> {
     match (output, output.as_list()) {
         (_, Some([element, Value::Bool(result)])) if element == op.input() => Some(*result),
         (Value::Bool(result), _) if op.input().kind() != output.kind() => Some(*result),
+        (Value::Bool(false), _) if op.input() != output && ADDS.contains(&op.verb()) => Some(false),
         _ => None,
     }
 }

@@ -27,7 +27,7 @@ crate::named_enum! {
         Levels = "levels",
         /// Intervals in which items were present: for containers with unique items.
         Intervals = "intervals",
-        /// Bounds on the number of permits: for semaphores.
+        /// Bounds on a sum: for semaphores and counters.
         Bounds = "bounds",
         /// The search over configurations, for those segments that no other algorithm decided.
         SegmentSearch = "segment search",

@@ -444,7 +444,10 @@ fn empty_writes(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
 /// last one found, as often as it found it. The type of anomaly may not show that one is missing.
 fn singles(history: &History, kind: ModelKind) -> Vec<Option<u32>> {
     let may_split = kind == ModelKind::AppendString && filling(history, kind).1.is_empty();
-    if may_split && let Some(lists) = as_lists(history) {
+    if may_split
+        && let Some((lists, kinds)) = as_lists(history)
+        && !kinds.contains(&kind)
+    {
         return singles(&lists, ModelKind::AppendList);
     }
     let mut groups: Vec<_> = (0..history.operations().len() as u32).map(Some).collect();

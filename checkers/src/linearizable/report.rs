@@ -104,13 +104,8 @@ fn check_until(
     if let Some(report) = initial::check_filled(history, kind, check_filled) {
         return report;
     }
-    if kind == ModelKind::AppendString
-        && let Some(lists) = strings::as_lists(history)
-    {
-        let mut report = check_until(&lists, ModelKind::AppendList, options, deadlines);
-        report.details.insert("model".into(), json!(kind.to_string()));
-        return report;
-    }
+    let lists = (kind == ModelKind::AppendString).then(|| strings::as_lists(history)).flatten();
+    let history = lists.as_ref().map_or(history, |(lists, _)| lists);
     let partition = history.by_key();
     let (budget, shared) = (SharedBudget::new(options), &SharedFacts::default());
     let groups: Vec<KeyGroup<'_>> = partition.groups().collect();
@@ -122,7 +117,7 @@ fn check_until(
             |all: &&Deadlines| group.positions.iter().any(|at| all.get(*at as usize).is_some());
         let deadlines = deadlines.filter(has_one);
         let mut key = KeyContext { history, group, meter, deadlines, must_search: false, shared };
-        check_key(&mut key, kind)
+        check_key(&mut key, lists.as_ref().map_or(kind, |(_, kinds)| kinds[at]))
     };
     let all = (0..groups.len()).collect();
     let first = if groups.len() > 1 { FIRST_ROUND_STEPS } else { u64::MAX };

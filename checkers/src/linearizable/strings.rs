@@ -10,41 +10,71 @@
 use super::append::with_results;
 use super::by_model::{InputOutput, check_as, malformed_input, malformed_output, unsupported};
 use super::key::{KeyContext, KeyReport};
+use super::kind::ModelKind;
 use super::objects::outcome;
 use super::options::Unknown;
-use crate::history::{Event, EventType, History, KeyGroup, OpView};
+use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::model::{AppendString, StringInput};
 use crate::value::{Name, Value};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::iter::successors;
 
-/// Replaces strings by lists of pieces, event by event, so indices stay the same. Returns `None`
-/// if some string can be split in several ways, or if some value is not a string.
-pub(super) fn as_lists(history: &History) -> Option<History> {
-    let mut events: Vec<Event> = history.events().to_vec();
-    let partition = history.by_key();
-    let names: [Name; 3] = ["append", "read", "write"].map(Name::from);
-    for group in partition.groups() {
-        // Without appends, each string is a single piece.
-        let appends = group.ops().any(|op| op.verb() == "append");
-        let pieces = if appends { Pieces::of(&group)? } else { Pieces(Vec::new()) };
-        let split = |value: &Value| pieces.split(value);
-        for op in group.ops() {
-            let name = names.iter().find(|name| name.as_str() == op.verb())?;
-            for event in [Some(op.invoke), op.complete].into_iter().flatten() {
-                let copy = &mut events[event.index.0 as usize];
-                copy.f = name.clone();
-                copy.value = match (name.as_str(), event.kind()) {
-                    ("append", _) => continue,
-                    ("read", EventType::Ok) | ("write", EventType::Invoke) => split(event.value())?,
-                    ("write", _) if outcome(&op) != op.outcome => Value::Bool(false),
-                    _ => Value::Null,
-                };
-            }
+/// Replaces strings by lists of pieces, event by event, so indices stay the same. Also returns the
+/// type of each key in the order of [`History::by_key`], or `None` if all remain strings.
+pub(super) fn as_lists(history: &History) -> Option<(History, Vec<ModelKind>)> {
+    let (mut events, mut kinds) = (history.events().to_vec(), Vec::new());
+    for lists in history.by_key().groups().map(|group| lists(&group)) {
+        kinds.push(if lists.is_some() { ModelKind::AppendList } else { ModelKind::AppendString });
+        for (index, f, value) in lists.into_iter().flatten() {
+            let event = &mut events[index.0 as usize];
+            (event.f, event.value) = (f, value);
         }
     }
-    History::from_events(events).ok()
+    kinds.contains(&ModelKind::AppendList).then_some(())?;
+    Some((History::from_events(events).ok()?, kinds))
+}
+
+/// Returns the new names and values of the events of a key. Returns `None` if some string can be
+/// split in several ways, or if some value is not a string.
+fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
+    let names: [Name; 3] = ["append", "read", "write"].map(Name::from);
+    // Without appends, each string is a single piece.
+    let appends = group.ops().any(|op| op.verb() == "append");
+    let pieces = if appends { Pieces::of(group)? } else { Pieces(Vec::new()) };
+    let mut events = Vec::new();
+    for op in group.ops() {
+        let name = names.iter().find(|name| name.as_str() == op.verb())?;
+        for event in [Some(op.invoke), op.complete].into_iter().flatten() {
+            let value = match (name.as_str(), event.kind()) {
+                ("append", _) => event.value().clone(),
+                ("read", EventType::Ok) | ("write", EventType::Invoke) => {
+                    pieces.split(event.value())?
+                }
+                ("write", _) if outcome(&op) != op.outcome => Value::Bool(false),
+                _ => Value::Null,
+            };
+            events.push((event.index, name.clone(), value));
+        }
+    }
+    Some(events)
+}
+
+/// Returns the pieces of the last string that was read from a key, if they are certain.
+pub(crate) fn last_pieces(group: &KeyGroup<'_>) -> Option<Value> {
+    let reads = group.ops().filter(|op| op.verb() == "read");
+    let last = reads.filter_map(|op| op.output().filter(|it| it.as_str().is_some())).last()?;
+    Pieces::of(group)?.split(last)
+}
+
+/// Returns a test whether a text ends with one of these pieces.
+pub(crate) fn ends_with_any<'a>(pieces: impl Iterator<Item = &'a Value>) -> impl Fn(&str) -> bool {
+    let pieces: BTreeSet<&str> = pieces.filter_map(Value::as_str).collect();
+    let lengths: BTreeSet<usize> = pieces.iter().map(|piece| piece.len()).collect();
+    move |text| {
+        let mut ends = lengths.range(1..).filter_map(|it| text.get(text.len().checked_sub(*it)?..));
+        ends.any(|end| pieces.contains(end))
+    }
 }
 
 /// The pieces of which strings are made, sorted. Each has the index of the longest other piece

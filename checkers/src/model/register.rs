@@ -1,7 +1,7 @@
 //! A single value with reads, writes, and compare-and-set.
 
 use super::{Effect, Model};
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 use std::hash::Hash;
 
 /// A register with read, write, and compare-and-set.
@@ -12,7 +12,7 @@ pub struct Register<V> {
 }
 
 /// The operations of a register.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum RegisterInput<V> {
     /// Reads the value.
     Read,
@@ -28,7 +28,7 @@ pub enum RegisterInput<V> {
 }
 
 /// The results of register operations.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum RegisterOutput<V> {
     /// A read returned this value.
     Seen(V),
@@ -76,26 +76,6 @@ impl<V: Clone + Eq + Hash + Debug + Send + Sync> Model for Register<V> {
         match input {
             RegisterInput::Cas { new, .. } => Some(RegisterInput::Write(new.clone())),
             _ => None,
-        }
-    }
-}
-
-impl<V: Debug> Debug for RegisterInput<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RegisterInput::Read => f.write_str("read"),
-            RegisterInput::Write(value) => write!(f, "write {value:?}"),
-            RegisterInput::Cas { old, new } => write!(f, "cas {old:?} to {new:?}"),
-        }
-    }
-}
-
-impl<V: Debug> Debug for RegisterOutput<V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RegisterOutput::Seen(value) => write!(f, "saw {value:?}"),
-            RegisterOutput::Done => f.write_str("done"),
-            RegisterOutput::Refused => f.write_str("refused"),
         }
     }
 }

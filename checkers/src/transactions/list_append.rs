@@ -351,7 +351,7 @@ mod tests {
                 Action::Append(table.value_id(&Value::from(step)))
             } else {
                 let lost = usize::from(rng.random_bool(0.03));
-                Action::ReadList(table.add_list(lists[at].iter().skip(lost)))
+                Action::ReadList(table.add_lists(&[lists[at].get(lost..).unwrap_or_default()]))
             };
             table.push(key, action);
         }

@@ -315,32 +315,22 @@ impl Table {
         self.ops.push(MicroOp { key, action });
     }
 
-    /// Adds a list that was read, for [`Action::ReadList`].
-    pub fn add_list<'v>(&mut self, elements: impl IntoIterator<Item = &'v Value>) -> ListId {
-        let range = self.add_elements(elements);
-        self.lists.push(range);
-        ListId(self.lists.len() as u32 - 1)
-    }
-
-    /// Adds lists that were read, under consecutive numbers. Those that begin at the same address
-    /// share their elements. It begins with the last, which is usually the longest.
-    pub(super) fn add_lists(&mut self, lists: &[&[Value]]) {
+    /// Adds lists that were read, under consecutive numbers, and returns the first. Those at the
+    /// same address share their elements. It begins with the last, which is usually the longest.
+    pub fn add_lists(&mut self, lists: &[&[Value]]) -> ListId {
         let mut known: FxMap<*const Value, Range<u32>> = FxMap::default();
         let first = self.lists.len();
         for list in lists.iter().rev() {
             let longest = known.entry(list.as_ptr()).or_default();
             if longest.len() < list.len() {
-                *longest = self.add_elements(*list);
+                let start = self.elements.len() as u32;
+                self.elements.extend(list.iter().map(|it| ValueId(self.values.number(it))));
+                *longest = start..self.elements.len() as u32;
             }
             self.lists.push(longest.start..longest.start + list.len() as u32);
         }
         self.lists[first..].reverse();
-    }
-
-    fn add_elements<'v>(&mut self, elements: impl IntoIterator<Item = &'v Value>) -> Range<u32> {
-        let start = self.elements.len() as u32;
-        self.elements.extend(elements.into_iter().map(|it| ValueId(self.values.number(it))));
-        start..self.elements.len() as u32
+        ListId(first as u32)
     }
 
     /// Appends the content of another table.
@@ -543,7 +533,7 @@ mod tests {
         table.push(x, Action::Write(one));
         table.push(y, Action::Read(ValueId::NIL));
         let second = table.begin(session, Outcome::Info, None, None);
-        let list = table.add_list([&Value::Int(1), &Value::Int(2)]);
+        let list = table.add_lists(&[&[Value::Int(1), Value::Int(2)]]);
         table.push(y, Action::ReadList(list));
         assert_eq!(table.ops(first).len(), 2);
         assert_eq!(table.ops(second), [MicroOp { key: y, action: Action::ReadList(list) }]);

@@ -539,7 +539,7 @@ fn malformed_values_are_reported_with_the_expected_type() {
 
 /// Parses successive operations of the form `process f argument result`, separated by `;`. The
 /// result `?` is unknown.
-fn successive(text: &str) -> History {
+pub(crate) fn successive(text: &str) -> History {
     let events = |op: &str| match op.split_whitespace().collect::<Vec<_>>()[..] {
         [p, f, input, "?"] => format!("{p} invoke {f} {input}\n{p} info {f} {input}\n"),
         [p, f, input, output] => format!("{p} invoke {f} {input}\n{p} ok {f} {output}\n"),
@@ -817,7 +817,11 @@ fn each_read_of_a_causal_list_shows_its_causal_past_in_order() {
         null not-causal 0 read null [1]; 0 append 1 1
         null thin-air-read 0 append 1 false; 0 read null [1]
         null duplicated-element 0 append 1 1; 0 read null [1,1]
-        null Unknown 0 append 1 1; 0 append 1 1; 1 read null [1]
+        null True 0 append 1 1; 0 append 1 1; 1 read null [1]
+        null True 0 append 1 ?; 1 append 1 1; 1 read null [1]; 2 read null []
+        null not-causal 0 append 1 1; 0 append 1 1; 0 read null [1]
+        null not-causal 0 append 1 ?; 1 append 1 1; 2 read null [1]; 2 read null []
+        null duplicated-element 0 append 1 ?; 1 append 1 1; 2 read null [1,1,1]
         [7] True 0 append 1 1; 1 read null [7]; 0 read null [7,1]
         [7] not-causal 0 append 1 1; 0 read null [1]";
     for case in cases.lines() {

@@ -150,6 +150,22 @@ fn counters() {
 }
 
 #[test]
+fn counters_whose_steps_often_crash() {
+    let mut tally = Tally::default();
+    for seed in 0..rounds(10_000) {
+        let rng = &mut rng(seed);
+        let mut calls = counter(rng, &[1, 2, -1]);
+        for (call, process) in calls.iter_mut().zip(100..) {
+            if call.input != CounterInput::Read && rng.random_bool(0.8) {
+                (call.process, call.complete, call.output) = (process, None, None);
+            }
+        }
+        let history = record(&calls, |_| None, record_counter);
+        tally.compare(&Counter, &calls, ModelKind::Counter, &history);
+    }
+}
+
+#[test]
 fn counters_whose_steps_return_sums() {
     let mut tally = Tally::default();
     for seed in 0..rounds(50_000) {

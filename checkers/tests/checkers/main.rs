@@ -4,6 +4,7 @@
 
 mod availability;
 mod consistency_atomicity;
+mod consistency_lists;
 mod consistency_oracle;
 mod consistency_support;
 mod etcd_oracle;

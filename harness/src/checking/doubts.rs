@@ -135,14 +135,19 @@ pub(super) fn doubt(
     let mut found = kinds.clone();
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
+    let blamed = verdict.anomalies.iter().flat_map(|anomaly| history.ops_at(&anomaly.ops));
+    let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
+    if !(objects.is_empty() && claims.registers.is_empty())
+        && let Some(why) = shapes::change_of_other_keys(history, &keys, verdict)
+    {
+        return Some(why);
+    }
     let mut all = readings(history, claims);
     // Unsupported operations hide the type of the objects, and so what they held at first.
-    if !objects.is_empty() && linearizable::guess(history).is_empty() {
-        let blamed = verdict.anomalies.iter().flat_map(|anomaly| history.ops_at(&anomaly.ops));
-        let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
-        if let Some(why) = shapes::change_of_other_keys(history, &keys, verdict) {
-            return Some(why);
-        }
+    let has_items = || history.ops().any(|op| op.output().and_then(Value::as_items).is_some());
+    if !objects.is_empty() && linearizable::guess(history).is_empty()
+        || objects.contains(&ModelKind::Counter) && has_items()
+    {
         let fits = |op: &OpView<'_>| !is_counter || matches!(op.verb(), "add" | "read");
         let own = history.part(|op| keys.contains(&op.key()) && fits(op), |_| true);
         all.extend(readings(&own, claims));

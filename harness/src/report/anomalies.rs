@@ -164,7 +164,7 @@ fn circumstances(
             div { dt { "when" } dd { (ops::period(sources.history, begin, end)) } }
             @if !keys.is_empty() { div { dt { "key" } dd { (keys) } } }
             @if !nodes.is_empty() { div { dt { "nodes" } dd { (nodes) } } }
-            @if sources.knows_faults(windows) {
+            @if sources.knows_faults(windows) || !faults.is_empty() {
                 div {
                     dt { "faults" }
                     dd {

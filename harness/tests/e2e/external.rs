@@ -355,3 +355,18 @@ fn the_solution_of_the_exercise_store_is_valid() {
     let slower = ["--seed", "1", "--workload-opt", "cas=0", "--nemesis-interval", "2", "-t", "10"];
     run("3", &[&solution[..2], &slower].concat()).expect(0);
 }
+
+/// Each client sees only its own writes, so a new one finds nothing.
+#[test]
+fn final_reads_do_not_continue_a_session() {
+    let Some(bench) = bench_with(&["jq"]) else { return };
+    let target = r#"
+        nodes = 2
+        promises = { register = "causal" }
+        workload_options = { cas = 0 }
+        client = '''jq -cn --unbuffered 'foreach inputs as $op (null;
+            if $op.f == "write" then .[$op.key] = $op.value else . end;
+            { "type": "ok", "value": .[$op.key] })' '''"#;
+    std::fs::write(bench.folder.path().join("s.toml"), target).unwrap();
+    bench.quorate(&["run", "s.toml", "-t", "1s", "-r", "200"]).expect(0);
+}

@@ -82,7 +82,7 @@ fn rabbitmq_loses_no_messages_when_it_is_paused_and_partitioned() {
 
 /// A run removes its own keys from an existing database, and nothing else.
 #[test]
-fn a_running_server_is_left_unchanged() {
+fn a_running_server_is_checked_and_left_unchanged() {
     let Some(bench) = bench_with(&["redis-server", "redis-cli"]) else { return };
     let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = free.local_addr().unwrap().port().to_string();
@@ -104,10 +104,17 @@ fn a_running_server_is_left_unchanged() {
     let ran = bench.quorate(&["run", &url, "--workload", "append", "-t", "1"]);
     let left = ask(&["keys", "*"]);
     let written: u32 = ask(&["info", "commandstats"]).matches("cmdstat_append").count() as u32;
+    // Nobody wrote a corrupt value, so its read must not just fail.
+    let mut run = bench.spawn(&["run", &url, "-t", "2"]);
+    let corrupt = "for _, k in ipairs(redis.call('keys', 'q*')) do redis.call('set', k, 'z') end";
+    while run.try_wait().unwrap().is_none() {
+        ask(&["eval", corrupt, "0"]);
+    }
     server.kill().unwrap();
     server.wait().unwrap();
     ran.expect(0);
     assert_eq!((left.as_str(), written), ("mine", 1));
+    assert_eq!(run.wait().unwrap().code(), Some(1));
 }
 
 /// While etcd's leader is cut off, the others elect a new one. The clients of the old leader get

@@ -127,3 +127,26 @@ impl Eventual {
         self.record_state("a tombstone was purged");
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Cell, Kind, clock::Stamp, lww::Lww, token::Token};
+    use super::*;
+    use crate::node::{Config, Node, Time};
+    use crate::seed::Seed;
+
+    #[test]
+    fn keys_of_other_nodes_do_not_use_up_a_sweep() {
+        let deleted = Lww { stamp: Stamp::default(), value: None, deps: Token::default() };
+        // Each node stores all keys, and is the first home of about a third.
+        let keys = (0..10 * CHECKS_MAX).map(|n| Key { kind: Kind::Register, name: n.to_string() });
+        let journal = keys.map(|key| Record::Put { key, cell: Cell::Lww(deleted.clone()) });
+        let (id, members) = (NodeId(1), (1..=3).map(NodeId).collect());
+        let config = Config { id, members, bugs: Vec::new(), options: [].into() };
+        let mut node = Eventual::boot(config, journal.collect()).unwrap();
+        let rng = &mut Seed(0).stream("test");
+        Context::run(Time(u64::MAX), rng, &mut Vec::new(), |cx| node.on_sweep(cx));
+        assert_eq!(node.collecting.len(), CHECKS_MAX);
+        assert!(node.collecting.keys().all(|key| node.homes(key)[0] == id));
+    }
+}

@@ -60,8 +60,7 @@ pub struct Independent<G, F> {
 
 /// Runs a generator for each key in use. `make` returns a new key and its generator, whose
 /// operations get the key. Each operation uses a random key; if that key has no operation ready,
-/// the others are tried in order. A key without any operation is not replaced, and the generator
-/// is done when only such keys are left.
+/// the others are tried in order. The generator is done when those of all keys in use are.
 pub fn independent<G, F>(bounds: KeyBounds, seed: Seed, make: F) -> Independent<G, F>
 where
     G: Generator,
@@ -84,18 +83,6 @@ impl<G: Generator, F: FnMut() -> (Value, G) + Send> Independent<G, F> {
         let serial = self.serials;
         self.serials += 1;
         Slot { serial, key, generator, operations: 0, crashes: 0 }
-    }
-
-    /// Asks the generator of one slot. If it is done, replaces the key and asks once more. A key
-    /// without any operation stays, because otherwise every call would use up another key.
-    fn ask(&mut self, index: usize, context: &Context<'_>, allowed: &[usize]) -> Next {
-        match self.slots[index].generator.next(context, allowed) {
-            Next::Done if self.slots[index].operations > 0 => {
-                self.slots[index] = self.fresh();
-                self.slots[index].generator.next(context, allowed)
-            }
-            answer => answer,
-        }
     }
 
     /// Counts an operation of a key, and chooses the slot of the next operation. Returns the key.
@@ -124,7 +111,7 @@ impl<G: Generator, F: FnMut() -> (Value, G) + Send> Generator for Independent<G,
         let (mut at, mut all_done) = (None, true);
         for step in 0..self.slots.len() {
             let index = (self.chosen + step) % self.slots.len();
-            match self.ask(index, context, allowed) {
+            match self.slots[index].generator.next(context, allowed) {
                 Next::Op { thread, mut invocation } => {
                     invocation.key = Some(self.book(index, thread));
                     return Next::Op { thread, invocation };

@@ -168,24 +168,6 @@ fn mixes_drop_finished_generators() {
     assert!(simulate(&mut mix(Seed(45), vec![]), &setup, &mut perfect(&setup)).is_empty());
 }
 
-#[test]
-fn polling_does_not_replace_a_key_without_operations() {
-    for ask_every in [None, Some(1)] {
-        let setup = Setup { ask_every, operations_max: 3, ..Setup::clients(1) };
-        let bounds = KeyBounds { keys_at_once: 2, operations_per_key: 0, crashes_per_key: 0 };
-        let mut keys = 0;
-        let fresh = move || {
-            keys += 1;
-            let operations = counted("a", 9).stagger(ns(100), Seed(1));
-            (keys.into(), operations.time_limit(ns(if keys == 1 { 0 } else { 1000 })))
-        };
-        let mut generator = independent(bounds, Seed(1), fresh);
-        let history = simulate(&mut generator, &setup, &mut perfect(&setup));
-        let keys: Vec<_> = invoked(&history).map(|event| event.key.clone()).collect();
-        assert_eq!(keys, vec![Some(2.into()); 3]);
-    }
-}
-
 proptest! {
     #[test]
     fn polling_more_often_changes_nothing(

@@ -168,7 +168,9 @@ impl<'a> Feed<'a> {
     fn add_poll(&mut self, op: OpView<'a>, result: &Value) -> Result<(), Malformed> {
         let after = optional(Some(op.input()))?.unwrap_or(0);
         let mut last = after;
-        for entry in result.as_list().ok_or(Malformed)? {
+        // Go writes an empty slice as `null`. Without a position, it may repeat the argument.
+        let is_empty = result.is_null() && !op.input().is_null();
+        for entry in result.as_list().or(is_empty.then_some(&[])).ok_or(Malformed)? {
             let Some([position, event, rest @ ..]) = entry.as_list() else { return Err(Malformed) };
             let (position, event) = (number(position)?, number(event)?);
             let version = optional(rest.first())?;

@@ -266,7 +266,8 @@ impl<'a> Consumers<'_, 'a> {
         let mut open = client.readings.clone();
         self.end_readings(client);
         open.retain(|_, it| !self.readings.all[*it as usize].ended && !self.may_have_groups());
-        let to_beginning = op.invoke.has_flag("seek-to-beginning?");
+        let to_beginning =
+            op.complete.into_iter().chain([op.invoke]).any(|it| it.has_flag("seek-to-beginning?"));
         let by = op.position as u32;
         (client.subscribed, client.assigned) = (false, Some(by));
         let before = std::mem::take(&mut client.positions);

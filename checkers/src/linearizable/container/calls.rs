@@ -83,6 +83,9 @@ impl<'a> ContainerCalls<'a> {
             return Err(malformed_output(&op, "an item that was added, or null for none"));
         }
         let items = sort(&names.values, &mut calls);
+        if context.deadlines.is_some() {
+            end_at_deadlines(context, &mut calls, items.len());
+        }
         let ranks = rank(&mut calls);
         Ok(ContainerCalls { calls, items, ranks })
     }
@@ -133,6 +136,25 @@ fn action<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action>
         (EventType::Fail, _) => found_empty(op).then_some(Action::Empty),
         _ => takes.then_some(Action::TakeUnknown),
     })
+}
+
+/// Lets a crashed add end at its deadline if it must have happened: its item was found, and has no
+/// other add. Doubles all times, so that a deadline fits between two events.
+fn end_at_deadlines(context: &KeyContext<'_, '_>, calls: &mut [ContainerCall], items: usize) {
+    let mut uses = vec![(0, false); items];
+    for call in calls.iter() {
+        match call.action {
+            Action::Add(item) => uses[item as usize].0 += 1,
+            Action::Take(item) | Action::Peek(item) => uses[item as usize].1 = true,
+            Action::Empty | Action::TakeUnknown => {}
+        }
+    }
+    for call in calls {
+        let happened = matches!(call.action, Action::Add(item) if uses[item as usize] == (1, true));
+        let deadline = context.deadline(call.op as usize).filter(|_| happened);
+        call.invoke *= 2;
+        call.complete = deadline.map_or(call.complete.saturating_mul(2), |last| 2 * last + 1);
+    }
 }
 
 /// Renumbers the items in ascending order.

@@ -4,7 +4,7 @@ use crate::history::OpView;
 use crate::linearizable::Outcome;
 use crate::linearizable::by_model::{ModelCalls, malformed_output};
 use crate::linearizable::describe::describe;
-use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided};
+use crate::linearizable::key::{Algorithm, KeyContext, KeyReport, decided, undecided};
 use crate::linearizable::objects::{INTEGER, counter_by_search, hides_number};
 use crate::linearizable::options::Unknown;
 use crate::linearizable::returns::{Returns, returns};
@@ -174,6 +174,9 @@ fn with_sums(
     match (&after.outcome, &before.outcome) {
         (Outcome::Violation, Outcome::Violation) if end(&before) > end(&after) => before,
         (_, Outcome::Violation) => after,
+        _ if adds.iter().any(|(_, delta, result, _)| result.checked_add(*delta).is_none()) => {
+            undecided(Algorithm::Search, Unknown::Input(format!("a sum is not {INTEGER}")))
+        }
         _ => before,
     }
 }

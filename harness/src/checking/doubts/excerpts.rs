@@ -186,9 +186,8 @@ fn may_repeat_earlier_writes(history: &History) -> bool {
                 (EventType::Invoke, "write" | "w") | (EventType::Ok, "read" | "r") => {
                     value.as_items().filter(|_| has_lists).unwrap_or(one)
                 }
-                (EventType::Invoke, "cas") => {
-                    value.as_list().and_then(|both| both.get(1..)).unwrap_or_default()
-                }
+                (EventType::Invoke, "cas") if let Some([_, new @ ..]) = value.as_list() => new,
+                (EventType::Ok, "cas") if let Some([old @ .., _]) = op.input().as_list() => old,
                 _ => continue,
             };
             if BTreeSet::from_iter(values).len() < values.len() {

@@ -6,6 +6,7 @@ use quorate_checkers::recovery;
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::{Anomaly, Verdict};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
@@ -140,6 +141,9 @@ fn missing_argument(history: &History) -> Option<String> {
         let (f, value) = (op.f().as_str(), op.complete.map_or(&Value::Null, |end| end.value()));
         let may_store = match op.outcome {
             EventType::Info => ADDS.contains(&f) || matches!(f, "write" | "put" | "w"),
+            EventType::Ok if f == "write" => {
+                matches!(value.as_list(), Some([_, ..])) && history.names().contains("append")
+            }
             EventType::Ok => ADDS.contains(&f) && !matches!(value, Value::Bool(_)),
             _ => false,
         };
@@ -154,22 +158,29 @@ fn missing_argument(history: &History) -> Option<String> {
     ))
 }
 
-/// Describes an unsupported operation that may have changed these `keys` before all violations.
+/// Describes an operation on another key that may have changed these `keys` before all violations.
 pub(super) fn change_of_other_keys(
     history: &History,
     keys: &BTreeSet<Option<&Value>>,
     verdict: &Verdict,
 ) -> Option<String> {
-    let changes = ["write", "cas", "init", "acquire", "release", "remove"];
-    let harmless = ["contains", "crash", "keys", "mget", "ping", "scan", "size"];
-    let known = [&ADDS[..], &ASKS, &changes, &harmless].concat();
+    let harmless =
+        ["acquire", "contains", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
+    let asks = |op: &OpView<'_>| ASKS.contains(&op.verb()) || harmless.contains(&op.f().as_str());
+    let reads = history.ops().filter(|op| ASKS.contains(&op.verb()) || op.verb() == "contains");
+    let objects = LazyCell::new(|| reads.map(|op| op.key()).collect::<BTreeSet<_>>());
     let is_blamed = |key: &Value| keys.contains(&Some(key));
-    let change = history.ops().find(|op| {
-        let has_blamed = |key: &Value| key.as_list().unwrap_or_default().iter().any(is_blamed);
-        op.outcome != EventType::Fail
-            && !known.contains(&op.verb())
-            && !keys.contains(&op.key())
-            && (op.key().is_none_or(has_blamed) || !op.input().is_number() && is_blamed(op.input()))
+    let has_blamed = |key: &Value| key.as_list().unwrap_or_default().iter().any(is_blamed);
+    let mut others = history.ops().filter(|op| !keys.contains(&op.key()) && !asks(op));
+    let change = others.find(|op| match op.verb() {
+        _ if op.outcome == EventType::Fail => false,
+        f if ADDS.contains(&f) || matches!(f, "write" | "cas" | "remove") => {
+            op.key().is_none_or(has_blamed) && !objects.contains(&op.key())
+        }
+        _ => {
+            let mut named = parts(op.input(), true).into_iter().chain([op.input()]);
+            op.key().is_none_or(has_blamed) || named.any(|it| !it.is_number() && is_blamed(it))
+        }
     })?;
     let is_explained = |anomaly: &Anomaly| {
         anomaly.checker != recovery::CHECKER

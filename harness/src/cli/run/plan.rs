@@ -148,7 +148,7 @@ fn external(
     };
     // These workloads read all the data, not only their own keys.
     let may_have_data = !file.starts_nodes() && file.client_url().is_none();
-    if may_have_data && ["bank", "closed-predicate"].contains(&wanted) {
+    if may_have_data && ["bank", "closed-predicate", "watch"].contains(&wanted) {
         return Err(usage_error(format!(
             "{argument}: {wanted} needs an empty database, but this server may already contain \
              data. Use a target file with `start`"

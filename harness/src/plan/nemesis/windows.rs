@@ -8,7 +8,7 @@ use crate::text;
 use quorate_checkers::history::{Event, EventView, History};
 use quorate_checkers::value::Value;
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A fault and the time in which it was active.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -105,6 +105,9 @@ pub(crate) fn any_took_effect(history: &History) -> bool {
 
 /// Returns all faults that were, or may have been, active, ordered by their beginning.
 pub(crate) fn windows(history: &History) -> Vec<Window> {
+    if !history.is_run() && history.nemesis().all(|event| outcome(event).is_none()) {
+        return without_outcomes(history);
+    }
     let last = end_of(history);
     let mut windows: Vec<Window> = Vec::new();
     // The positions of the windows that have not ended.
@@ -136,6 +139,38 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
                 for at in open.extract_if(.., |at| windows[*at].kind == kind).collect::<Vec<_>>() {
                     windows[at].end = event.time().0;
                 }
+            }
+            _ => {}
+        }
+    }
+    windows
+}
+
+/// Returns the faults of a tool that records no outcomes. Like Jepsen, it may record each action
+/// twice, and name its only fault `start` and `stop`.
+fn without_outcomes(history: &History) -> Vec<Window> {
+    let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
+    let first = history.nemesis().find(|event| matches!(event.f().as_str(), "start" | "stop"));
+    // If `stop` comes first, it may stop a node.
+    let is_unnamed = !has("kill") && first.is_some_and(|event| event.f().as_str() == "start");
+    let events: Vec<_> = history.nemesis().collect();
+    let (mut windows, mut open) = (Vec::<Window>::new(), BTreeMap::new());
+    for action in events.chunk_by(|one, next| one.f() == next.f()) {
+        let (first, done) = (action[0], action.get(1).unwrap_or(&action[0]));
+        let f = match first.f().as_str() {
+            "start" if is_unnamed => "start-fault",
+            "stop" if is_unnamed => "stop-fault",
+            f => f,
+        };
+        match fault_event(f) {
+            FaultEvent::Begins(kind) if !open.contains_key(&kind) => {
+                open.insert(kind.clone(), windows.len());
+                let (begin, end, event) = (first.time().0, end_of(history), first.index.0);
+                let (hue, label) = (hue(&kind), affected_nodes(first.value()));
+                windows.push(Window { kind, hue, begin, end, label, certain: false, event });
+            }
+            FaultEvent::Ends(kind) if let Some(at) = open.remove(&kind) => {
+                windows[at].end = done.time().0;
             }
             _ => {}
         }
@@ -248,6 +283,21 @@ mod tests {
     fn a_pause_ends_although_there_is_nothing_to_resume() {
         let history = history(&[("pause", "installed", "null"), ("resume", "skipped", "null")]);
         assert!(windows(&history)[0].end < end_of(&history));
+    }
+
+    #[test]
+    fn faults_of_other_tools_need_no_outcomes() {
+        let spans = |names: &str| {
+            let line = |(time, f)| {
+                format!(r#"{{"time":{time},"process":"nemesis","type":"info","f":"{f}"}}"#)
+            };
+            let lines: Vec<_> = names.split(' ').enumerate().map(line).collect();
+            let all = windows(&jsonl::read(lines.join("\n").as_bytes(), "test").unwrap());
+            all.iter().map(|it| format!("{} {}-{}", it.kind, it.begin, it.end)).collect::<Vec<_>>()
+        };
+        assert_eq!(spans("start start stop stop start start"), ["fault 0-3", "fault 4-5"]);
+        assert_eq!(spans("start kill pause kill start resume"), ["kill 1-4", "pause 2-5"]);
+        assert!(spans("stop start stop start").is_empty());
     }
 
     #[test]

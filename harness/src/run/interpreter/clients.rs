@@ -3,6 +3,8 @@
 //! In a history, a process has at most one open operation, and one that ends with `info` stays open
 //! forever. So the thread then continues under a new process number, as in Jepsen.
 
+use crate::plan::subject::Subject;
+use crate::run::Run;
 use crate::usage::usage_error;
 use crate::world::{Answer, Operation};
 use anyhow::Result;
@@ -22,6 +24,9 @@ pub(super) struct Clients {
     /// The free threads, in ascending order.
     pub(super) free: Vec<usize>,
     slots: Vec<Slot>,
+    /// Whether each final read needs a new process. It may use a new connection, which knows
+    /// nothing of the session, and only a promise of real time makes up for that.
+    splits_sessions: bool,
 }
 
 /// One client thread.
@@ -38,8 +43,12 @@ struct Slot {
 
 impl Clients {
     /// Creates free threads, which are spread evenly over the nodes.
-    pub(super) fn new(count: usize, nodes: &[NodeId]) -> Clients {
-        let mut nodes = nodes.iter().copied().cycle();
+    pub(super) fn new(run: &Run) -> Clients {
+        let (count, claims) = (run.plan.concurrency, &run.request.claims);
+        let may_lag = claims.has_stale_reads
+            || !claims.registers.is_empty()
+            || run.plan.workload == "session";
+        let mut nodes = run.plan.members().into_iter().cycle();
         let mut node = || nodes.next().unwrap_or(NodeId(1));
         let slot = |process| Slot { node: node(), process, seq: 0, open: None };
         let thread = |process| Thread { process: Process::Client(process), free: true };
@@ -47,6 +56,8 @@ impl Clients {
             threads: (0..count as u64).map(thread).collect(),
             free: (0..count).collect(),
             slots: (0..count as u64).map(slot).collect(),
+            splits_sessions: may_lag
+                && matches!(run.subject, Subject::External(..) | Subject::Maelstrom(_)),
         }
     }
 
@@ -73,6 +84,10 @@ impl Clients {
         workload: &dyn Workload,
     ) -> (Event, Operation) {
         self.set_free(thread, false);
+        let is_final = invocation.node.is_some() && matches!(invocation.f.as_str(), "read" | "txn");
+        if self.splits_sessions && is_final {
+            self.next_process(thread);
+        }
         let slot = &mut self.slots[thread];
         slot.seq += 1;
         slot.open = Some(invocation.clone());
@@ -101,11 +116,15 @@ impl Clients {
         };
         let event = Event { kind, value, error, extra, ..slot.event(invocation) };
         if kind == EventType::Info {
-            slot.process += self.threads.len() as u64;
-            slot.seq = 0;
-            self.threads[thread].process = Process::Client(slot.process);
+            self.next_process(thread);
         }
         Ok(Some(event))
+    }
+
+    fn next_process(&mut self, thread: usize) {
+        let slot = &mut self.slots[thread];
+        (slot.process, slot.seq) = (slot.process + self.threads.len() as u64, 0);
+        self.threads[thread].process = Process::Client(slot.process);
     }
 }
 

@@ -350,7 +350,9 @@ impl CommandClient {
 impl Caller for CommandClient {
     async fn call(&mut self, job: Operation) -> Answer {
         let node = job.node;
-        if !self.is_renewed && self.deployment.has_stale_clients() {
+        // A new process could not continue a watch.
+        let is_watch = matches!(job.request, Request::Watch(_));
+        if !self.is_renewed && !is_watch && self.deployment.has_stale_clients() {
             self.is_renewed = true;
             self.running.clear();
             self.unready = None;

@@ -101,11 +101,11 @@ pub(super) async fn within<T, E: Into<CallError>>(
 pub(super) const COMMA: char = ',';
 
 /// Parses a stored value: JSON, or a list whose elements each end with a [`COMMA`].
-pub(super) fn parse(text: &str) -> Result<Value, String> {
+/// Anything else is corrupt, and is returned as text, so that the history shows it.
+pub(super) fn parse(bytes: impl AsRef<[u8]>) -> Value {
+    let text = String::from_utf8_lossy(bytes.as_ref());
     let list = text.strip_suffix(COMMA).map(|list| format!("[{list}]"));
-    serde_json::from_str(list.as_deref().unwrap_or(text)).map_err(|error| {
-        format!("the database returned {text:?}, which is not a valid value: {error}")
-    })
+    serde_json::from_str(list.as_deref().unwrap_or(&text)).unwrap_or_else(|_| text.into())
 }
 
 /// Returns an option in the query of a URL.

@@ -15,7 +15,7 @@
 
 mod wire;
 
-use super::common::{CallError, Connection, Pending, number};
+use super::common::{self, CallError, Connection, Pending, number};
 use super::refusals;
 use super::run_keys::RunKeys;
 use base64::Engine;
@@ -158,7 +158,7 @@ impl Client {
             let held = CallError::Refused("there are messages, but none is delivered now".into());
             return if info["state"]["messages"] == 0 { Ok(Response::Empty) } else { Err(held) };
         }
-        let value = parse(&message)?;
+        let value = common::parse(payload(&message)?);
         let Some(reply) = message.reply else {
             return Err(CallError::Refused("a message that cannot be acknowledged".into()));
         };
@@ -185,8 +185,9 @@ impl Client {
                 if answer.is_null() {
                     return Ok(());
                 }
-                let data = BASE64.decode(answer["message"]["data"].as_str().unwrap_or_default());
-                messages.push((number, value(&data.unwrap_or_default())?));
+                let data = answer["message"]["data"].as_str().and_then(|it| BASE64.decode(it).ok());
+                let other = || CallError::Unknown(format!("{answer} has no message"));
+                messages.push((number, common::parse(data.ok_or_else(other)?)));
             }
         }
         Ok(())
@@ -216,20 +217,20 @@ impl Client {
     }
 }
 
-fn value(bytes: &[u8]) -> Result<Value, CallError> {
-    let invalid = |error| CallError::Unknown(format!("the server's answer is not JSON: {error}"));
-    serde_json::from_slice(bytes).map_err(invalid)
+fn payload(answer: &Message) -> Result<&[u8], CallError> {
+    match answer.status.as_str() {
+        "" => Ok(&answer.payload),
+        // Nobody received the request.
+        "503" => Err(CallError::Refused("no server leads this stream".into())),
+        status => Err(CallError::Unknown(status.to_owned())),
+    }
 }
 
 /// Parses an answer; `null` if it says that a message does not exist. Errors in it have codes like
 /// those of HTTP.
 fn parse(answer: &Message) -> Result<Value, CallError> {
-    let value = match answer.status.as_str() {
-        "" => value(&answer.payload)?,
-        // Nobody received the request.
-        "503" => return Err(CallError::Refused("no server leads this stream".into())),
-        status => return Err(CallError::Unknown(status.to_owned())),
-    };
+    let invalid = |error| CallError::Unknown(format!("the server's answer is not JSON: {error}"));
+    let value: Value = serde_json::from_slice(payload(answer)?).map_err(invalid)?;
     let Some(error) = value.get("error") else { return Ok(value) };
     let why = error["description"].as_str().unwrap_or("an error without a description").to_owned();
     match error["code"].as_u64() {

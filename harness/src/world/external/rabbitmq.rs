@@ -95,9 +95,7 @@ impl Client {
                 };
                 let taken = within(deadline, taken).await.map_err(CallError::into_refused)?;
                 let Some(message) = taken else { return Ok(Response::Empty) };
-                let value = serde_json::from_slice(&message.data).map_err(|error| {
-                    CallError::Refused(format!("a message without a valid value: {error}"))
-                })?;
+                let value = common::parse(&message.data);
                 let settled = self.settle(&queue, message.delivery_tag);
                 self.is_settled = within(deadline, settled).await.is_ok();
                 Ok(Response::Received { value, is_settled: self.is_settled })

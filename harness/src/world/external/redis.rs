@@ -176,7 +176,7 @@ impl Client {
         match op {
             kv::Op::Read { key } => {
                 let value = self.run(redis::cmd("GET").arg(key), false).await?;
-                Ok(kv::Response::Value { value: parse(value)? })
+                Ok(kv::Response::Value { value: parse(value) })
             }
             kv::Op::Write { key, value } => {
                 let mut set = redis::cmd("SET");
@@ -190,7 +190,7 @@ impl Client {
                     redis::Value::Int(1) => Ok(kv::Response::Done),
                     seen => {
                         let seen = redis::from_redis_value(seen).map_err(RedisError::from)?;
-                        Ok(kv::Response::Mismatch { seen: Some(parse(seen)?) })
+                        Ok(kv::Response::Mismatch { seen: Some(parse(seen)) })
                     }
                 }
             }
@@ -201,7 +201,7 @@ impl Client {
         let (name, key, argument) = match op {
             store::Op::Elements { key, .. } => {
                 let texts: Vec<String> = self.run(redis::cmd("SMEMBERS").arg(key), false).await?;
-                let elements = texts.into_iter().map(Some).map(parse).collect::<Result<_, _>>()?;
+                let elements = texts.into_iter().map(common::parse).collect();
                 return Ok(store::Response::Elements { elements });
             }
             store::Op::Count { key } => {
@@ -244,7 +244,7 @@ impl Client {
         let done = ops.into_iter().zip(answers).map(|(op, answer)| {
             let txn::MicroOp(kind, key, value) = op;
             let value = match kind {
-                txn::Kind::R => parse(redis::from_redis_value(answer).map_err(RedisError::from)?)?,
+                txn::Kind::R => parse(redis::from_redis_value(answer).map_err(RedisError::from)?),
                 _ => value,
             };
             Ok(txn::MicroOp(kind, key, value))
@@ -268,6 +268,6 @@ async fn replicated(connection: &mut MultiplexedConnection, wait: u32) -> Result
 }
 
 /// Parses a value; returns `null` for a key that does not exist.
-fn parse(text: Option<String>) -> Result<Value, CallError> {
-    text.map_or(Ok(Value::Null), |text| common::parse(&text).map_err(CallError::Unknown))
+fn parse(text: Option<Vec<u8>>) -> Value {
+    text.map_or(Value::Null, common::parse)
 }

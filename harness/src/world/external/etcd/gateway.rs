@@ -1,6 +1,6 @@
 //! Calls to etcd's JSON gateway, and the classification of their errors.
 
-use crate::world::external::common::{CallError, role, within};
+use crate::world::external::common::{CallError, parse, role, within};
 use crate::world::external::refusals;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -122,11 +122,9 @@ impl Pair {
         let malformed =
             |what: &str| CallError::Unknown(format!("etcd answered a malformed {what}"));
         let key = BASE64.decode(&self.key).ok().and_then(|key| String::from_utf8(key).ok());
-        let value = BASE64.decode(&self.value).ok();
-        let value = value.and_then(|value| serde_json::from_slice(&value).ok());
         Ok(KeyValue {
             key: key.ok_or_else(|| malformed("key"))?,
-            value: value.ok_or_else(|| malformed("value"))?,
+            value: parse(BASE64.decode(&self.value).map_err(|_| malformed("value"))?),
             revision: self.mod_revision.parse().map_err(|_| malformed("revision"))?,
         })
     }

@@ -2,7 +2,7 @@
 
 use super::Level;
 use super::dialect::{Dialect, Driver, SqlError};
-use crate::world::external::common::{self, COMMA};
+use crate::world::external::common::{COMMA, parse};
 use quorate_targets::api::txn::{Kind, MicroOp};
 use reqwest::Url;
 use serde_json::Value;
@@ -128,7 +128,7 @@ impl Open {
         let lock = if self.sql.lock && self.busy { " FOR UPDATE" } else { "" };
         let read = format!("SELECT v FROM {} WHERE k = ?{lock}", self.sql.table_of(key));
         let found = self.connection.find(&read, &[key]).await?;
-        found.concat().first().map_or(Ok(Value::Null), |text| parse(text))
+        Ok(found.concat().first().map_or(Value::Null, parse))
     }
 
     /// Reads keys of the same table. Keys that were never written are missing in the result.
@@ -142,7 +142,7 @@ impl Open {
         let read = format!("SELECT k, v FROM {table} WHERE k IN ({each}){lock}");
         let found = self.connection.find(&read, keys).await?.into_iter();
         let pairs = found.filter_map(|row| <[String; 2]>::try_from(row).ok());
-        pairs.map(|[key, value]| Ok((key, parse(&value)?))).collect()
+        Ok(pairs.map(|[key, value]| (key, parse(value))).collect())
     }
 
     /// Writes a value; `null` deletes the row.
@@ -191,7 +191,7 @@ impl Open {
         let scan = format!("SELECT v FROM {table} WHERE k >= ? AND k < ? ORDER BY k");
         let end = format!("{prefix}{}", char::MAX);
         let found = self.connection.find(&scan, &[prefix, &end]).await?;
-        found.concat().iter().map(|text| parse(text)).collect()
+        Ok(found.concat().iter().map(parse).collect())
     }
 
     /// Runs one operation of a transaction and returns its result.
@@ -239,8 +239,4 @@ impl Open {
             Kind::None => Err(SqlError::refused(format!("keys with the prefix {key} exist"))),
         }
     }
-}
-
-fn parse(text: &str) -> Result<Value, SqlError> {
-    common::parse(text).map_err(SqlError::refused)
 }
