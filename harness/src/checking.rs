@@ -107,7 +107,9 @@ impl From<Claims> for Request {
 pub fn check(history: &History, request: &Request) -> Verdict {
     let stop = stop_after(request.timeout);
     let (assumed, mut verdict) = check_until(history, request, &stop);
-    if let Some(object) = request.claims.objects.first().filter(|_| request.in_depth) {
+    // The search for a longest prefix knows no deadlines.
+    let in_depth = request.in_depth && request.claims.variant == linearizable::Variant::Plain;
+    if let Some(object) = request.claims.objects.first().filter(|_| in_depth) {
         // This evidence is optional, so it leaves most of the time to `--minimal`.
         let is_late = stop_after((request.timeout / 4).min(EVIDENCE_TIMEOUT));
         let history = assumed.as_ref().unwrap_or(history);

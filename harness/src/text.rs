@@ -1,5 +1,6 @@
 //! Formats text for people: numbers with units, and strings without invisible characters.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Valid;
 use std::fmt::Write;
@@ -132,33 +133,14 @@ pub(crate) fn period(begin: u64, end: u64) -> String {
 /// Percent-encodes a path for use in a link, so that no folder name can change the link's
 /// meaning.
 pub(crate) fn url(path: &str) -> String {
-    let mut out = String::new();
-    for byte in path.bytes() {
-        if byte.is_ascii_alphanumeric() || b"/._-".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            let _ = write!(out, "%{byte:02X}");
-        }
-    }
-    out
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'_').remove(b'-');
+    utf8_percent_encode(path, ESCAPED).to_string()
 }
 
 /// Decodes the plus signs and percent escapes of a query. Invalid escapes stay as they are.
 pub(crate) fn from_url(text: &str) -> String {
-    let mut out = Vec::new();
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        let escaped = (*first == b'%').then(|| after.split_at_checked(2)).flatten();
-        let byte = escaped.and_then(|(digits, behind)| {
-            let digits = std::str::from_utf8(digits).ok().filter(|it| !it.starts_with('+'))?;
-            Some((u8::from_str_radix(digits, 16).ok()?, behind))
-        });
-        let plain = if *first == b'+' { b' ' } else { *first };
-        let (byte, behind) = byte.unwrap_or((plain, after));
-        out.push(byte);
-        rest = behind;
-    }
-    String::from_utf8_lossy(&out).into_owned()
+    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
 /// Formats a JSON value for people: strings without their quotes.

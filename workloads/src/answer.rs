@@ -84,6 +84,10 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     match (workload, sent.f.as_str()) {
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
         ("once", "request") => return Ok(returned.unwrap_or_default()),
+        // The node has not seen the add yet.
+        ("set", "remove") if matches!(returned, Some(Value::Bool(false) | Value::Int(0))) => {
+            return Ok(false.into());
+        }
         _ => {}
     }
     let form = Form::of(workload);
@@ -160,7 +164,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 26] = [
+    const ANSWERS: [Row; 27] = [
         ("queue", "enqueue", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
@@ -192,6 +196,7 @@ mod tests {
         ),
         ("watch", "put", r#"[["k",1]]"#, r#"[7,[["k",1]]]"#, Ok(r#"[7,[["k",1]]]"#)),
         ("watch", "put", r#"[["k",1]]"#, "null", Err("[revision,")),
+        ("set", "remove", "3", "false", Ok("false")),
         ("watch", "watch", "3", "null", Err("[[revision,")),
     ];
 

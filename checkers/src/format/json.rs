@@ -116,6 +116,20 @@ impl<'a> Scanner<'a> {
         JsonError { at: self.at, problem }
     }
 
+    /// Consumes a string without escapes if one comes next, and nothing otherwise.
+    pub(crate) fn plain_string(&mut self) -> Option<&'a str> {
+        if self.peek() != Some(b'"') {
+            return None;
+        }
+        let begin = self.at + 1;
+        let rest = &self.text.as_bytes()[begin..];
+        let length = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20))?;
+        (rest[length] == b'"').then(|| {
+            self.at = begin + length + 1;
+            &self.text[begin..begin + length]
+        })
+    }
+
     /// Parses a key of an object, including its colon.
     pub(crate) fn key(&mut self) -> Result<Cow<'a, str>, JsonError> {
         self.need(b'"', "a field's name in quotes")?;

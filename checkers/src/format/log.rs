@@ -109,7 +109,7 @@ fn event_begin(line: &str) -> Option<usize> {
     let is_process = is_keyword(first) || first == ":nemesis" || first.parse::<u64>().is_ok();
     // A line of a message may begin with a number, too.
     let is_whole = line.starts_with(first) || rest.split_whitespace().nth(2).is_some();
-    let is_name = |word: &str| fields::kind(&Value::str(word.trim_start_matches(':'))).is_ok();
+    let is_name = |word: &str| fields::kind_of(word.trim_start_matches(':')).is_ok();
     let is_type =
         |word: &str| is_keyword(word) || is_name(word) && (is_whole || word.starts_with(':'));
     let second = rest.split_whitespace().next();

@@ -87,6 +87,15 @@ impl<'a> OpView<'a> {
         self.output().filter(|result| has_argument && is_plain(result) && *result != self.input())
     }
 
+    /// Returns the value that describes the operation best: its result, the steps that only its
+    /// completion lists, or else its argument.
+    pub fn shown(&self) -> &'a Value {
+        let steps = self.complete.map(EventView::value).filter(|it| it.as_list().is_some());
+        let steps = steps.filter(|_| matches!(self.input().as_list(), Some([])));
+        let is_read = self.verb() == "read" && self.input().as_list().is_none();
+        self.output().filter(|it| is_read || !it.is_null()).or(steps).unwrap_or(self.input())
+    }
+
     /// Returns the result, if the operation is known to have happened.
     #[inline]
     pub fn output(&self) -> Option<&'a Value> {

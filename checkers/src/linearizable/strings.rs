@@ -62,6 +62,7 @@ fn lists(group: &KeyGroup<'_>) -> Option<Vec<(OpIndex, Name, Value)>> {
 
 /// Returns the pieces of the last string that was read from a key, if they are certain.
 pub(crate) fn last_pieces(group: &KeyGroup<'_>) -> Option<Value> {
+    text(group.history().initial()).filter(|initial| initial.is_empty())?;
     let reads = group.ops().filter(|op| op.verb() == "read");
     let last = reads.filter_map(|op| op.output().filter(|it| it.as_str().is_some())).last()?;
     Pieces::of(group)?.split(last)

@@ -20,6 +20,7 @@
 //! violates plain linearizability, and others can be undecided. The same holds if the process
 //! numbers contradict the number of clients.
 
+use crate::final_phase;
 use crate::history::{
     EventType, EventView, History, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME, OpIndex,
     OpView, Process,
@@ -177,7 +178,10 @@ fn is_numbered_for(history: &History, clients: u64) -> bool {
     let is_assumed = |op: OpView<'_>| op.complete.is_some_and(EventView::is_synthetic);
     let is_selection = history.skips_events() && !history.ops().any(is_assumed);
     let mut latest: BTreeMap<u64, OpView<'_>> = BTreeMap::new();
-    history.ops().filter(|op| op.complete.is_some() && !is_assumed(*op)).all(|op| {
+    // The final reads of a run have a process for each connection.
+    let end = final_phase::begin(history).filter(|_| history.is_run());
+    let main = history.ops().take_while(|op| end.is_none_or(|end| op.invoke.index < end.index));
+    main.filter(|op| op.complete.is_some() && !is_assumed(*op)).all(|op| {
         let Process::Client(process) = op.process() else { return true };
         let last = latest.insert(process.checked_rem(clients).unwrap_or(process), op);
         last.filter(|last| last.process() != op.process()).is_none_or(|last| {

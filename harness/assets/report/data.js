@@ -115,6 +115,16 @@ const stepsText = (json) => {
   }
 };
 
+/** Returns the value of a whole event, unless it was cut off or its numbers would be rounded. */
+const resultText = (event) => {
+  try {
+    const text = JSON.stringify(JSON.parse(event).value);
+    return text && !/\d{16}/.test(text) ? text : '…';
+  } catch {
+    return '…';
+  }
+};
+
 /** Describes an operation in a few characters. */
 const label = (ops, op) => {
   const f = data.names.f[ops.f[op]];
@@ -122,8 +132,9 @@ const label = (ops, op) => {
   let shown = valueText(ops, ops.input[op], 0);
   const cas = f === 'cas' && /^\[([^,[\]{}]*),([^,[\]{}]*)\]$/.exec(shown);
   if (cas) shown = `${cas[1]}→${cas[2]}`;
-  else if (ok && !(ops.flags[op] & WHOLE)) {
-    const result = valueText(ops, ops.output[op], ops.input[op]);
+  else if (ok) {
+    let result = valueText(ops, ops.output[op], ops.input[op]);
+    if (ops.flags[op] & WHOLE) result = resultText(result);
     if (result !== 'null') shown = result;
   }
   if (shown === 'null' && !ok) shown = '';

@@ -10,6 +10,7 @@ mod shapes;
 
 pub(super) use excerpts::{is_excerpt, of_excerpt};
 pub(super) use models::{doubt_other_models, violates};
+pub(super) use shapes::change_of_other_keys;
 
 use crate::plan::command::quote;
 use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
@@ -135,11 +136,8 @@ pub(super) fn doubt(
     let mut found = kinds.clone();
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
-    let blamed = verdict.anomalies.iter().flat_map(|anomaly| history.ops_at(&anomaly.ops));
-    let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
-    if !(objects.is_empty() && claims.registers.is_empty())
-        && let Some(why) = shapes::change_of_other_keys(history, &keys, verdict)
-    {
+    let has_objects = !objects.is_empty() || !claims.registers.is_empty();
+    if has_objects && let Some(why) = excuse_changes(history, verdict) {
         return Some(why);
     }
     let mut all = readings(history, claims);
@@ -148,6 +146,8 @@ pub(super) fn doubt(
     if !objects.is_empty() && linearizable::guess(history).is_empty()
         || objects.contains(&ModelKind::Counter) && has_items()
     {
+        let blamed = verdict.anomalies.iter().flat_map(|anomaly| history.ops_at(&anomaly.ops));
+        let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
         let fits = |op: &OpView<'_>| !is_counter || matches!(op.verb(), "add" | "read");
         let own = history.part(|op| keys.contains(&op.key()) && fits(op), |_| true);
         all.extend(readings(&own, claims));
@@ -157,8 +157,10 @@ pub(super) fn doubt(
         if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
             continue;
         }
-        let certain = recheck(&reading);
-        if certain.valid != Valid::False {
+        let mut certain = recheck(&reading);
+        if certain.valid != Valid::False
+            || has_objects && excuse_changes(&reading, &mut certain).is_some()
+        {
             return Some(why);
         }
         kinds.retain(|kind| certain.anomaly_types.contains(kind));
@@ -188,6 +190,15 @@ pub(super) fn doubt(
     verdict.notes.extend(super::spelling::number_as_text(history));
     models::forget_boundaries(verdict, has_excused);
     of_excerpt(history, objects, &found, &kinds)
+}
+
+/// Marks the anomalies that a change of other keys may have caused. Returns why, if that is all.
+fn excuse_changes(history: &History, verdict: &mut Verdict) -> Option<String> {
+    let changes: Vec<_> = verdict.anomalies.iter().map(change_of_other_keys(history)).collect();
+    for (anomaly, change) in verdict.anomalies.iter_mut().zip(&changes) {
+        anomaly.evidence.doubted |= change.is_some();
+    }
+    changes.into_iter().reduce(Option::and)?
 }
 
 /// Makes the violated models and checks "unknown" that are not violated in the `certain` reading.

@@ -1,6 +1,7 @@
 //! `quorate learn`: exercises with reports of buggy databases.
 
 use super::{Format, sim, usage_error, usage_error_from};
+use crate::checking::load;
 use crate::learn::answer::{self, Feedback, Question};
 use crate::learn::exercise::{self, Exercise, NONE};
 use crate::learn::progress::{ExerciseProgress, Progress};
@@ -11,6 +12,7 @@ use crate::terminal::summary::wrap;
 use crate::{errln, outln, text};
 use anyhow::{Context, Result};
 use clap::Parser;
+use quorate_checkers::history::OpIndex;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -124,7 +126,9 @@ fn check_answers(args: &Args, exercise: &Exercise, run: &Path) -> Result<Vec<Fee
         answers.push(answer::check_anomaly(exercise, &read()?, name));
     }
     if let Some(event) = args.proof {
-        answers.push(answer::check_proof(&read()?, event));
+        let history = load::load_run(run)?.history;
+        let end = history.op_at(OpIndex(event)).and_then(|op| op.end());
+        answers.push(answer::check_proof(&read()?, event, end.map_or(event, |end| end.0)));
     }
     if let Some(letter) = args.defect {
         let last = char::from(b'a' + exercise.wrong.len() as u8);

@@ -198,7 +198,7 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
                 if shown.entry((from, to)).or_default().insert(form) {
                     let fate = if arrives { "" } else { "  (lost)" };
                     let route = Route { from: vec![from], to: vec![to] };
-                    let text = format!("{}{fate}", cut(&text));
+                    let text = format!("{}{fate}", text::cut(&text, TEXT_MAX));
                     lines.push(Line { time: entry.time.0, message: Some(route), text });
                 }
                 continue;
@@ -214,13 +214,6 @@ fn from_trace<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Line> {
 /// Returns the form of a message: its text without digits.
 fn form(text: &str) -> String {
     text.chars().filter(|c| !c.is_ascii_digit()).collect()
-}
-
-fn cut(text: &str) -> String {
-    if text.chars().count() <= TEXT_MAX {
-        return text.to_owned();
-    }
-    text.chars().take(TEXT_MAX).chain("...".chars()).collect()
 }
 
 #[cfg(test)]

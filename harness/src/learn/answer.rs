@@ -66,9 +66,11 @@ pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: 
     Feedback { question: Question::Broken, right, why }
 }
 
-/// Checks the number of an event against the anomalies of the current run.
-pub(crate) fn check_proof(verdict: &StoredVerdict, event: u32) -> Feedback {
-    let anomaly = verdict.anomalies.iter().find(|anomaly| anomaly.ops.contains(&event));
+/// Checks the number of an event against the anomalies of the current run. Reports name an
+/// operation by its invocation, but an anomaly may name only its `end`.
+pub(crate) fn check_proof(verdict: &StoredVerdict, event: u32, end: u32) -> Feedback {
+    let anomaly =
+        verdict.anomalies.iter().find(|it| it.ops.contains(&event) || it.ops.contains(&end));
     let why = match anomaly {
         Some(anomaly) => anomaly.explanation.clone(),
         None => format!(
@@ -110,7 +112,7 @@ mod tests {
             let feedback = check_anomaly(&exercise, &verdict, name);
             assert!(!feedback.right && feedback.why.contains(why), "{feedback:?}");
         }
-        assert!(check_proof(&verdict, 5).right && !check_proof(&verdict, 6).right);
+        assert!(check_proof(&verdict, 5, 5).right && !check_proof(&verdict, 6, 6).right);
         let right =
             ('a'..='d').filter(|letter| check_defect(&exercise, *letter).unwrap().right).count();
         assert_eq!((right, check_defect(&exercise, 'e')), (1, None));

@@ -12,7 +12,7 @@
 //! file.
 
 use super::ops;
-use quorate_checkers::history::{EventView, OpView, Process};
+use quorate_checkers::history::{EventView, OpView, Process, jsonl};
 use quorate_checkers::value::{Name, Value};
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -236,22 +236,10 @@ fn fits(invoke: EventView<'_>, event: EventView<'_>) -> bool {
 
 /// Returns an event as one line of JSON.
 fn whole(event: EventView<'_>) -> String {
-    let mut map = serde_json::Map::new();
-    map.insert("index".into(), event.index.0.into());
-    map.insert("time".into(), event.time().0.into());
-    let process = match event.process() {
-        Process::Client(number) => Json::from(number),
-        Process::Nemesis => Json::from("nemesis"),
-    };
-    map.insert("process".into(), process);
-    map.insert("type".into(), event.kind().as_str().into());
-    map.insert("f".into(), event.f().as_str().into());
-    map.extend(event.key().map(|key| ("key".into(), Json::from(key))));
-    map.insert("value".into(), Json::from(event.value()));
-    map.extend(event.error().map(|error| ("error".into(), Json::from(error))));
-    map.extend(event.node().map(|node| ("node".into(), node.into())));
-    map.extend(event.extra().iter().map(field));
-    Json::Object(map).to_string()
+    let mut line = Vec::new();
+    // Writing to memory cannot fail.
+    let _ = jsonl::write(&mut line, [event]);
+    String::from_utf8_lossy(line.trim_ascii_end()).into_owned()
 }
 
 fn field((name, value): &(Name, Value)) -> (String, Json) {

@@ -30,7 +30,6 @@ const LINE: f64 = 15.0;
 /// A transaction of the cycle.
 struct Member<'a> {
     name: String,
-    event: Option<u32>,
     op: Option<OpView<'a>>,
     lines: Vec<Line>,
     /// The centre of its box.
@@ -105,7 +104,7 @@ pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
 
 fn link(member: &Member<'_>) -> Markup {
     html! {
-        @match member.event {
+        @match member.op.map(|op| op.invoke.index) {
             Some(event) => a href={ "#op=" (event) } { (member.name) },
             None => b { (member.name) },
         }
@@ -133,16 +132,13 @@ fn read<'a>(history: &'a History, anomaly: &'a Anomaly) -> Option<(Vec<Member<'a
         return None;
     }
     let members = (0..steps.len()).map(|at| {
-        let event = events[at];
-        let op = event.and_then(|event| history.op_at(OpIndex(event)));
-        // The report always identifies an operation by its invocation.
-        let event = op.map_or(event, |op| Some(op.invoke.index.0));
+        let op = events[at].and_then(|event| history.op_at(OpIndex(event)));
         let name = names.get(at).map_or_else(|| format!("T{}", at + 1), |name| text::label(name));
         let before = &steps[(at + steps.len() - 1) % steps.len()];
         let roles = [StepRole::before(&steps[at]), StepRole::after(before)];
         let roles: Vec<StepRole<'_>> = roles.into_iter().flatten().collect();
         let lines = op.map_or_else(Vec::new, |op| lines(&op, &roles));
-        Member { name, event, op, lines, x: 0.0, y: 0.0 }
+        Member { name, op, lines, x: 0.0, y: 0.0 }
     });
     Some((members.collect(), steps))
 }
@@ -150,7 +146,7 @@ fn read<'a>(history: &'a History, anomaly: &'a Anomaly) -> Option<(Vec<Member<'a
 /// Returns the lines for a transaction, one per micro-operation. Those that matter for the cycle
 /// are always included.
 fn lines(op: &OpView<'_>, roles: &[StepRole<'_>]) -> Vec<Line> {
-    let value = op.output().filter(|value| !value.is_null()).unwrap_or(op.input());
+    let value = op.shown();
     let mops = value.as_list().unwrap_or(std::slice::from_ref(value));
     let all = mops.len();
     let role = |at: usize| roles.iter().find(|role| role.at == at);
@@ -250,7 +246,7 @@ fn node(member: &Member<'_>) -> Markup {
         }
     };
     html! {
-        @match member.event {
+        @match member.op.map(|op| op.invoke.index) {
             Some(event) => a href={ "#op=" (event) } aria-label={ "transaction " (member.name) } { (inner) },
             None => g { (inner) },
         }

@@ -85,8 +85,7 @@ fn transactions(out: &mut String, history: &History, graph: &Graph<Dependency>) 
     }
     for op in history.ops().filter(|op| drawn[op.position]) {
         let mut lines = vec![format!("client {} (index {})", op.process(), op.invoke.index)];
-        let steps = op.output().filter(|it| !it.is_null()).unwrap_or(op.input());
-        let steps = steps.as_list().unwrap_or_default();
+        let steps = op.shown().as_list().unwrap_or_default();
         lines.extend(steps.iter().map(|step| match step.as_list() {
             Some(words) => words.iter().map(plain).collect::<Vec<_>>().join(" "),
             None => plain(step),

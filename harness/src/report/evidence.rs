@@ -9,8 +9,6 @@ use quorate_checkers::verdict::Anomaly;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The maximum number of steps shown of an order; earlier ones are omitted.
-const STEPS_MAX: usize = 200;
 /// The number of operations in a picture above which no neighbours are added.
 const NEIGHBOURS_MAX: usize = 14;
 /// The maximum number of neighbours that were still open.
@@ -111,7 +109,6 @@ pub(super) fn whole(anomaly: &Anomaly) -> Markup {
 pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
     let Some(dead_end) = &anomaly.evidence.longest_prefix else { return html! {} };
     let (earlier, steps) = (dead_end.linearized_earlier, &dead_end.linearized);
-    let skipped = steps.len().saturating_sub(STEPS_MAX);
     let total = earlier + steps.len();
     html! {
         div.linearization data-steps="" {
@@ -126,7 +123,7 @@ pub(super) fn order(history: &History, anomaly: &Anomaly) -> Markup {
             }
             div.scroll.steps tabindex="0" role="group" aria-label="the linearization, step by step" {
                 (parts::table(&["step", "operation", "client", "began", "ended", "state after it"], &html! {
-                    @for (at, step) in steps.iter().enumerate().skip(skipped) {
+                    @for (at, step) in steps.iter().enumerate() {
                         @let number = earlier + at + 1;
                         (step_row(history, &step.operation, Some((number, &step.state))))
                     }

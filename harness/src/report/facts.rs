@@ -46,25 +46,22 @@ fn word(valid: Valid) -> Markup {
 fn checkers(sources: &Sources<'_>) -> Markup {
     html! {
         div.scroll {
-            table.checkers {
-                (parts::head(&["checker", "verdict", "decided by", "why", "details"]))
-                tbody {
-                    @for (name, report) in &sources.verdict.checkers {
-                        tr {
-                            th scope="row" { (text::label(name)) }
-                            @if summary::is_overruled(sources.verdict, name) {
-                                td { (summary::OVERRULED) }
-                            } @else {
-                                td { (word(report.valid)) }
-                            }
-                            td { (summary::algorithms(&report.figures)) }
-                            @let why = text::visible(report.why.as_deref().unwrap_or_default());
-                            td { (text::cut(&why, 240)) }
-                            td.code { (details(report)) }
+            (parts::table(&["checker", "verdict", "decided by", "why", "details"], &html! {
+                @for (name, report) in &sources.verdict.checkers {
+                    tr {
+                        th scope="row" { (text::label(name)) }
+                        @if summary::is_overruled(sources.verdict, name) {
+                            td { (summary::OVERRULED) }
+                        } @else {
+                            td { (word(report.valid)) }
                         }
+                        td { (summary::algorithms(&report.figures)) }
+                        @let why = text::visible(report.why.as_deref().unwrap_or_default());
+                        td { (text::cut(&why, 240)) }
+                        td.code { (details(report)) }
                     }
                 }
-            }
+            }))
         }
         @if !sources.verdict.models.is_empty() {
             p.models {
@@ -152,9 +149,9 @@ fn files(sources: &Sources<'_>) -> Markup {
             li { a href=(file::PLAN) { (file::PLAN) } " all parameters of the run" }
             @if !sources.statuses.is_empty() {
                 li { a href=(file::STATUS) { (file::STATUS) } " roles and terms over time" }
-                @if !sources.links.is_empty() {
-                    li { a href=(file::LINKS) { (file::LINKS) } " traffic on each link over time" }
-                }
+            }
+            @if !sources.links.is_empty() {
+                li { a href=(file::LINKS) { (file::LINKS) } " traffic on each link over time" }
             }
             @for log in sources.logs {
                 li { a href={ "./" (text::url(log)) } { (text::visible(log)) } }

@@ -28,16 +28,12 @@ pub(super) fn lag(feeds: &[Feed<'_>], windows: &[Window], end: u64) -> Markup {
     let y = |lag: u64| frame.bottom() - lag as f64 / 1e6 / top_ms as f64 * frame.height;
     let bar = |(slice, lag)| axis::bar(f64::from(slice) / 3.0, y(0), y(lag));
     let bars: String = slices.into_iter().map(bar).collect();
+    let bars = axis::stretched(&frame, &html! { path class="line kind0" d=(bars) {} });
     let levels = [(y(0), "0".into()), (frame.top, text::thousands(top_ms))];
     html! {
         figure {
             figcaption { "Lag of the view: how long an acknowledged event had been missing, in ms" }
-            (axis::plot(&frame, "Lag of the view over time", &html! {
-                (frame.bands(windows))
-                (axis::grid(&levels))
-                (axis::stretched(&frame, &html! { path class="line kind0" d=(bars) {} }))
-                (frame.times())
-            }))
+            (frame.plot("Lag of the view over time", windows, &levels, &bars))
         }
     }
 }

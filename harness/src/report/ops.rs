@@ -45,7 +45,7 @@ pub(super) fn period(history: &History, begin: u64, end: u64) -> String {
 /// Describes an operation in a few characters: `read 5`, `write 5`, `cas 3→5`, `append x 3, r y 4`.
 /// A cross marks a failed one, and a question mark one with an unknown outcome.
 pub(super) fn label(op: &OpView<'_>) -> String {
-    let value = op.output().filter(|result| !result.is_null()).unwrap_or(op.input());
+    let value = op.shown();
     let words = match (op.f().as_str(), op.input(), value) {
         ("cas", Value::List(pair), _) if pair.len() == 2 => format!("cas {}→{}", pair[0], pair[1]),
         ("txn", _, Value::List(steps)) => {

@@ -48,14 +48,10 @@ impl<'a> Hues<'a> {
     }
 }
 
-/// Renders the head of a table.
-pub(super) fn head(columns: &[&str]) -> Markup {
-    html! { thead { tr { @for name in columns { th scope="col" { (name) } } } } }
-}
-
 /// Renders a table.
 pub(crate) fn table(columns: &[&str], rows: &Markup) -> Markup {
-    html! { table { (head(columns)) tbody { (rows) } } }
+    let head = html! { tr { @for name in columns { th scope="col" { (name) } } } };
+    html! { table { thead { (head) } tbody { (rows) } } }
 }
 
 /// Describes the faults that were active between two times.

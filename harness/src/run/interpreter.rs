@@ -65,7 +65,7 @@ impl<'a> Interpreter<'a> {
     /// Creates the interpreter for a world that has just been opened.
     pub fn new(run: &'a mut Run, world: &'a mut dyn World, recorder: &'a mut Recorder) -> Self {
         Interpreter {
-            clients: Clients::new(run),
+            clients: Clients::new(&run.plan),
             run,
             world,
             recorder,

@@ -31,7 +31,7 @@ pub(super) async fn zip(state: State, UrlPath(path): UrlPath<String>) -> Respons
     };
     let relative = folder.strip_prefix(state.root.path()).unwrap_or(&folder);
     let name = file_name(relative);
-    let (send, receive) = mpsc::channel(CHUNKS);
+    let (send, mut receive) = mpsc::channel(CHUNKS);
     let prefix = name.clone();
     tokio::task::spawn_blocking(move || {
         let out = io::BufWriter::with_capacity(CHUNK, Pipe(send.clone()));
@@ -40,9 +40,7 @@ pub(super) async fn zip(state: State, UrlPath(path): UrlPath<String>) -> Respons
             let _ = send.blocking_send(Err(error));
         }
     });
-    let chunks = stream::unfold(receive, |mut receive| async {
-        receive.recv().await.map(|chunk| (chunk, receive))
-    });
+    let chunks = stream::poll_fn(move |context| receive.poll_recv(context));
     let disposition = format!("attachment; filename=\"{name}.zip\"");
     let headers =
         [(header::CONTENT_TYPE, "application/zip"), (header::CONTENT_DISPOSITION, &disposition)];

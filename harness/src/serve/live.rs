@@ -1,17 +1,17 @@
 //! The page of the live run, updated with server-sent events.
 
 use super::follow::{Follower, RunState};
-use super::{Shared, State, page as whole_page, problem};
+use super::{State, page as whole_page, problem};
 use crate::run::results;
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use maud::html;
-use std::convert::Infallible;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::mpsc;
 
 /// The time between two updates.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(250);
@@ -53,24 +53,12 @@ pub(super) async fn page() -> Response {
     whole_page("Live", Some("live.js"), &body)
 }
 
-/// A page that follows the latest run, and switches when a new run begins.
-struct LatestRun {
-    shared: Arc<Shared>,
-    follower: Option<Follower>,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl LatestRun {
-    /// Returns the state of the latest run, or `None` if there is none.
-    fn read_latest(&mut self) -> Option<RunState> {
-        let root = self.shared.root.path();
-        let latest = root.join("latest").canonicalize().ok();
-        let latest = latest.filter(|run| run.starts_with(root) && results::is_run(run))?;
-        if self.follower.as_ref().is_none_or(|follower| follower.folder != latest) {
-            self.follower = Some(Follower::new(root, latest));
-        }
-        self.follower.as_mut().map(Follower::advance)
-    }
+/// Returns the state of the latest run, or `None` if there is none. A new run gets a new follower.
+fn read_latest(root: &Path, follower: &mut Option<Follower>) -> Option<RunState> {
+    let latest = root.join("latest").canonicalize().ok();
+    let latest = latest.filter(|run| run.starts_with(root) && results::is_run(run))?;
+    follower.take_if(|follower| follower.folder != latest);
+    Some(follower.get_or_insert_with(|| Follower::new(root, latest)).advance())
 }
 
 /// Sends an event whenever the state changes.
@@ -79,30 +67,19 @@ pub(super) async fn events(state: State) -> Response {
         let what = "Too many pages are already following a run.";
         return problem(StatusCode::SERVICE_UNAVAILABLE, what);
     };
-    let latest = LatestRun { shared: Arc::clone(&state), follower: None, _permit: permit };
-    let events = stream::unfold((latest, None), |(latest, last)| next(latest, last));
+    let (send, mut receive) = mpsc::channel(1);
+    tokio::task::spawn_blocking(move || {
+        let (_permit, mut follower, mut last) = (permit, None, None);
+        // The channel closes with the page.
+        while !send.is_closed() {
+            let latest = read_latest(state.root.path(), &mut follower);
+            if latest.is_some() && latest != last {
+                let _ = send.blocking_send(Event::default().json_data(&latest));
+                last = latest;
+            }
+            std::thread::sleep(UPDATE_INTERVAL);
+        }
+    });
+    let events = stream::poll_fn(move |context| receive.poll_recv(context));
     Sse::new(events).keep_alive(KeepAlive::default()).into_response()
-}
-
-type Step = (Result<Event, Infallible>, (LatestRun, Option<RunState>));
-
-/// Waits for the next change of the state.
-async fn next(mut latest: LatestRun, last: Option<RunState>) -> Option<Step> {
-    let mut first = last.is_none();
-    loop {
-        if !first {
-            tokio::time::sleep(UPDATE_INTERVAL).await;
-        }
-        first = false;
-        let latest_state = tokio::task::spawn_blocking(move || {
-            let state = latest.read_latest();
-            (latest, state)
-        });
-        let state;
-        (latest, state) = latest_state.await.ok()?;
-        if state.is_some() && state != last {
-            let event = Event::default().json_data(&state).ok()?;
-            return Some((Ok(event), (latest, state)));
-        }
-    }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::sync::Notify;
+use tokio::sync::SetOnce;
 
 /// The exit code of a process that was interrupted twice (128 + SIGINT).
 const EXIT_INTERRUPTED: i32 = 130;
@@ -18,7 +18,7 @@ const GAP_MIN: Duration = Duration::from_millis(300);
 /// Whether the user asked to end the program.
 static WANTED: AtomicBool = AtomicBool::new(false);
 /// Wakes those who wait for that.
-static NOTIFY: Notify = Notify::const_new();
+static NOTIFY: SetOnce<()> = SetOnce::const_new();
 /// Makes sure that only one listener starts.
 static STARTED: OnceLock<()> = OnceLock::new();
 
@@ -46,7 +46,7 @@ pub fn listen() -> Result<&'static AtomicBool> {
                 runtime.block_on(any(&mut signals));
                 let first = Instant::now();
                 WANTED.store(true, Ordering::SeqCst);
-                NOTIFY.notify_waiters();
+                let _ = NOTIFY.set(());
                 while first.elapsed() < GAP_MIN {
                     runtime.block_on(any(&mut signals));
                 }
@@ -71,11 +71,7 @@ pub fn is_requested() -> bool {
 
 /// Waits until the user asks to end the program.
 pub async fn requested() {
-    // Created before the check, so that no interrupt is missed.
-    let notified = NOTIFY.notified();
-    if !is_requested() {
-        notified.await;
-    }
+    NOTIFY.wait().await;
 }
 
 /// Checks whether the program was started with `nohup`, to continue without its terminal.

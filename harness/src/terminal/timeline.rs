@@ -173,9 +173,8 @@ impl Bar {
 fn label(op: &OpView<'_>, with_key: bool) -> Vec<char> {
     let value = match op.output() {
         Some(seen) if op.short_result().is_some() => format!(" {} → {seen}", op.input()),
-        Some(seen) if !seen.is_null() || op.input().is_null() => format!(" {seen}"),
-        _ if op.input().is_null() => String::new(),
-        _ => format!(" {}", op.input()),
+        None if op.shown().is_null() => String::new(),
+        _ => format!(" {}", op.shown()),
     };
     let key = op.key().filter(|_| with_key).map_or_else(String::new, |key| format!(" {key}"));
     let text = format!("{}{key}{value}", op.f().as_str());

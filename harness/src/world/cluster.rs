@@ -18,7 +18,7 @@ mod preflight;
 pub(crate) mod tree;
 
 pub use child::{Child, Pipes, SignalScope};
-pub use preflight::{PreflightError, preflight};
+pub use preflight::preflight;
 
 use crate::world::proxy::Proxies;
 use futures_util::future::{BoxFuture, join_all, try_join_all};

@@ -6,7 +6,7 @@ use crate::plan::nemesis::{
 use crate::usage::with_sources;
 use crate::world::WorldEvent;
 use crate::world::cluster::{ActionResult, Cluster, ClusterError, UnexpectedExit};
-use crate::world::network::{Links, Shaping};
+use crate::world::network::Links;
 use crate::world::remote::Faults;
 use crate::world::statuses::{self, StatusSource};
 use futures_util::future::join_all;
@@ -45,7 +45,7 @@ impl Network {
 
     async fn shape(&mut self, nodes: &[NodeId], packet: Packet) -> anyhow::Result<()> {
         match self {
-            Network::Local(links) => links.shape(nodes, Shaping::of(packet)),
+            Network::Local(links) => links.shape(nodes, packet),
             Network::Remote(faults) => faults.shape(nodes, packet).await?,
         }
         Ok(())

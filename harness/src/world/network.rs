@@ -6,17 +6,14 @@
 //! protocol pass through a simulated network (`maelstrom`). All three follow the settings in
 //! [`Links`].
 
-mod behaviour;
 pub(super) mod delay_line;
 pub(crate) mod flow;
 pub(super) mod link_state;
 mod traffic;
 
-pub use behaviour::Shaping;
 pub use traffic::{Counters, Fate, Message};
 
-use crate::plan::nemesis::Grudge;
-use behaviour::Behaviour;
+use crate::plan::nemesis::{Grudge, Packet};
 use flow::Flow;
 use link_state::LinkState;
 use quorate_targets::node::NodeId;
@@ -38,6 +35,15 @@ pub struct Links(BTreeMap<LinkId, Link>);
 struct Link {
     behaviour: watch::Sender<Behaviour>,
     traffic: Arc<Traffic>,
+}
+
+/// The settings of a link, which change together.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+struct Behaviour {
+    /// Whether frames are dropped, including those in transit.
+    is_cut: bool,
+    /// How delivered frames are treated.
+    shaping: Packet,
 }
 
 impl Links {
@@ -85,10 +91,10 @@ impl Links {
     }
 
     /// Applies `shaping` to all messages from and to these nodes, and none to all other messages.
-    pub fn shape(&self, nodes: &[NodeId], shaping: Shaping) {
+    pub fn shape(&self, nodes: &[NodeId], shaping: Packet) {
         for ((from, to), link) in &self.0 {
             let concerned = nodes.contains(from) || nodes.contains(to);
-            let shaping = if concerned { shaping } else { Shaping::default() };
+            let shaping = if concerned { shaping } else { Packet::default() };
             link.behaviour.send_modify(|behaviour| behaviour.shaping = shaping);
         }
     }

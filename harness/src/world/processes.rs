@@ -12,14 +12,12 @@ use crate::sync::locked;
 use crate::terminal::interrupt;
 use crate::usage::with_sources;
 use crate::world::client_threads::{Caller, ClientThreads};
-use crate::world::cluster::{
-    Cluster, ClusterError, PreflightError, Setup, UnexpectedExit, preflight,
-};
+use crate::world::cluster::{Cluster, ClusterError, Setup, UnexpectedExit, preflight};
 use crate::world::external::deployment::Deployment;
 use crate::world::injector::{Command, Injector, Network};
 use crate::world::maelstrom::simulated_network::SimulatedNetwork;
 use crate::world::network::{Counters, LinkId, Links};
-use crate::world::proxy::{NetworkError, Proxies};
+use crate::world::proxy::Proxies;
 use crate::world::remote::Faults;
 use crate::world::statuses::{self, StatusSource, Statuses};
 use crate::world::{Answer, Leftovers, Operation, Remains, State, World, WorldEvent};
@@ -49,10 +47,7 @@ pub enum StartError {
     Client(#[from] ClientError),
     /// The machine is not suitable for the run.
     #[error(transparent)]
-    Preflight(#[from] PreflightError),
-    /// The network could not be created.
-    #[error(transparent)]
-    Network(#[from] NetworkError),
+    Machine(#[from] anyhow::Error),
     /// The cluster did not start.
     #[error(transparent)]
     Cluster(#[from] ClusterError),

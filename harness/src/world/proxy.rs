@@ -16,10 +16,10 @@
 mod link;
 
 use crate::world::network::Links;
+use anyhow::{Context, Result};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
-use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
@@ -31,15 +31,6 @@ use tokio::task::JoinSet;
 const MESSAGES_MAX: usize = 300_000;
 /// The maximum size of the frames in transit on a link, in bytes.
 const BYTES_MAX: usize = 16 << 20;
-
-/// No port was free for a link.
-#[derive(Debug, thiserror::Error)]
-#[error("no free port on 127.0.0.1 for the link {from} to {to}")]
-pub struct NetworkError {
-    from: NodeId,
-    to: NodeId,
-    source: io::Error,
-}
 
 /// The proxies of all links between the nodes. Dropping them closes all links.
 #[derive(Debug)]
@@ -56,20 +47,17 @@ pub struct Proxies {
 impl Proxies {
     /// Opens a healthy network between `members`, in the current tokio runtime. Times of messages
     /// count from `epoch`; `seed` decides which frames a lossy link loses.
-    pub async fn open(
-        members: &[NodeId],
-        seed: Seed,
-        epoch: Instant,
-    ) -> Result<Proxies, NetworkError> {
+    pub async fn open(members: &[NodeId], seed: Seed, epoch: Instant) -> Result<Proxies> {
         let peers: BTreeMap<_, _> =
             members.iter().map(|node| (*node, watch::Sender::new(None))).collect();
         let links = Arc::new(Links::new(members, epoch, MESSAGES_MAX));
         let mut addresses = BTreeMap::new();
         let mut tasks = JoinSet::new();
         for (id @ (from, to), state) in links.states(seed, "proxy", BYTES_MAX) {
-            let failed = |source| NetworkError { from, to, source };
-            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed)?;
-            addresses.insert(id, listener.local_addr().map_err(failed)?);
+            let failed = || format!("no free port on 127.0.0.1 for the link {from} to {to}");
+            let listener =
+                TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.with_context(failed)?;
+            addresses.insert(id, listener.local_addr()?);
             tasks.spawn(link::run(listener, peers[&to].subscribe(), state));
         }
         Ok(Proxies { links, addresses, peers, _tasks: tasks })

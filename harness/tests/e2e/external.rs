@@ -358,7 +358,7 @@ fn the_solution_of_the_exercise_store_is_valid() {
 
 /// Each client sees only its own writes, so a new one finds nothing.
 #[test]
-fn final_reads_do_not_continue_a_session() {
+fn final_reads_continue_a_session_only_at_its_node() {
     let Some(bench) = bench_with(&["jq"]) else { return };
     let target = r#"
         nodes = 2
@@ -369,4 +369,7 @@ fn final_reads_do_not_continue_a_session() {
             { "type": "ok", "value": .[$op.key] })' '''"#;
     std::fs::write(bench.folder.path().join("s.toml"), target).unwrap();
     bench.quorate(&["run", "s.toml", "-t", "1s", "-r", "200"]).expect(0);
+    let history = bench.history();
+    let mut finals = history.iter().skip_while(|event| event["f"] != "final-phase");
+    assert!(finals.any(|event| event["process"] == 0 && event["node"] == "n1"));
 }

@@ -1,11 +1,10 @@
 //! The proxies with real sockets: what they forward, what they drop, and what survives restarts.
 
-use quorate::plan::nemesis::Grudge;
-use quorate::world::network::{Fate, LinkId, Shaping};
+use quorate::plan::nemesis::{Grudge, Packet};
+use quorate::world::network::{Fate, LinkId};
 use quorate::world::proxy::Proxies;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
-use quorate_targets::sim::Delay;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -122,12 +121,11 @@ async fn delayed_frames_arrive_in_order_when_the_delay_ends() {
     let mut receiver = accept(&listener).await;
     assert_eq!(receive(&mut receiver).await, "before");
 
-    let delay = Delay::Fixed(Duration::from_hours(2).into());
-    network.links().shape(&[N1], Shaping { delay, ..Shaping::default() });
+    network.links().shape(&[N1], Packet { delay_ms: 7_200_000, ..Packet::default() });
     for number in 0..100 {
         send(&mut sender, &number.to_string()).await;
     }
-    network.links().shape(&[], Shaping::default());
+    network.links().shape(&[], Packet::default());
     send(&mut sender, "after").await;
     for number in 0..100 {
         assert_eq!(receive(&mut receiver).await, number.to_string());
@@ -140,8 +138,9 @@ async fn a_slow_link_is_slow_and_loses_nothing_when_it_is_quick_again() {
     let network = network().await;
     let listener = listen(&network, N2).await;
     let delay = Duration::from_millis(50);
-    let fixed = |delay: Duration| Delay::Fixed(delay.into());
-    network.links().shape(&[N1], Shaping { delay: fixed(delay), ..Shaping::default() });
+    network
+        .links()
+        .shape(&[N1], Packet { delay_ms: delay.as_millis() as u64, ..Packet::default() });
     let mut sender = connect(&network, FORWARD).await;
     let began = Instant::now();
     send(&mut sender, "slow").await;
@@ -149,10 +148,9 @@ async fn a_slow_link_is_slow_and_loses_nothing_when_it_is_quick_again() {
     assert_eq!(receive(&mut receiver).await, "slow");
     assert!(began.elapsed() >= delay);
 
-    let hours = Duration::from_hours(2);
-    network.links().shape(&[N1], Shaping { delay: fixed(hours), ..Shaping::default() });
+    network.links().shape(&[N1], Packet { delay_ms: 7_200_000, ..Packet::default() });
     send(&mut sender, "late").await;
-    network.links().shape(&[N1], Shaping::default());
+    network.links().shape(&[N1], Packet::default());
     send(&mut sender, "prompt").await;
     assert_eq!(receive(&mut receiver).await, "late");
     assert_eq!(receive(&mut receiver).await, "prompt");
@@ -162,7 +160,7 @@ async fn a_slow_link_is_slow_and_loses_nothing_when_it_is_quick_again() {
 async fn a_damaged_frame_arrives_whole_and_is_recognized() {
     let network = network().await;
     let listener = listen(&network, N2).await;
-    network.links().shape(&[N1], Shaping { corrupt: 1.0, ..Shaping::default() });
+    network.links().shape(&[N1], Packet { corrupt_percent: 100, ..Packet::default() });
     let mut sender = connect(&network, FORWARD).await;
     send(&mut sender, "000").await;
     let mut receiver = accept(&listener).await;
@@ -172,7 +170,7 @@ async fn a_damaged_frame_arrives_whole_and_is_recognized() {
     let bits: u32 = body.iter().map(|byte| (byte ^ b'0').count_ones()).sum();
     assert_eq!(bits, 1, "{body:?}");
 
-    network.links().shape(&[N1], Shaping::default());
+    network.links().shape(&[N1], Packet::default());
     send(&mut sender, "intact").await;
     assert_eq!(receive(&mut receiver).await, "intact");
     let fates: Vec<_> = network.links().messages().into_iter().map(|m| m.fate).collect();

@@ -2,6 +2,7 @@
 
 use crate::binary::{expect, quorate};
 use quorate::learn::exercise::{self, Exercise, NONE};
+use quorate_checkers::history::OpIndex;
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -26,7 +27,10 @@ fn solve(folder: &Path, exercise: &Exercise) {
     let shows = found.as_array().unwrap().iter().any(|kind| *kind == exercise.anomaly);
     assert_eq!(shows, exercise.anomaly != NONE, "{name} shows {found}");
     if shows {
-        let proof = verdict["anomalies"][0]["ops"][0].to_string();
+        // The report lists the invocation.
+        let event = OpIndex(verdict["anomalies"][0]["ops"][0].as_u64().unwrap() as u32);
+        let history = quorate::checking::load::load_run(&run).unwrap().history;
+        let proof = history.op_at(event).map_or(event, |op| op.invoke.index).to_string();
         assert_eq!(answer(folder, name, &["--proof", &proof]).0, 0, "{name}: event {proof}");
     }
     let right = exercise.choices().iter().position(|(_, why_not)| why_not.is_none()).unwrap();

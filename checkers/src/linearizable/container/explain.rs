@@ -54,6 +54,15 @@ pub(super) fn explain(
         Contradiction::NoBottom(first, last) => no_bottom(&first, &last, container.ranks, &words),
         Contradiction::Outranked(taken, greater) => outranked(&taken, &greater, &words, &item),
     };
+    // Only a call that found its item shows that a crashed add happened.
+    if let Contradiction::FalseEmpty(_, add) = *contradiction
+        && op(add).output().is_none()
+    {
+        let item = |at: u32| container.calls[at as usize].item();
+        calls.extend(
+            (0..container.calls.len() as u32).find(|at| *at != add && item(*at) == item(add)),
+        );
+    }
     calls.dedup();
     let ops: Vec<OpView<'_>> = calls.iter().map(|call| op(*call)).collect();
     context.anomaly(name, &ops, &text)

@@ -571,9 +571,9 @@ fn unclear_values_hide_no_causal_violation() {
     let retry = "1 invoke append y 1\n1 info append y 1\n2 invoke append y 1\n2 ok append y 1";
     let lists = format!("{retry}\n0 invoke append x 1\n0 ok append x 1");
     let cleared = sessions(&[(1, "w y 1"), (1, "w y null"), (1, "r y null"), (0, "w x 1")]);
-    // The registers are sequentially consistent if the other client reads first.
-    for (text, otherwise) in [(lists, Valid::Unknown), (cleared, Valid::True)] {
-        for (reader, valid) in [(0, Valid::False), (3, otherwise)] {
+    // Both are sequentially consistent if the other client reads first.
+    for text in [lists, cleared] {
+        for (reader, valid) in [(0, Valid::False), (3, Valid::True)] {
             let text = format!("{text}\n{}", sessions(&[(reader, "r x null")]));
             let report = consistency::check(&history(&text), &[Model::Causal], Options::default());
             assert_eq!(report.valid, valid, "{text}");

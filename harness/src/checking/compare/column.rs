@@ -233,7 +233,10 @@ fn add_doubts(
         let all = remaining.iter().chain(&first).filter(|(model, _)| Some(**model) != ignored);
         let found: Vec<_> = all.map(|(_, anomaly)| anomaly.kind.clone()).collect();
         let why = doubts::of_excerpt(history, &objects, &found, &[]);
-        why.or_else(|| doubts::undeclared(history, &objects, options))
+        why.or_else(|| doubts::undeclared(history, &objects, options)).or_else(|| {
+            first.values().next().filter(|_| !objects.is_empty())?;
+            first.values().find_map(doubts::change_of_other_keys(history))
+        })
     };
     if let Some(why) = doubt(None) {
         // The linearizability of lists is decided without their result for `causal`.

@@ -5,8 +5,7 @@ use quorate_checkers::invariants::feed;
 use quorate_checkers::recovery;
 use quorate_checkers::transactions::is_transactional;
 use quorate_checkers::value::Value;
-use quorate_checkers::verdict::{Anomaly, Verdict};
-use std::cell::LazyCell;
+use quorate_checkers::verdict::Anomaly;
 use std::collections::{BTreeMap, BTreeSet};
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
@@ -141,7 +140,7 @@ fn missing_argument(history: &History) -> Option<String> {
         let (f, value) = (op.f().as_str(), op.complete.map_or(&Value::Null, |end| end.value()));
         let may_store = match op.outcome {
             EventType::Info => ADDS.contains(&f) || matches!(f, "write" | "put" | "w"),
-            EventType::Ok if f == "write" => {
+            EventType::Ok if matches!(f, "write" | "put" | "w") => {
                 matches!(value.as_list(), Some([_, ..])) && history.names().contains("append")
             }
             EventType::Ok => ADDS.contains(&f) && !matches!(value, Value::Bool(_)),
@@ -158,35 +157,46 @@ fn missing_argument(history: &History) -> Option<String> {
     ))
 }
 
-/// Describes an operation on another key that may have changed these `keys` before all violations.
-pub(super) fn change_of_other_keys(
+/// Returns a function that describes an operation on another key that may have caused an anomaly.
+pub(in crate::checking) fn change_of_other_keys(
     history: &History,
-    keys: &BTreeSet<Option<&Value>>,
-    verdict: &Verdict,
-) -> Option<String> {
+) -> impl Fn(&Anomaly) -> Option<String> {
     let harmless =
         ["acquire", "contains", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
-    let asks = |op: &OpView<'_>| ASKS.contains(&op.verb()) || harmless.contains(&op.f().as_str());
-    let reads = history.ops().filter(|op| ASKS.contains(&op.verb()) || op.verb() == "contains");
-    let objects = LazyCell::new(|| reads.map(|op| op.key()).collect::<BTreeSet<_>>());
-    let is_blamed = |key: &Value| keys.contains(&Some(key));
-    let has_blamed = |key: &Value| key.as_list().unwrap_or_default().iter().any(is_blamed);
-    let mut others = history.ops().filter(|op| !keys.contains(&op.key()) && !asks(op));
-    let change = others.find(|op| match op.verb() {
-        _ if op.outcome == EventType::Fail => false,
-        f if ADDS.contains(&f) || matches!(f, "write" | "cas" | "remove") => {
-            op.key().is_none_or(has_blamed) && !objects.contains(&op.key())
+    let has_unnamed = history.ops().any(|op| op.key().is_none() && ASKS.contains(&op.verb()));
+    let first = history.ops().find(|op| op.key().is_some());
+    // The first operation that may change each key, and under `None`, all keys.
+    let mut changes = BTreeMap::new();
+    for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
+        let f = op.verb();
+        if ASKS.contains(&f) || harmless.contains(&f) || harmless.contains(&op.f().as_str()) {
+            continue;
         }
-        _ => {
-            let mut named = parts(op.input(), true).into_iter().chain([op.input()]);
-            op.key().is_none_or(has_blamed) || named.any(|it| !it.is_number() && is_blamed(it))
+        let is_known = ADDS.contains(&f) || matches!(f, "write" | "cas" | "remove");
+        // Tests often begin by deleting everything.
+        let is_setup = op.outcome == EventType::Ok
+            && op.input() == history.initial()
+            && first.is_some_and(|it| op.precedes(&it));
+        if op.key().is_none()
+            && (!is_known || matches!(f, "write" | "remove") && !has_unnamed && !is_setup)
+        {
+            changes.entry(None).or_insert(op);
         }
-    })?;
-    let is_explained = |anomaly: &Anomaly| {
-        anomaly.checker != recovery::CHECKER
-            && history.ops_at(&anomaly.ops).iter().any(|op| !op.precedes(&change))
-    };
-    let advice = "Record its effect on each key, or leave it out";
-    let why = format!("`{}` may have changed other keys. {advice}", change.f());
-    verdict.anomalies.iter().all(is_explained).then_some(why)
+        let named = (!is_known).then(|| parts(op.input(), true).into_iter().chain([op.input()]));
+        let listed = op.key().and_then(Value::as_list).unwrap_or_default();
+        for key in named.into_iter().flatten().filter(|it| !it.is_number()).chain(listed) {
+            changes.entry(Some(key)).or_insert(op);
+        }
+    }
+    move |anomaly| {
+        let ops = history.ops_at(&anomaly.ops);
+        let keys: BTreeSet<_> = ops.iter().map(OpView::key).collect();
+        let change = keys.iter().chain([&None]).filter_map(|key| changes.get(key)).find(|change| {
+            !keys.contains(&change.key()) && ops.iter().any(|op| !op.precedes(change))
+        });
+        let f = change.filter(|_| anomaly.checker != recovery::CHECKER)?.f();
+        Some(format!(
+            "`{f}` may have changed other keys. Record its effect on each key, or leave it out"
+        ))
+    }
 }

@@ -223,38 +223,28 @@ impl Packet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::network::Shaping;
     use quorate_targets::seed::Seed;
 
     #[test]
-    fn real_and_simulated_links_are_disturbed_alike() {
+    fn simulated_links_have_the_effects_of_the_fault() {
         let rng = &mut Seed(1).stream("test");
         let healthy = Link::delayed(Delay::NONE);
-        for fault in PacketFault::ALL {
-            let packet = fault.packet(rng);
-            let (shaping, link) = (Shaping::of(packet), packet.link(healthy));
-            assert_eq!(shaping.delay, link.delay, "{fault:?}");
-            for (share, chance) in [
-                (shaping.delay_correlation, link.delay_correlation),
-                (shaping.loss, link.loss),
-                (shaping.duplicate, link.duplicate),
-                (shaping.reorder, link.reorder),
-                (shaping.corrupt, link.corrupt),
-                (shaping.correlation, link.correlation),
-            ] {
-                assert!((share * 1e6 - f64::from(chance.0)).abs() < 0.5, "{fault:?}");
-            }
-            assert_eq!(shaping.bytes_per_s.is_some(), link.occupies > Nanos::ZERO);
-        }
+        let packet = Packet {
+            loss_percent: 1,
+            duplicate_percent: 2,
+            corrupt_percent: 3,
+            correlation_percent: 4,
+            ..Packet::default()
+        };
+        let Link { loss, duplicate, corrupt, correlation, .. } = packet.link(healthy);
+        assert_eq!([loss, duplicate, corrupt, correlation], [1, 2, 3, 4].map(Ppm::percent));
         let late = PacketFault::Reorder.packet(rng).link(healthy);
         let (mean, deviation) = (Nanos::from_millis(50), Nanos::from_millis(10));
         assert_eq!(late.delay, Delay::Normal { mean, deviation });
         assert_eq!((late.reorder, late.delay_correlation), (Ppm::percent(20), Ppm::percent(25)));
         let narrow = PacketFault::Rate.packet(rng);
-        assert_eq!(Shaping::of(narrow).bytes_per_s, Some(125_000));
         assert_eq!(narrow.link(healthy).occupies, Nanos::from_millis(4));
         assert_eq!(Packet::default().link(healthy), healthy);
-        assert_eq!(Shaping::of(Packet::default()), Shaping::default());
     }
 
     #[test]

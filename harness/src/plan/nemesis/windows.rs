@@ -149,24 +149,32 @@ pub(crate) fn windows(history: &History) -> Vec<Window> {
 /// Returns the faults of a tool that records no outcomes. Like Jepsen, it may record each action
 /// twice, and name its only fault `start` and `stop`.
 fn without_outcomes(history: &History) -> Vec<Window> {
-    let has = |f: &str| history.nemesis().any(|event| event.f().as_str() == f);
-    let first = history.nemesis().find(|event| matches!(event.f().as_str(), "start" | "stop"));
-    // If `stop` comes first, it may stop a node.
-    let is_unnamed = !has("kill") && first.is_some_and(|event| event.f().as_str() == "start");
     let events: Vec<_> = history.nemesis().collect();
+    let firsts: BTreeMap<_, _> =
+        events.iter().rev().map(|it| (it.f().as_str(), it.index)).collect();
     let (mut windows, mut open) = (Vec::<Window>::new(), BTreeMap::new());
     for action in events.chunk_by(|one, next| one.f() == next.f()) {
         let (first, done) = (action[0], action.get(1).unwrap_or(&action[0]));
-        let f = match first.f().as_str() {
-            "start" if is_unnamed => "start-fault",
-            "stop" if is_unnamed => "stop-fault",
-            f => f,
+        let f = first.f().as_str();
+        let (verb, rest) = f.split_at(f.find('-').unwrap_or(f.len()));
+        let [kill, stop, start] =
+            ["kill", "stop", "start"].map(|it| firsts.get(&*format!("{it}{rest}")));
+        let down = text::label(&format!("kill{rest}"));
+        let role = match verb {
+            "kill" | "stop" if kill.is_some() => FaultEvent::Begins(down),
+            "start" | "restart" | "recover" if kill.is_some() => FaultEvent::Ends(down),
+            // A `start` may be the repair of what was stopped before.
+            "start" if stop < start && rest != "-partition" => FaultEvent::Other,
+            "start" | "stop" if rest.is_empty() => fault_event(&format!("{verb}-fault")),
+            "heal" => fault_event("stop-partition"),
+            _ => fault_event(f),
         };
-        match fault_event(f) {
+        match role {
             FaultEvent::Begins(kind) if !open.contains_key(&kind) => {
                 open.insert(kind.clone(), windows.len());
                 let (begin, end, event) = (first.time().0, end_of(history), first.index.0);
-                let (hue, label) = (hue(&kind), affected_nodes(first.value()));
+                let nodes = if first.value().is_null() { done.value() } else { first.value() };
+                let (hue, label) = (hue(&kind), affected_nodes(nodes));
                 windows.push(Window { kind, hue, begin, end, label, certain: false, event });
             }
             FaultEvent::Ends(kind) if let Some(at) = open.remove(&kind) => {
@@ -222,7 +230,7 @@ pub(crate) fn end_of(history: &History) -> u64 {
 /// Describes the nodes that a fault affects, from the value of its event.
 pub(crate) fn affected_nodes(value: &Value) -> String {
     let names = |value: &Value| -> Vec<String> {
-        value.as_list().unwrap_or_default().iter().map(text::plain).collect()
+        value.as_items().unwrap_or_default().iter().map(text::plain).collect()
     };
     let text = match value {
         Value::Null => String::new(),
@@ -297,7 +305,8 @@ mod tests {
         };
         assert_eq!(spans("start start stop stop start start"), ["fault 0-3", "fault 4-5"]);
         assert_eq!(spans("start kill pause kill start resume"), ["kill 1-4", "pause 2-5"]);
-        assert!(spans("stop start stop start").is_empty());
+        assert_eq!(spans("kill-kv start-kv kill recover start"), ["kill-kv 0-1", "kill 2-3"]);
+        assert!(spans("stop-db start-db stop-db start-db start").is_empty());
     }
 
     #[test]

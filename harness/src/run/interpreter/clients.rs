@@ -2,9 +2,11 @@
 //!
 //! In a history, a process has at most one open operation, and one that ends with `info` stays open
 //! forever. So the thread then continues under a new process number, as in Jepsen.
+//!
+//! A process is also a session. A real database has a connection for each node, which may be
+//! replaced after a failure. Final reads go to all nodes, so they have a process for each connection.
 
-use crate::plan::subject::Subject;
-use crate::run::Run;
+use crate::plan::Plan;
 use crate::usage::usage_error;
 use crate::world::{Answer, Operation};
 use anyhow::Result;
@@ -16,6 +18,7 @@ use quorate_targets::api::{Outcome, Response, txn};
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::{Invocation, Thread};
 use quorate_workloads::workload::{Completion, Workload};
+use std::collections::BTreeMap;
 
 /// All client threads.
 pub(super) struct Clients {
@@ -24,9 +27,7 @@ pub(super) struct Clients {
     /// The free threads, in ascending order.
     pub(super) free: Vec<usize>,
     slots: Vec<Slot>,
-    /// Whether each final read needs a new process. It may use a new connection, which knows
-    /// nothing of the session, and only a promise of real time makes up for that.
-    splits_sessions: bool,
+    is_external: bool,
 }
 
 /// One client thread.
@@ -35,6 +36,10 @@ struct Slot {
     node: NodeId,
     /// The number of the current process.
     process: u64,
+    /// The processes that read at other nodes.
+    others: BTreeMap<NodeId, u64>,
+    /// The highest number that it has used.
+    newest: u64,
     /// The number of its operations so far.
     seq: u64,
     /// The operation in progress.
@@ -43,21 +48,19 @@ struct Slot {
 
 impl Clients {
     /// Creates free threads, which are spread evenly over the nodes.
-    pub(super) fn new(run: &Run) -> Clients {
-        let (count, claims) = (run.plan.concurrency, &run.request.claims);
-        let may_lag = claims.has_stale_reads
-            || !claims.registers.is_empty()
-            || run.plan.workload == "session";
-        let mut nodes = run.plan.members().into_iter().cycle();
+    pub(super) fn new(plan: &Plan) -> Clients {
+        let (count, mut nodes) = (plan.concurrency, plan.members().into_iter().cycle());
         let mut node = || nodes.next().unwrap_or(NodeId(1));
-        let slot = |process| Slot { node: node(), process, seq: 0, open: None };
+        let slot = |process| {
+            let others = BTreeMap::new();
+            Slot { node: node(), process, others, newest: process, seq: 0, open: None }
+        };
         let thread = |process| Thread { process: Process::Client(process), free: true };
         Clients {
             threads: (0..count as u64).map(thread).collect(),
             free: (0..count).collect(),
             slots: (0..count as u64).map(slot).collect(),
-            splits_sessions: may_lag
-                && matches!(run.subject, Subject::External(..) | Subject::Maelstrom(_)),
+            is_external: plan.external.is_some(),
         }
     }
 
@@ -84,14 +87,16 @@ impl Clients {
         workload: &dyn Workload,
     ) -> (Event, Operation) {
         self.set_free(thread, false);
-        let is_final = invocation.node.is_some() && matches!(invocation.f.as_str(), "read" | "txn");
-        if self.splits_sessions && is_final {
-            self.next_process(thread);
-        }
         let slot = &mut self.slots[thread];
         slot.seq += 1;
         slot.open = Some(invocation.clone());
-        let (node, process) = (invocation.node.unwrap_or(slot.node), slot.process);
+        let node = invocation.node.unwrap_or(slot.node);
+        let is_new = node != slot.node && !slot.others.contains_key(&node);
+        if self.is_external && is_new && is_final_read(&invocation) {
+            slot.newest += self.threads.len() as u64;
+            slot.others.insert(node, slot.newest);
+        }
+        let process = slot.process_at(node);
         let request = workload.encode(&invocation, Session { client: process + 1, seq: slot.seq });
         (slot.event(invocation.clone()), Operation { node, process, invocation, request })
     }
@@ -114,18 +119,20 @@ impl Clients {
                 (workload.decode(&invocation, outcome), invocation)
             }
         };
+        let is_closed = self.is_external && kind == EventType::Fail && is_final_read(&invocation);
+        let node = invocation.node.unwrap_or(slot.node);
         let event = Event { kind, value, error, extra, ..slot.event(invocation) };
-        if kind == EventType::Info {
-            self.next_process(thread);
+        if (kind == EventType::Info || is_closed) && slot.others.remove(&node).is_none() {
+            slot.newest += self.threads.len() as u64;
+            (slot.process, slot.seq) = (slot.newest, 0);
+            self.threads[thread].process = Process::Client(slot.process);
         }
         Ok(Some(event))
     }
+}
 
-    fn next_process(&mut self, thread: usize) {
-        let slot = &mut self.slots[thread];
-        (slot.process, slot.seq) = (slot.process + self.threads.len() as u64, 0);
-        self.threads[thread].process = Process::Client(slot.process);
-    }
+fn is_final_read(invocation: &Invocation) -> bool {
+    invocation.node.is_some() && matches!(invocation.f.as_str(), "read" | "txn")
 }
 
 /// Returns the fields for the timestamp that the database has given a transaction, if it has one.
@@ -138,11 +145,16 @@ fn timestamps_of(answer: &Answer) -> Option<Box<[(Name, Value)]>> {
 }
 
 impl Slot {
+    fn process_at(&self, node: NodeId) -> u64 {
+        self.others.get(&node).copied().unwrap_or(self.process)
+    }
+
     /// Returns the event of an invocation. It gets its index and its time when it is recorded.
     fn event(&self, Invocation { f, key, value, node }: Invocation) -> Event {
         let (index, time, kind) = (OpIndex(0), Nanos(0), EventType::Invoke);
-        let process = Process::Client(self.process);
-        let node = Some(node.unwrap_or(self.node).to_string().into());
+        let node = node.unwrap_or(self.node);
+        let (process, node) =
+            (Process::Client(self.process_at(node)), Some(node.to_string().into()));
         Event { index, time, process, kind, f, key, value, error: None, node, extra: None }
     }
 }

@@ -93,7 +93,9 @@ impl Bundled {
         let mut command = Command::new(&setup.program);
         command
             .args(&setup.arguments)
-            .args(self.arguments(node, incarnation, folder))
+            .args(self.arguments(node, incarnation))
+            .args(["--note-syncs", "--data"])
+            .arg(folder.join("data"))
             .env(AUTHORIZATION, format!("Basic {}", STANDARD.encode(format!(":{}", self.token))))
             .kill_on_drop(true);
         let spawn = |mut command: Command| command.stdout(Stdio::piped()).spawn();
@@ -109,30 +111,17 @@ impl Bundled {
         Ok((child, ready_line))
     }
 
-    /// Returns the arguments after `quorate node TARGET`.
-    fn arguments(&self, node: NodeId, incarnation: u32, folder: &Path) -> Vec<std::ffi::OsString> {
+    /// Returns the arguments after `quorate node TARGET`, except those for its disk.
+    fn arguments(&self, node: NodeId, incarnation: u32) -> Vec<String> {
         let setup = &self.setup;
         let members: Vec<String> = setup.members.iter().map(NodeId::to_string).collect();
         let seed = setup.seed.fork(&format!("node/{node}/{incarnation}"));
-        let mut pairs: Vec<(&str, String)> = vec![
-            ("--id", node.to_string()),
-            ("--members", members.join(",")),
-            ("--listen", "127.0.0.1:0".into()),
-            ("--peer-listen", "127.0.0.1:0".into()),
-            ("--seed", seed.0.to_string()),
-            ("--parent", std::process::id().to_string()),
-        ];
-        pairs.extend(
-            self.network.peer_addresses(node).map(|(peer, at)| ("--peer", format!("{peer}={at}"))),
-        );
-        pairs.extend(setup.bugs.iter().map(|bug| ("--bug", bug.name().to_owned())));
-        pairs.extend(
-            setup.options.iter().map(|(key, value)| ("--target-opt", format!("{key}={value}"))),
-        );
-        let mut arguments: Vec<_> =
-            pairs.into_iter().flat_map(|(key, value)| [key.into(), value.into()]).collect();
-        arguments.extend(["--note-syncs".into(), "--data".into()]);
-        arguments.push(folder.join("data").into_os_string());
-        arguments
+        let mut all = vec!["--id".into(), node.to_string(), format!("--seed={}", seed.0)];
+        all.push(format!("--members={}", members.join(",")));
+        all.push(format!("--parent={}", std::process::id()));
+        all.extend(self.network.peer_addresses(node).map(|(to, at)| format!("--peer={to}={at}")));
+        all.extend(setup.bugs.iter().map(|bug| format!("--bug={}", bug.name())));
+        all.extend(setup.options.iter().map(|(key, value)| format!("--target-opt={key}={value}")));
+        all
     }
 }

@@ -2,6 +2,7 @@
 //! writable, a full disk, too few file descriptors.
 
 use super::node_folder;
+use anyhow::{Result, anyhow, bail};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::statvfs::statvfs;
 use quorate_targets::node::NodeId;
@@ -16,31 +17,26 @@ const PROBE_BYTES: usize = 64 << 10;
 /// File descriptors that are needed for a cluster of any size.
 const FILES_BASE: u64 = 100;
 
-/// A reason why a run cannot start.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct PreflightError(String);
-
-fn full(folder: &Path) -> PreflightError {
+fn full(folder: &Path) -> anyhow::Error {
     let (free, needed) = (free_bytes(folder).unwrap_or(0) >> 20, SPACE_MIN >> 20);
-    PreflightError(format!(
+    anyhow!(
         "the disk of {} is full: {free} MiB are free and a run needs {needed} or more; free some \
          space, or choose another folder with `--results DIR`",
         folder.display()
-    ))
+    )
 }
 
 /// Creates the run folder and the folders of its nodes, and checks that a cluster of `members`
 /// with this many clients can run there. Raises the process's limit of open files if it is too
 /// low.
-pub fn preflight(folder: &Path, members: &[NodeId], clients: usize) -> Result<(), PreflightError> {
+pub fn preflight(folder: &Path, members: &[NodeId], clients: usize) -> Result<()> {
     let to_error = |path: &Path, source: io::Error| match source.kind() {
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => full(folder),
-        _ => PreflightError(format!(
+        _ => anyhow!(
             "cannot write to the run's folder {}; check its permissions, or choose another with \
              `--results DIR`: {source}",
             path.display()
-        )),
+        ),
     };
     for node in members {
         let data = node_folder(folder, *node).join("data");
@@ -77,7 +73,7 @@ fn free_bytes(folder: &Path) -> nix::Result<u64> {
 
 /// Checks the limit of open files, and raises it if necessary. A link needs a listener and two
 /// connections, a client one connection to each node.
-fn open_files(nodes: usize, clients: usize) -> Result<(), PreflightError> {
+fn open_files(nodes: usize, clients: usize) -> Result<()> {
     let n = nodes as u64;
     let needed = FILES_BASE + 3 * n * n.saturating_sub(1) + n * (clients as u64 + 4);
     let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else { return Ok(()) };
@@ -85,10 +81,10 @@ fn open_files(nodes: usize, clients: usize) -> Result<(), PreflightError> {
         return Ok(());
     }
     if hard < needed || setrlimit(Resource::RLIMIT_NOFILE, needed, hard).is_err() {
-        return Err(PreflightError(format!(
+        bail!(
             "a run with {nodes} nodes needs {needed} open files, but the limit is {hard}; raise it \
              with `ulimit -n {needed}`, or use fewer nodes"
-        )));
+        );
     }
     Ok(())
 }
@@ -116,7 +112,7 @@ mod tests {
         let file = results.path().join("results");
         std::fs::write(&file, "in the way").unwrap();
         let error = preflight(&file.join("run"), &nodes(1), 1).unwrap_err();
-        assert!(error.0.starts_with("cannot write"), "{error}");
+        assert!(error.to_string().starts_with("cannot write"), "{error}");
         assert!(error.to_string().contains("results/run/nodes/n1/data"), "{error}");
     }
 

@@ -105,7 +105,10 @@ pub(super) const COMMA: char = ',';
 pub(super) fn parse(bytes: impl AsRef<[u8]>) -> Value {
     let text = String::from_utf8_lossy(bytes.as_ref());
     let list = text.strip_suffix(COMMA).map(|list| format!("[{list}]"));
-    serde_json::from_str(list.as_deref().unwrap_or(&text)).unwrap_or_else(|_| text.into())
+    serde_json::from_str(list.as_deref().unwrap_or(&text)).unwrap_or_else(|_| {
+        let elements = text.split_terminator(COMMA).map(|it| parse(it.as_bytes()));
+        if text.contains(COMMA) { elements.collect() } else { text.as_ref().into() }
+    })
 }
 
 /// Returns an option in the query of a URL.

@@ -200,7 +200,7 @@ impl Client {
     async fn store(&mut self, op: store::Op) -> Result<store::Response, CallError> {
         let (name, key, argument) = match op {
             store::Op::Elements { key, .. } => {
-                let texts: Vec<String> = self.run(redis::cmd("SMEMBERS").arg(key), false).await?;
+                let texts: Vec<Vec<u8>> = self.run(redis::cmd("SMEMBERS").arg(key), false).await?;
                 let elements = texts.into_iter().map(common::parse).collect();
                 return Ok(store::Response::Elements { elements });
             }

@@ -1,10 +1,10 @@
 //! The frames in transit on a link that delays or limits them. Pure code: time is an
 //! argument, and randomness comes from a stream.
 
-use crate::world::network::{Fate, Shaping};
+use crate::plan::nemesis::Packet;
+use crate::world::network::Fate;
 use bytes::{Bytes, BytesMut};
 use quorate_checkers::history::Nanos;
-use quorate_targets::sim::Delay;
 use rand::{Rng, RngExt};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
@@ -82,15 +82,14 @@ impl DelayLine {
         &mut self,
         frame: &Bytes,
         now: Nanos,
-        shaping: &Shaping,
+        shaping: &Packet,
     ) -> Result<(), Fate> {
-        if self.rng.random::<f64>() >= shaping.correlation {
-            let mut happens = |share| self.rng.random::<f64>() < share;
+        if !self.happens(shaping.correlation_percent) {
             self.effects = FrameEffects {
-                lost: happens(shaping.loss),
-                twice: happens(shaping.duplicate),
-                overtaken: happens(shaping.reorder),
-                corrupted: happens(shaping.corrupt),
+                lost: self.happens(shaping.loss_percent),
+                twice: self.happens(shaping.duplicate_percent),
+                overtaken: self.happens(shaping.reorder_percent),
+                corrupted: self.happens(shaping.corrupt_percent),
             };
         }
         if self.effects.lost {
@@ -111,10 +110,14 @@ impl DelayLine {
         Ok(())
     }
 
+    fn happens(&mut self, percent: u64) -> bool {
+        self.rng.random::<f64>() < percent as f64 / 100.0
+    }
+
     /// Returns whether the last frame was affected in any way, including by delays.
-    pub(super) fn disturbed_last(&self, shaping: &Shaping) -> bool {
+    pub(super) fn disturbed_last(&self, shaping: &Packet) -> bool {
         let FrameEffects { lost, twice, overtaken, corrupted } = self.effects;
-        let late = shaping.delay != Delay::NONE || shaping.bytes_per_s.is_some();
+        let late = shaping.delay().is_some() || shaping.rate_kbit > 0;
         late || lost || twice || overtaken || corrupted
     }
 
@@ -157,18 +160,17 @@ impl DelayLine {
     /// first waits until the link has sent all earlier frames. Then it is delayed, and never due
     /// before earlier frames. The exception is a frame that may be overtaken: it gets an additional
     /// delay, and later frames do not wait for it.
-    fn due(&mut self, length: usize, now: Nanos, shaping: &Shaping) -> Nanos {
+    fn due(&mut self, length: usize, now: Nanos, shaping: &Packet) -> Nanos {
         let mut due = now.0;
-        if let Some(bytes_per_s) = shaping.bytes_per_s {
-            let takes = length as u64 * 1_000_000_000 / bytes_per_s.max(1);
+        if let Some(takes) = (length as u64 * 8 * 1_000_000).checked_div(shaping.rate_kbit) {
             self.sent_at = Nanos(self.sent_at.0.max(now.0).saturating_add(takes));
             due = self.sent_at.0;
         }
-        let alike = self.rng.random::<f64>() < shaping.delay_correlation;
+        let alike = self.happens(shaping.delay_correlation_percent);
         let next = self.rng.next_u64();
         let pace = self.pace.filter(|_| alike).unwrap_or(next);
         self.pace = Some(pace);
-        due = due.saturating_add(shaping.delay.draw(pace).0);
+        due = due.saturating_add(shaping.delay().map_or(0, |delay| delay.draw(pace).0));
         if self.effects.overtaken {
             let later = self.rng.random_range(0..=REORDER_DELAY_MAX.as_nanos() as u64);
             return Nanos(due.saturating_add(later));

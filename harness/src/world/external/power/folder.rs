@@ -115,17 +115,9 @@ impl Past {
 
 /// Reads up to `size` bytes; fewer at the end of the file.
 fn read(file: &File, offset: u64, size: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; size];
-    let mut filled = 0;
-    while filled < size {
-        match file.read_at(&mut bytes[filled..], offset + filled as u64) {
-            Ok(0) => break,
-            Ok(count) => filled += count,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    bytes.truncate(filled);
+    let left = file.metadata()?.len().saturating_sub(offset);
+    let mut bytes = vec![0; left.min(size as u64) as usize];
+    file.read_exact_at(&mut bytes, offset)?;
     Ok(bytes)
 }
 
@@ -138,6 +130,8 @@ struct Files {
     names: BTreeMap<INodeNo, BTreeSet<(INodeNo, OsString)>>,
     /// Open files, and how often they are open.
     open: BTreeMap<INodeNo, (File, usize)>,
+    /// Removed files that stay open until the kernel forgets them.
+    held: BTreeSet<INodeNo>,
     /// The contents of folders when a process began to list them.
     listings: BTreeMap<FileHandle, Vec<(INodeNo, FileType, OsString)>>,
     past: BTreeMap<INodeNo, Past>,
@@ -150,6 +144,7 @@ impl Files {
             root: File::open(path)?,
             names: BTreeMap::new(),
             open: BTreeMap::new(),
+            held: BTreeSet::new(),
             listings: BTreeMap::new(),
             past: BTreeMap::new(),
             next_listing: 0,
@@ -248,8 +243,17 @@ impl Files {
         change(file)
     }
 
-    /// Removes a name. If it was the last one of a file, also drops the data that was kept for
-    /// it.
+    /// Keeps a file open that is about to lose its last name. A process that has just looked it up
+    /// must still be able to open it, and must not get a new file with the same inode number.
+    fn hold(&mut self, about: &Metadata) {
+        let ino = INodeNo(about.ino());
+        let is_last = about.is_file() && about.nlink() == 1 && !self.held.contains(&ino);
+        if is_last && self.start_use(ino).is_ok() {
+            self.held.insert(ino);
+        }
+    }
+
+    /// Removes a name.
     fn remove(
         &mut self,
         parent: INodeNo,
@@ -258,6 +262,7 @@ impl Files {
     ) -> io::Result<()> {
         let path = self.child(parent, name)?;
         let about = fs::symlink_metadata(&path)?;
+        self.hold(&about);
         remove(&path)?;
         self.forget((parent, name), &about);
         Ok(())
@@ -287,7 +292,7 @@ impl Files {
         }
         let (old, new) = (self.child(from.0, from.1)?, self.child(to.0, to.1)?);
         let moved = INodeNo(fs::symlink_metadata(&old)?.ino());
-        let replaced = fs::symlink_metadata(&new).ok();
+        let replaced = fs::symlink_metadata(&new).ok().inspect(|about| self.hold(about));
         fs::rename(old, new)?;
         match replaced {
             // Both names belong to the same file, so nothing has happened.

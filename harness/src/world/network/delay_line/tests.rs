@@ -1,8 +1,8 @@
 //! Tests the delay line in virtual time.
 
 use super::*;
+use crate::plan::nemesis::Distribution;
 use quorate_targets::seed::Seed;
-use quorate_targets::sim::{self, Delay};
 
 const MS: u64 = 1_000_000;
 const BYTES_MAX: usize = 16 << 20;
@@ -24,7 +24,7 @@ fn number(frame: &Bytes) -> u16 {
 }
 
 /// Admits numbered frames, one per millisecond. Returns when each was delivered, in milliseconds.
-fn run(shaping: &Shaping, count: u16) -> Vec<(u64, u16)> {
+fn run(shaping: &Packet, count: u16) -> Vec<(u64, u16)> {
     let mut line = line();
     let mut out = Vec::new();
     for at_ms in 0..u64::from(count) + 1000 {
@@ -40,22 +40,23 @@ fn run(shaping: &Shaping, count: u16) -> Vec<(u64, u16)> {
     out
 }
 
+fn uniform(delay_ms: u64, jitter_ms: u64) -> Packet {
+    Packet { delay_ms, jitter_ms, distribution: Distribution::Uniform, ..Packet::default() }
+}
+
 fn numbers(out: &[(u64, u16)]) -> Vec<u16> {
     out.iter().map(|(_, number)| *number).collect()
 }
 
 #[test]
 fn delays_keep_the_order_and_their_distribution() {
-    let millis = sim::Nanos::from_millis;
-    let (base, jitter) = (millis(50), millis(10));
-    let out = run(&Shaping { delay: Delay::Uniform { base, jitter }, ..Shaping::default() }, 500);
+    let out = run(&uniform(55, 5), 500);
     assert_eq!(numbers(&out), (0..500).collect::<Vec<_>>());
     let waits: Vec<u64> = out.iter().map(|(at, number)| at - u64::from(*number)).collect();
     assert!(waits.iter().all(|wait| (50..=61).contains(wait)), "{waits:?}");
     assert!(waits.iter().any(|wait| *wait >= 58), "jitter is drawn");
 
-    let delay = Delay::Normal { mean: base, deviation: jitter };
-    let out = run(&Shaping { delay, ..Shaping::default() }, 2000);
+    let out = run(&Packet { delay_ms: 50, jitter_ms: 10, ..Packet::default() }, 2000);
     assert_eq!(numbers(&out), (0..2000).collect::<Vec<_>>());
     // A late frame delays those after it, so few are early.
     let waits: Vec<u64> = out.iter().map(|(at, number)| at - u64::from(*number)).collect();
@@ -66,10 +67,8 @@ fn delays_keep_the_order_and_their_distribution() {
 
 #[test]
 fn correlated_delays_repeat() {
-    let (base, jitter) = (sim::Nanos::ZERO, sim::Nanos::from_secs(1));
-    let repeats = |delay_correlation| {
-        let delay = Delay::Uniform { base, jitter };
-        let shaping = Shaping { delay, delay_correlation, ..Shaping::default() };
+    let repeats = |delay_correlation_percent| {
+        let shaping = Packet { delay_correlation_percent, ..uniform(500, 500) };
         let mut line = line();
         // The frames are so far apart that none waits for the previous one.
         let waits = (0..2000).map(|at| at * 2_000 * MS).map(|now| {
@@ -80,13 +79,13 @@ fn correlated_delays_repeat() {
         });
         waits.collect::<Vec<u64>>().windows(2).filter(|pair| pair[0] == pair[1]).count()
     };
-    assert_eq!(repeats(0.0), 0);
-    assert!((420..580).contains(&repeats(0.25)), "{}", repeats(0.25));
+    assert_eq!(repeats(0), 0);
+    assert!((420..580).contains(&repeats(25)), "{}", repeats(25));
 }
 
 #[test]
 fn corrupted_frames_differ_in_one_bit_of_their_bodies() {
-    let shaping = Shaping { corrupt: 0.2, ..Shaping::default() };
+    let shaping = Packet { corrupt_percent: 20, ..Packet::default() };
     let mut line = line();
     let mut damaged = 0;
     for at in 0..2000 {
@@ -99,23 +98,23 @@ fn corrupted_frames_differ_in_one_bit_of_their_bodies() {
         damaged += u32::from(waiting.corrupted);
     }
     assert!((330..470).contains(&damaged), "{damaged}");
-    let always = Shaping { corrupt: 1.0, ..Shaping::default() };
+    let always = Packet { corrupt_percent: 100, ..Packet::default() };
     line.admit(&Bytes::from_static(&[0; HEAD]), Nanos(0), &always).unwrap();
     assert!(!line.pop_due(Nanos(u64::MAX)).unwrap().corrupted, "an empty frame has no bits");
 }
 
 #[test]
 fn loss_duplication_and_reordering_occur_at_their_rates() {
-    let lossy = run(&Shaping { loss: 0.2, ..Shaping::default() }, 2000);
+    let lossy = run(&Packet { loss_percent: 20, ..Packet::default() }, 2000);
     assert!((1520..1680).contains(&lossy.len()), "{}", lossy.len());
 
-    let twice = run(&Shaping { duplicate: 0.2, ..Shaping::default() }, 2000);
+    let twice = run(&Packet { duplicate_percent: 20, ..Packet::default() }, 2000);
     assert!((2320..2480).contains(&twice.len()), "{}", twice.len());
     let mut each = numbers(&twice);
     each.dedup();
     assert_eq!(each.len(), 2000, "none is lost, copies follow at once");
 
-    let mixed = numbers(&run(&Shaping { reorder: 0.2, ..Shaping::default() }, 2000));
+    let mixed = numbers(&run(&Packet { reorder_percent: 20, ..Packet::default() }, 2000));
     let overtaken = mixed.windows(2).filter(|pair| pair[0] > pair[1]).count();
     assert!((200..450).contains(&overtaken), "{overtaken}");
     let mut sorted = mixed.clone();
@@ -125,14 +124,14 @@ fn loss_duplication_and_reordering_occur_at_their_rates() {
 
 #[test]
 fn a_throttled_link_sends_at_its_rate() {
-    let out = run(&Shaping { bytes_per_s: Some(50_000), ..Shaping::default() }, 100);
+    let out = run(&Packet { rate_kbit: 400, ..Packet::default() }, 100);
     let (last, number) = out[99];
     assert_eq!((last, number), (200, 99), "10,000 bytes at 50 bytes a millisecond");
 }
 
 #[test]
 fn delayed_frames_are_released_in_order_and_memory_is_bounded() {
-    let slow = Shaping { delay: Delay::Fixed(sim::Nanos::from_secs(1)), ..Shaping::default() };
+    let slow = Packet { delay_ms: 1000, ..Packet::default() };
     let mut line = line();
     for number in 0..10 {
         line.admit(&frame(number), Nanos(u64::from(number)), &slow).unwrap();
@@ -153,6 +152,11 @@ fn delayed_frames_are_released_in_order_and_memory_is_bounded() {
 
 #[test]
 fn the_random_stream_determines_the_disturbances() {
-    let shaping = Shaping { loss: 0.5, reorder: 0.5, duplicate: 0.1, ..Shaping::default() };
+    let shaping = Packet {
+        loss_percent: 50,
+        reorder_percent: 50,
+        duplicate_percent: 10,
+        ..Packet::default()
+    };
     assert_eq!(run(&shaping, 200), run(&shaping, 200));
 }

@@ -9,7 +9,6 @@
 //! `nft` can do that too, but they cannot delay packets; `tc netem` can, but its rules stay, and
 //! many kernels lack it. Both would also have to be installed on every machine and in every image.
 
-use crate::world::network::Shaping;
 use crate::world::network::delay_line::DelayLine;
 use crate::world::remote::protocol::LinkFault;
 use anyhow::{Context, Result, ensure};
@@ -195,7 +194,7 @@ impl Diversion {
             let line = line.get_or_insert_with(new);
             if is_of_node {
                 // The error says that the packet is lost, which needs no further step.
-                let _ = line.admit(&Bytes::copy_from_slice(packet), now(), &Shaping::of(fault));
+                let _ = line.admit(&Bytes::copy_from_slice(packet), now(), &fault);
             } else if is_for_peer {
                 self.send(packet);
             }

@@ -52,6 +52,14 @@ impl Filesystem for Server {
         answer_entry(reply, self.lock().look_up(parent, name));
     }
 
+    fn forget(&self, _: &Request, ino: INodeNo, _: u64) {
+        let mut files = self.lock();
+        if files.held.remove(&ino) {
+            // This request has no reply.
+            let _ = files.end_use(ino);
+        }
+    }
+
     fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
         match self.lock().attributes(ino) {
             Ok(found) => reply.attr(&TTL, &found),

@@ -104,7 +104,6 @@ fn a_removed_file_is_forgotten_once_it_is_closed() {
     let folder = tempfile::tempdir().unwrap();
     let mut files = Files::open(folder.path()).unwrap();
     let ino = write(&mut files, "file", "unsynced");
-    files.start_use(ino).unwrap();
     files.remove(INodeNo::ROOT, "file".as_ref(), |path| fs::remove_file(path)).unwrap();
     assert!(files.past.contains_key(&ino), "it can still be written");
     files.end_use(ino).unwrap();
