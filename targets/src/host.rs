@@ -113,13 +113,14 @@ impl HostOptions {
         members.sort_unstable();
         members.dedup();
         if members.len() != self.members.len() || !members.contains(&self.id) {
-            return Err(HostError::Members { id: self.id });
+            let why = "the list of members must contain each node once";
+            return Err(HostError::Usage(format!("{why}, including {}", self.id)));
         }
         let config =
             Config { id: self.id, members, bugs: self.bugs.clone(), options: self.options.clone() };
         let missing = config.peers().find(|peer| !self.peers.contains_key(peer));
         match missing {
-            Some(peer) => Err(HostError::PeerAddress { peer }),
+            Some(peer) => Err(HostError::Usage(format!("the address of peer {peer} is missing"))),
             None => Ok(config),
         }
     }
@@ -131,27 +132,10 @@ pub enum HostError {
     /// The target does not exist.
     #[error(transparent)]
     UnknownTarget(#[from] UnknownName),
-    /// The member list is wrong.
-    #[error("the list of members must contain each node once, including {id}")]
-    Members {
-        /// The ID of this node.
-        id: NodeId,
-    },
-    /// The address of a peer is missing.
-    #[error("the address of peer {peer} is missing")]
-    PeerAddress {
-        /// The peer.
-        peer: NodeId,
-    },
-    /// The node rejects its options or its journal, with this message.
+    /// The member list is wrong, the address of a peer is missing, an address would be reachable
+    /// from other machines, or the node rejects its options or its journal.
     #[error("{0}")]
-    Boot(String),
-    /// An address would be reachable from other machines.
-    #[error("{addr} is not a loopback address, so other machines could reach the APIs")]
-    NotLoopback {
-        /// The address.
-        addr: SocketAddr,
-    },
+    Usage(String),
     /// The host cannot listen on an address.
     #[error(
         "cannot listen on {addr} for {who}; if the port is in use, stop the process that uses it, \
@@ -185,14 +169,7 @@ pub enum HostError {
 impl HostError {
     /// Checks whether the error is due to the arguments and not to a problem at run time.
     pub fn is_usage(&self) -> bool {
-        matches!(
-            self,
-            Self::UnknownTarget(_)
-                | Self::Members { .. }
-                | Self::PeerAddress { .. }
-                | Self::Boot(_)
-                | Self::NotLoopback { .. }
-        )
+        matches!(self, Self::UnknownTarget(_) | Self::Usage(_))
     }
 }
 
@@ -262,7 +239,9 @@ async fn listen(
     options: &HostOptions,
 ) -> Result<(TcpListener, SocketAddr), HostError> {
     if !addr.ip().is_loopback() && !options.remote {
-        return Err(HostError::NotLoopback { addr });
+        return Err(HostError::Usage(format!(
+            "{addr} is not a loopback address, so other machines could reach the APIs"
+        )));
     }
     let failed = |source| HostError::Listen { addr, who, source };
     let listener = TcpListener::bind(addr).await.map_err(failed)?;
@@ -299,7 +278,7 @@ impl Host {
             options.disk,
             database.record,
         )?;
-        let node = (database.boot)(config.clone(), records).map_err(HostError::Boot)?;
+        let node = (database.boot)(config.clone(), records).map_err(HostError::Usage)?;
         let clock = SharedClock::default();
         let (sender, inbox) = mpsc::channel(INBOX_MAX);
         let mut tasks = JoinSet::new();

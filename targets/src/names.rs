@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// An unknown name, together with the valid ones.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct UnknownName {
     /// The kind of thing that was named: `target`, `option`, `fault`.
     pub what: String,
@@ -59,8 +59,6 @@ impl fmt::Display for UnknownName {
         }
     }
 }
-
-impl std::error::Error for UnknownName {}
 
 #[cfg(test)]
 mod tests {

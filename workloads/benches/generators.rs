@@ -10,7 +10,7 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_workloads::generator::mix::mix;
 use quorate_workloads::generator::source::repeat;
-use quorate_workloads::generator::{Combine, Context, Generator, Invocation, Next, Thread};
+use quorate_workloads::generator::{Combine, Context, Generator, Invocation, Next};
 use quorate_workloads::options::Options;
 use quorate_workloads::registry;
 use std::collections::VecDeque;
@@ -31,15 +31,14 @@ fn main() {
 /// Drives a generator with half of its threads busy: each new operation completes an older one.
 struct Driver {
     time: u64,
-    threads: Vec<Thread>,
+    threads: Vec<Process>,
     free: Vec<usize>,
     busy: VecDeque<(usize, Event)>,
 }
 
 impl Driver {
     fn new(threads: usize) -> Driver {
-        let thread = |number| Thread { process: Process::Client(number), free: true };
-        let threads: Vec<Thread> = (0..threads as u64).map(thread).collect();
+        let threads: Vec<Process> = (0..threads as u64).map(Process::Client).collect();
         Driver { time: 0, free: (0..threads.len()).collect(), threads, busy: VecDeque::new() }
     }
 
@@ -56,7 +55,7 @@ impl Driver {
         let mut event = Event {
             index: OpIndex(0),
             time: Nanos(self.time),
-            process: self.threads[thread].process,
+            process: self.threads[thread],
             kind: EventType::Invoke,
             f: invocation.f,
             key: invocation.key,
@@ -65,7 +64,6 @@ impl Driver {
             node: None,
             extra: None,
         };
-        self.threads[thread].free = false;
         self.free.retain(|free| *free != thread);
         generator.update(&self.context(), thread, &event);
         event.kind = EventType::Ok;
@@ -73,7 +71,6 @@ impl Driver {
         if self.busy.len() * 2 > self.threads.len()
             && let Some((thread, event)) = self.busy.pop_front()
         {
-            self.threads[thread].free = true;
             let place = self.free.partition_point(|free| *free < thread);
             self.free.insert(place, thread);
             generator.update(&self.context(), thread, &event);

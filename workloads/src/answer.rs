@@ -111,7 +111,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
     } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into())
-        || sent.f.as_str() == "cas" && returned == Some(Value::Int(0))
+        || matches!(sent.f.as_str(), "cas" | "acquire") && returned == Some(Value::Int(0))
     {
         (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
     } else {
@@ -164,7 +164,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 27] = [
+    const ANSWERS: [Row; 28] = [
         ("queue", "enqueue", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
@@ -196,6 +196,7 @@ mod tests {
         ),
         ("watch", "put", r#"[["k",1]]"#, r#"[7,[["k",1]]]"#, Ok(r#"[7,[["k",1]]]"#)),
         ("watch", "put", r#"[["k",1]]"#, "null", Err("[revision,")),
+        ("lock", "acquire", "3", "0", Err("must be `fail`")),
         ("set", "remove", "3", "false", Ok("false")),
         ("watch", "watch", "3", "null", Err("[[revision,")),
     ];

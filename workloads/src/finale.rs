@@ -137,7 +137,10 @@ impl FinalPhase {
         let rest: usize = self.stages.iter().map(Vec::len).sum();
         let (open, all) = (self.open.len() + self.given_up + rest, self.begun + rest);
         (open > 0).then(|| {
-            format!("the final phase is incomplete: {open} of its {all} requests were not answered")
+            format!(
+                "the final phase is incomplete: {open} of its {all} requests were not answered, or \
+                 failed while they waited for missing data"
+            )
         })
     }
 
@@ -171,15 +174,14 @@ impl FinalPhase {
 
     /// Returns the next task that can run now, and a thread for it.
     fn choose(&self, context: &Context<'_>, free: &[usize]) -> Option<((Nanos, usize), usize)> {
-        let process = |thread: usize| context.threads[thread].process;
-        let exists = |client: &&Process| context.threads.iter().any(|t| t.process == **client);
+        let exists = |client: &&Process| context.threads.contains(*client);
         let mut any = None;
         for entry in self.due.range(..=(context.time, usize::MAX)) {
             let thread = match self.clients.get(&entry.1).filter(exists) {
-                Some(client) => free.iter().copied().find(|thread| process(*thread) == *client),
+                Some(client) => free.iter().copied().find(|at| context.threads[*at] == *client),
                 None => *any.get_or_insert_with(|| {
                     let is_taken = |thread: usize| {
-                        self.clients.values().any(|taken| *taken == process(thread))
+                        self.clients.values().any(|taken| *taken == context.threads[thread])
                     };
                     let free: Vec<usize> =
                         free.iter().copied().filter(|thread| !is_taken(*thread)).collect();
@@ -217,7 +219,7 @@ impl Generator for FinalPhase {
             self.due.remove(&entry);
             self.turn.take(&[thread]);
             self.in_flight.insert(thread, entry.1);
-            let invocation = open.task.next(context.threads[thread].process);
+            let invocation = open.task.next(context.threads[thread]);
             return Next::Op { thread, invocation };
         }
         let next = self.due.iter().map(|(due, _)| *due).find(|due| *due > now);

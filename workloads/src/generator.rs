@@ -27,7 +27,6 @@
 //! # let _ = load;
 //! ```
 
-mod combine;
 pub mod independent;
 pub mod mix;
 pub mod opening;
@@ -35,12 +34,13 @@ pub mod source;
 pub mod stagger;
 pub mod time_limit;
 
-pub use combine::Combine;
-
 use quorate_checkers::history::{Event, Nanos, Process};
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
+use quorate_targets::seed::Seed;
+use stagger::Stagger;
 use std::time::Duration;
+use time_limit::TimeLimit;
 
 /// Decides which operation comes next.
 ///
@@ -79,18 +79,10 @@ pub enum Next {
 pub struct Context<'a> {
     /// The current time.
     pub time: Nanos,
-    /// All threads, by number. Their number and order never change. Thread `i` talks to node
-    /// `i mod n`.
-    pub threads: &'a [Thread],
-}
-
-/// A logical thread of the test, which runs one operation at a time.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Thread {
-    /// Its current process. The number grows by the concurrency after each `info`.
-    pub process: Process,
-    /// Whether it can take an operation.
-    pub free: bool,
+    /// The current process of each thread, whose number grows by the concurrency after each `info`.
+    /// A thread runs one operation at a time. The number and order of threads never change. Thread
+    /// `i` talks to node `i mod n`.
+    pub threads: &'a [Process],
 }
 
 /// An operation to be invoked by a process.
@@ -153,6 +145,31 @@ impl<G: Generator + ?Sized> Generator for Box<G> {
         (**self).update(context, thread, event);
     }
 }
+
+/// Methods that wrap a generator. The outermost wrapper is asked first: in
+/// `g.stagger(gap, seed).time_limit(length)`, an operation that is not due keeps the limit waiting.
+pub trait Combine: Generator + Sized {
+    /// Puts the generator in a box, so that it can be joined with generators of other types.
+    fn boxed(self) -> Box<dyn Generator>
+    where
+        Self: 'static,
+    {
+        Box::new(self)
+    }
+
+    /// Spaces operations randomly, on average `gap_mean` apart over all threads. The gaps are
+    /// uniform between 0 and twice the mean. A mean of 0 has no effect.
+    fn stagger(self, gap_mean: Duration, seed: Seed) -> Stagger<Self> {
+        Stagger::new(self, gap_mean, seed)
+    }
+
+    /// Ends `length` after its first operation.
+    fn time_limit(self, length: Duration) -> TimeLimit<Self> {
+        TimeLimit::new(self, length)
+    }
+}
+
+impl<G: Generator> Combine for G {}
 
 /// Returns the earlier of two times to ask again, where `None` means "only after an event".
 fn earlier(a: Option<Nanos>, b: Option<Nanos>) -> Option<Nanos> {

@@ -349,7 +349,7 @@ impl Generator for Load {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
         self.assigned.resize(context.threads.len(), None);
-        let process = Some(context.threads[thread].process);
+        let process = Some(context.threads[thread]);
         let drawn = |rng: &mut ChaCha8Rng, one_in| rng.random_ratio(1, one_in);
         let assigns = drawn(&mut self.rng, ASSIGN_ONE_IN) || self.assigned[thread] != process;
         let invocation = if assigns {

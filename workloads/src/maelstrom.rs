@@ -12,10 +12,9 @@ pub use rpc::{Rpc, RpcError};
 
 use crate::finale::FinalPhase;
 use crate::generator::source::from_fn;
-use crate::generator::{Combine, Generator, Invocation};
+use crate::generator::{Combine, Invocation};
 use crate::replicas::converge;
-use crate::workload::Workload;
-use quorate_checkers::history::Events;
+use crate::workload::{Workload, of_phases};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
@@ -27,17 +26,16 @@ const PHRASES: u32 = 128;
 /// Creates the next operation. The number is that of the next element.
 type Draw = fn(&mut ChaCha8Rng, &mut i64) -> Invocation;
 
-/// A workload with a single object, which has no name.
-struct SingleObject {
-    draw: Draw,
-    seed: Seed,
-    /// The nodes, if all of them must have the same object in the end.
-    nodes: Vec<NodeId>,
-}
-
-/// Creates a workload with a single object, which must be the same on all these nodes in the end.
+/// Creates a workload with a single object, which has no name. It must be the same on all these
+/// nodes in the end.
 pub(crate) fn workload(draw: Draw, seed: Seed, nodes: &[NodeId]) -> Box<dyn Workload> {
-    Box::new(SingleObject { draw, seed, nodes: nodes.to_vec() })
+    let main = move || {
+        let (mut rng, mut next) = (seed.stream("main"), 0);
+        from_fn(move |_, _| Some(draw(&mut rng, &mut next))).boxed()
+    };
+    of_phases(nodes, main, |nodes, events| {
+        if nodes.is_empty() { FinalPhase::new(Vec::new()) } else { converge(events, nodes) }
+    })
 }
 
 /// Draws the operations of `echo`: nodes must return what they receive.
@@ -59,31 +57,8 @@ fn grow(f: &str, rng: &mut ChaCha8Rng, next: &mut i64) -> Invocation {
     Invocation::new(f).value(*next - 1)
 }
 
-impl Workload for SingleObject {
-    fn main(&mut self) -> Box<dyn Generator> {
-        let (draw, mut rng, mut next) = (self.draw, self.seed.stream("main"), 0);
-        from_fn(move |_, _| Some(draw(&mut rng, &mut next))).boxed()
-    }
-
-    fn finale(&mut self, main: Events<'_>) -> FinalPhase {
-        if self.nodes.is_empty() {
-            FinalPhase::new(Vec::new())
-        } else {
-            converge(main, &self.nodes)
-        }
-    }
-}
-
 /// Runs another workload without its final phase. Nodes of Maelstrom may correctly refuse
 /// requests forever, such as followers without a leader.
-pub struct WithoutFinalPhase(pub Box<dyn Workload>);
-
-impl Workload for WithoutFinalPhase {
-    fn main(&mut self) -> Box<dyn Generator> {
-        self.0.main()
-    }
-
-    fn finale(&mut self, _: Events<'_>) -> FinalPhase {
-        FinalPhase::new(Vec::new())
-    }
+pub(crate) fn without_final_phase(mut workload: Box<dyn Workload>) -> Box<dyn Workload> {
+    of_phases(&[], move || workload.main(), |_, _| FinalPhase::new(Vec::new()))
 }

@@ -39,22 +39,13 @@ impl From<BTreeMap<String, String>> for Options {
 }
 
 impl Options {
-    /// Parses strings of the form `K=V`.
-    pub fn parse<S: AsRef<str>>(
-        pairs: impl IntoIterator<Item = S>,
-    ) -> Result<Options, OptionError> {
-        let mut given = BTreeMap::new();
-        for pair in pairs {
-            let pair = pair.as_ref();
-            let Some((name, value)) = pair.split_once('=').filter(|(name, _)| !name.is_empty())
-            else {
-                return Err(OptionError(format!("option `{pair}` is not of the form NAME=VALUE")));
-            };
-            if given.insert(name.to_owned(), value.to_owned()).is_some() {
-                return Err(OptionError(format!("option `{name}` is given twice")));
-            }
-        }
-        Ok(Options { given })
+    /// Parses strings of the form `K=V`, for tests. Panics if one has another form.
+    pub fn parse<S: AsRef<str>>(pairs: impl IntoIterator<Item = S>) -> Options {
+        let split = |pair: S| {
+            let (name, value) = pair.as_ref().split_once('=').expect("an option is K=V");
+            (name.to_owned(), value.to_owned())
+        };
+        Options { given: pairs.into_iter().map(split).collect() }
     }
 
     /// Returns an error if an option is not defined in `specs`.

@@ -21,8 +21,8 @@ use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::kv;
 use crate::options::{OptionError, OptionSpec, Options};
-use crate::workload::{Constructed, Workload};
-use quorate_checkers::history::{Event, Events};
+use crate::workload::{Constructed, of_phases};
+use quorate_checkers::history::Event;
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -62,15 +62,6 @@ const RECENT_MAX: usize = 5;
 /// Of ten cas operations, this many expect the newest known value, the others any of the latest.
 const NEWEST_OF_TEN: u32 = 8;
 
-/// The register workload.
-#[derive(Debug)]
-struct Register {
-    bounds: KeyBounds,
-    roles: Roles,
-    seed: Seed,
-    nodes: Vec<NodeId>,
-}
-
 /// The operations of each thread.
 #[derive(Clone, Copy, Debug)]
 struct Roles {
@@ -96,27 +87,21 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
         return Err(OptionError("the weights `read`, `write` and `cas` are all 0".into()));
     }
     let roles = Roles { readers, weights };
-    Ok(Box::new(Register { bounds, roles, seed, nodes: nodes.to_vec() }))
+    Ok(of_phases(nodes, move || load(bounds, roles, seed.fork("main")), FinalPhase::reads))
 }
 
-impl Workload for Register {
-    fn main(&mut self) -> Box<dyn Generator> {
-        let (roles, seed) = (self.roles, self.seed.fork("main"));
-        let (mut keys, written) = (0_u64, Arc::default());
-        let fresh_key = move || {
-            let name = format!("k{keys}");
-            keys += 1;
-            let (rng, written) = (seed.stream(&name), Arc::clone(&written));
-            let (turn, recent) = (RoundRobin::default(), VecDeque::new());
-            let names = ["read", "write", "cas"].map(Name::from);
-            (Value::str(name), KeyLoad { roles, rng, turn, names, written, recent })
-        };
-        independent(self.bounds, seed, fresh_key).boxed()
-    }
-
-    fn finale(&mut self, main: Events<'_>) -> FinalPhase {
-        FinalPhase::reads(&self.nodes, main)
-    }
+/// Returns the generator of the main phase.
+fn load(bounds: KeyBounds, roles: Roles, seed: Seed) -> Box<dyn Generator> {
+    let (mut keys, written) = (0_u64, Arc::default());
+    let fresh_key = move || {
+        let name = format!("k{keys}");
+        keys += 1;
+        let (rng, written) = (seed.stream(&name), Arc::clone(&written));
+        let (turn, recent) = (RoundRobin::default(), VecDeque::new());
+        let names = ["read", "write", "cas"].map(Name::from);
+        (Value::str(name), KeyLoad { roles, rng, turn, names, written, recent })
+    };
+    independent(bounds, seed, fresh_key).boxed()
 }
 
 /// The generator of one key, which never ends. Its owner adds the key to the operations.

@@ -2,7 +2,7 @@
 
 use crate::counter::{self, Steps};
 use crate::log::{self, Log};
-use crate::maelstrom::{self, WithoutFinalPhase};
+use crate::maelstrom::{self, without_final_phase};
 use crate::options::{OptionSpec, Options};
 use crate::txn::random::{self, Style};
 use crate::txn::{bank, causal_reverse, closed_predicate, g2, long_fork, monotonic, write_skew};
@@ -255,7 +255,7 @@ pub const WORKLOADS: &[Entry] = &[
         options: register::OPTIONS,
         checks: &[Check::Linearizable(ModelKind::Register), STATS],
         construct: |options, seed, nodes| {
-            Ok(Box::new(WithoutFinalPhase(register::workload(options, seed, nodes)?)))
+            register::workload(options, seed, nodes).map(without_final_phase)
         },
         ..ECHO
     },
@@ -265,7 +265,7 @@ pub const WORKLOADS: &[Entry] = &[
         about: "transactions that read and write registers",
         checks: &[Check::Transactions(Transactions::Register), STATS],
         construct: |options, seed, nodes| {
-            Ok(Box::new(WithoutFinalPhase(random::workload(Style::Wr, options, seed, nodes)?)))
+            random::workload(Style::Wr, options, seed, nodes).map(without_final_phase)
         },
         ..TXN_LIST_APPEND
     },
@@ -306,7 +306,7 @@ const TXN_LIST_APPEND: Entry = Entry {
     options: random::OPTIONS,
     checks: &[Check::Transactions(Transactions::Append), STATS],
     construct: |options, seed, nodes| {
-        Ok(Box::new(WithoutFinalPhase(random::workload(Style::Append, options, seed, nodes)?)))
+        random::workload(Style::Append, options, seed, nodes).map(without_final_phase)
     },
     ..ECHO
 };

@@ -7,10 +7,9 @@
 
 use crate::finale::FinalPhase;
 use crate::generator::source::from_fn;
-use crate::generator::{Combine, Generator, Invocation};
+use crate::generator::{Combine, Invocation};
 use crate::options::{OptionSpec, Options};
-use crate::workload::{Constructed, Workload};
-use quorate_checkers::history::Events;
+use crate::workload::{Constructed, of_phases};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
@@ -21,30 +20,17 @@ const SKIP: OptionSpec = OptionSpec::new("skip", "0", "the first nodes, which ge
 /// The options of this workload.
 pub const OPTIONS: &[OptionSpec] = &[KEYS, SKIP];
 
-struct Storm {
-    keys: i64,
-    nodes: Vec<NodeId>,
-    seed: Seed,
-}
-
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
     let keys = options.number(&KEYS, 1, 1_000_000)? as i64;
     let skipped = options.number(&SKIP, 0, nodes.len().saturating_sub(1) as u64)? as usize;
-    Ok(Box::new(Storm { keys, nodes: nodes[skipped..].to_vec(), seed }))
-}
-
-impl Workload for Storm {
-    fn main(&mut self) -> Box<dyn Generator> {
-        let (keys, nodes, mut rng) = (self.keys, self.nodes.clone(), self.seed.stream("storm"));
-        let reads = from_fn(move |_, _| {
-            let node = nodes.get(rng.random_range(0..nodes.len().max(1))).copied();
-            Some(Invocation { node, ..Invocation::new("read").key(rng.random_range(0..keys)) })
-        });
-        reads.boxed()
-    }
-
-    fn finale(&mut self, _: Events<'_>) -> FinalPhase {
-        FinalPhase::at_each(&self.nodes, [Invocation::new("read").key(0)])
-    }
+    let (asked, mut rng) = (nodes[skipped..].to_vec(), seed.stream("storm"));
+    let reads = from_fn(move |_, _| {
+        let node = asked.get(rng.random_range(0..asked.len().max(1))).copied();
+        Some(Invocation { node, ..Invocation::new("read").key(rng.random_range(0..keys)) })
+    });
+    let main = move || reads.clone().boxed();
+    Ok(of_phases(&nodes[skipped..], main, |nodes, _| {
+        FinalPhase::at_each(nodes, [Invocation::new("read").key(0)])
+    }))
 }

@@ -126,8 +126,7 @@ fn complete(
     outcome: Outcome,
     result: impl FnOnce(Vec<MicroOp>) -> Value,
 ) -> Completion {
-    let reads = |op: &MicroOp| matches!(op.0, Kind::R | Kind::Scan | Kind::None);
-    let uncertain = uncertain(ops.iter().all(reads));
+    let uncertain = uncertain(ops.iter().all(|op| op.0.is_read_only()));
     let Outcome::Answered(api::Response::Txn(response)) = outcome else {
         return unanswered(invocation, uncertain, outcome);
     };

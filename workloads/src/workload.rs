@@ -13,6 +13,7 @@ use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::Model;
 use quorate_checkers::transactions;
 use quorate_targets::api::{Outcome, Request, kv::Session};
+use quorate_targets::node::NodeId;
 
 /// A property that the histories of a workload must have, which also selects the checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,5 +74,30 @@ pub trait Workload: Send {
     /// Converts the outcome of a request to the completion of the operation.
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
         kv::decode(invocation, outcome)
+    }
+}
+
+/// Creates a workload from its two phases. Everything else is the default of [`Workload`].
+pub(crate) fn of_phases(
+    nodes: &[NodeId],
+    main: impl FnMut() -> Box<dyn Generator> + Send + 'static,
+    finale: fn(&[NodeId], Events<'_>) -> FinalPhase,
+) -> Box<dyn Workload> {
+    Box::new(Phases { nodes: nodes.to_vec(), main, finale })
+}
+
+struct Phases<M> {
+    nodes: Vec<NodeId>,
+    main: M,
+    finale: fn(&[NodeId], Events<'_>) -> FinalPhase,
+}
+
+impl<M: FnMut() -> Box<dyn Generator> + Send> Workload for Phases<M> {
+    fn main(&mut self) -> Box<dyn Generator> {
+        (self.main)()
+    }
+
+    fn finale(&mut self, main: Events<'_>) -> FinalPhase {
+        (self.finale)(&self.nodes, main)
     }
 }

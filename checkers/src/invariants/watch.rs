@@ -29,6 +29,7 @@
 //! store was empty. Cost: O(n log n) for n changes.
 
 use super::Findings;
+use crate::final_phase;
 use crate::history::{EventType, History, OpView, Process};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
@@ -123,6 +124,9 @@ pub fn check(history: &History) -> CheckerReport {
             store.explain(*op, *change, value, &mut findings);
         }
     }
+    if let Some(why) = stalled(history, &store) {
+        findings.undecided(|| why);
+    }
     let known = store.changes.into_iter().map(|(change, (_, shown_by))| (change, shown_by));
     let known: Vec<KnownChange<'_>> = known.collect();
     let mut watches: BTreeMap<Process, Watch<'_>> = BTreeMap::new();
@@ -157,6 +161,20 @@ pub fn check(history: &History) -> CheckerReport {
         findings.give_up(why.to_owned());
     }
     findings.report(count, "no watch reported a change")
+}
+
+/// Names a node whose watches did not reach the last put, although a run has waited for that.
+fn stalled(history: &History, store: &Store<'_>) -> Option<String> {
+    let begin = final_phase::complete(history).filter(|_| history.is_run())?.index;
+    let (newest, _) = store.puts.iter().rfind(|(_, put)| put.output().is_some())?;
+    let mut reached = BTreeMap::new();
+    for op in history.ops().filter(|op| op.invoke.index > begin) {
+        let mut messages = op.output().and_then(messages).into_iter().flatten();
+        *reached.entry(op.invoke.node()?).or_insert(false) |=
+            messages.any(|it| it.revision >= *newest);
+    }
+    let (node, _) = reached.into_iter().find(|(_, has_reached)| !has_reached)?;
+    Some(format!("no watch at {node} reached revision {newest} within the recovery time"))
 }
 
 pub(super) fn malformed(op: &OpView<'_>, findings: &mut Findings) {

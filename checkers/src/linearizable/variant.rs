@@ -27,27 +27,18 @@ use crate::history::{
 };
 use crate::value::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
-/// The time limit for operations with an unknown outcome.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Variant {
-    /// They take effect at any time after their invocation, or never.
-    #[default]
-    Plain,
-    /// They take effect before the client gives up waiting, or never.
-    Strict,
-    /// They take effect before the client's next operation, or never.
-    Durable,
-}
-
-impl fmt::Display for Variant {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Variant::Plain => "linearizable",
-            Variant::Strict => "strict-linearizable",
-            Variant::Durable => "durable-linearizable",
-        })
+crate::named_enum! {
+    /// The time limit for operations with an unknown outcome.
+    #[derive(Default)]
+    pub enum Variant {
+        /// They take effect at any time after their invocation, or never.
+        #[default]
+        Plain = "linearizable",
+        /// They take effect before the client gives up waiting, or never.
+        Strict = "strict-linearizable",
+        /// They take effect before the client's next operation, or never.
+        Durable = "durable-linearizable",
     }
 }
 

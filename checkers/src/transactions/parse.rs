@@ -21,6 +21,7 @@
 use super::options::Workload;
 use super::predicate::Predicate;
 use super::table::{Action, KeyId, ListId, Outcome, Table, ValueId};
+use crate::final_phase::key_text;
 use crate::history::{EventType, EventView, History, INITIAL, OpIndex, OpView, Process};
 use crate::in_order;
 use crate::value::Value;
@@ -378,9 +379,9 @@ fn rows_of(
 pub(crate) fn row_key<'h>(keys: &RowKeys<'h>, name: &'h Value) -> &'h Value {
     let respelled = || {
         let parsed = Value::from_json(name.as_str()?)?;
-        keys.get(&text(&parsed)).filter(|key| key.as_str().is_none())
+        keys.get(&key_text(&parsed)).filter(|key| key.as_str().is_none())
     };
-    keys.get(&text(name)).or_else(respelled).copied().unwrap_or(name)
+    keys.get(&key_text(name)).or_else(respelled).copied().unwrap_or(name)
 }
 
 pub(crate) fn row_keys(history: &History) -> RowKeys<'_> {
@@ -390,15 +391,11 @@ pub(crate) fn row_keys(history: &History) -> RowKeys<'_> {
             if let Some([name, key, ..]) = item.as_list()
                 && name.as_str() != Some("rp")
             {
-                keys.entry(text(key)).or_insert(key);
+                keys.entry(key_text(key)).or_insert(key);
             }
         }
     }
     keys
-}
-
-fn text(key: &Value) -> String {
-    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 
 /// Returns whether a completion has the same micro-operations as the invocation, except for the
@@ -514,7 +511,7 @@ mod tests {
     #[test]
     fn maps_name_rows_in_any_spelling() {
         let rows = [Value::Int(1), Value::list([Value::Int(1), Value::Int(2)]), Value::str("2")];
-        let keys: RowKeys<'_> = rows.iter().map(|key| (text(key), key)).collect();
+        let keys: RowKeys<'_> = rows.iter().map(|key| (key_text(key), key)).collect();
         for (name, row) in [("1.0", Some(&rows[0])), ("[1, 2]", Some(&rows[1])), ("2.0", None)] {
             let name = Value::str(name);
             assert_eq!(row_key(&keys, &name), row.unwrap_or(&name));

@@ -246,8 +246,7 @@ fn first_report(folder: &Path) -> Option<PathBuf> {
 fn numbered<N: FromStr + Ord>(folder: &Path, start: &str, end: &str) -> Result<Vec<(N, PathBuf)>> {
     let message = || format!("cannot read {}", folder.display());
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder).with_context(message)? {
-        let path = entry.with_context(message)?.path();
+    for path in results::list(folder).with_context(message)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let number = name.strip_prefix(start).and_then(|rest| rest.strip_suffix(end)?.parse().ok());
         found.extend(number.map(|number| (number, path)));

@@ -7,13 +7,13 @@
 use super::{Options, Tally};
 use crate::run::results;
 use crate::terminal::output;
-use crate::usage::{file_error, usage_error, usage_error_from};
+use crate::usage::{file_error, usage_error};
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{env, fmt, fs};
+use std::{env, fmt};
 
 /// The maximum number of shards, which is that of an indexed job of Kubernetes.
 const SHARDS_MAX: u64 = 100_000;
@@ -165,11 +165,9 @@ pub struct Findings {
 pub fn merge(folders: &[PathBuf]) -> Result<Findings> {
     let mut paths = Vec::new();
     for folder in folders {
-        let entries = fs::read_dir(folder)
+        let entries = results::list(folder)
             .map_err(|error| file_error(error, format!("cannot read {}", folder.display())))?;
-        for entry in entries {
-            paths.push(entry.map_err(usage_error_from)?.path());
-        }
+        paths.extend(entries);
     }
     paths.retain(|path| {
         path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"shard-"))

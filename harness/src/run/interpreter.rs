@@ -146,6 +146,7 @@ impl<'a> Interpreter<'a> {
         let mut finale = self.run.workload.finale(self.recorder.events()).recovery(recovery);
         let sent = self.world.state().sent;
         self.note(FINAL_PHASE, sent)?;
+        self.clients.splits_sessions = self.run.plan.external.is_some();
         self.interpret(&mut finale, &[], recovery * FINAL_PHASE_MAX)?;
         self.drain(&mut finale)?;
         if self.is_over() || !finale.is_over() {

@@ -62,29 +62,10 @@ pub enum JournalError {
         /// The cause.
         source: io::Error,
     },
-    /// The file is not the journal of this node.
-    #[error("{} is not the journal of this node: {why}; choose another data directory", file.display())]
-    Foreign {
-        /// The file.
-        file: PathBuf,
-        /// A description of the file.
-        why: String,
-    },
-    /// A record is damaged although intact ones follow.
-    #[error(
-        "the journal {} is damaged: record {record} at offset {offset} is corrupt, but intact \
-         records follow, so this is not a torn write; restore the file from a copy, or delete the \
-         data directory and give the node a new ID",
-        file.display()
-    )]
-    Damaged {
-        /// The file.
-        file: PathBuf,
-        /// The number of the record, from 0.
-        record: usize,
-        /// The offset of the record in bytes.
-        offset: usize,
-    },
+    /// The file is not the journal of this node, or a record is damaged although intact ones
+    /// follow.
+    #[error("{0}")]
+    Damaged(String),
     /// An intact record cannot be parsed as one of this target.
     #[error(
         "record {record} of the journal {}, at offset {offset}, is intact, but this version \

@@ -105,26 +105,11 @@ pub enum Stop {
     },
 }
 
-/// The error for a setup from which no cluster can be created.
+/// The error for a setup from which no cluster can be created: the number of nodes is 0 or too
+/// high, or they are not numbered from 1 without gaps.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SetupError {
-    /// The number of nodes is 0 or too high.
-    #[error("a cluster must have 1 to {max} nodes, not {nodes}")]
-    Size {
-        /// The requested number of nodes.
-        nodes: usize,
-        /// The maximum number of nodes.
-        max: usize,
-    },
-    /// The nodes are not numbered from 1 without gaps.
-    #[error("node number {position} must have the ID n{position}, not {id}")]
-    Numbering {
-        /// The position in the list of nodes, from 1.
-        position: usize,
-        /// The node's ID.
-        id: NodeId,
-    },
-}
+#[error("{0}")]
+pub struct SetupError(pub(super) String);
 
 /// The violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

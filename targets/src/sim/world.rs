@@ -85,11 +85,13 @@ impl Simulation {
     pub(super) fn new(seed: Seed, setup: Setup, nodes: Box<dyn Nodes>) -> Result<Self, SetupError> {
         let size = setup.nodes.len();
         if !(1..=NODES_MAX).contains(&size) {
-            return Err(SetupError::Size { nodes: size, max: NODES_MAX });
+            let why = format!("a cluster must have 1 to {NODES_MAX} nodes, not {size}");
+            return Err(SetupError(why));
         }
-        for (index, config) in setup.nodes.iter().enumerate() {
-            if usize::from(config.id.0) != index + 1 {
-                return Err(SetupError::Numbering { position: index + 1, id: config.id });
+        for (position, id) in (1_usize..).zip(setup.nodes.iter().map(|config| config.id)) {
+            if usize::from(id.0) != position {
+                let why = format!("node number {position} must have the ID n{position}, not {id}");
+                return Err(SetupError(why));
             }
         }
         let host = |config| NodeHost::new(seed, config, setup.disk);

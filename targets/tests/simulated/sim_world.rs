@@ -4,8 +4,8 @@ use crate::sim_toy::{N1, N2, N3, Request, Response, Timer, Toy};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
-    Delay, Detail, Fault, Injected, Nanos, NodeEvent, Observer, Output, Setup, SetupError, Stop,
-    View, Violation, World,
+    Delay, Detail, Fault, Injected, Nanos, NodeEvent, Observer, Output, Setup, Stop, View,
+    Violation, World,
 };
 
 /// Returns a world of three running toys with manual timers.
@@ -212,12 +212,11 @@ fn an_endless_loop_is_detected() {
 
 #[test]
 fn invalid_setups_are_rejected() {
-    let new = |setup| World::<Toy>::new(Seed(1), setup).err();
-    let nodes = 0;
-    assert_eq!(new(Setup::new(0)), Some(SetupError::Size { nodes, max: 128 }));
+    let new = |setup| World::<Toy>::new(Seed(1), setup).err().unwrap().to_string();
+    assert_eq!(new(Setup::new(0)), "a cluster must have 1 to 128 nodes, not 0");
     let mut gap = Setup::new(2);
     gap.nodes.remove(0);
-    assert_eq!(new(gap), Some(SetupError::Numbering { position: 1, id: N2 }));
+    assert_eq!(new(gap), "node number 1 must have the ID n1, not n2");
 }
 
 /// The invariant that no node has more than two values. It also counts crashes and starts.

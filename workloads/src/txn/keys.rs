@@ -108,7 +108,7 @@ mod tests {
     use quorate_targets::seed::Seed;
 
     fn keys(options: &[&str]) -> Keys {
-        let options = Options::parse(options).unwrap();
+        let options = Options::parse(options);
         Keys::new(KeyOptions::from_options(&options).unwrap())
     }
 

@@ -16,7 +16,7 @@ use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
     Cluster, ClusterEvent, Delay, Detail, DiskBehaviour, Fault, Gate, Setup, Survival, World,
 };
-use quorate_workloads::generator::{Context, Generator, Invocation, Next, Thread};
+use quorate_workloads::generator::{Context, Generator, Invocation, Next};
 use quorate_workloads::options::Options;
 use quorate_workloads::registry;
 use quorate_workloads::workload::{Check, Workload};
@@ -43,7 +43,7 @@ struct Driver {
     cluster: Cluster,
     workload: Box<dyn Workload>,
     history: Builder,
-    threads: Vec<Thread>,
+    threads: Vec<Process>,
     sessions: Vec<u64>,
     open: Vec<Option<Invocation>>,
 }
@@ -60,16 +60,15 @@ impl Driver {
         // Here only clients detect violations; the soak test checks the protocol's invariants.
         let world: World<Eventual> = World::new(seed, setup).unwrap();
         let cluster = Cluster::new(world, Policy::default());
-        let options = Options::parse(run.options).unwrap();
+        let options = Options::parse(run.options);
         let nodes: Vec<_> = cluster.members().collect();
         let entry = registry::find(run.workload).unwrap();
         let workload = entry.create(&options, seed, &nodes).unwrap();
-        let thread = |n| Thread { process: Process::Client(n), free: true };
         Driver {
             cluster,
             workload,
             history: Builder::default(),
-            threads: (0..THREADS as u64).map(thread).collect(),
+            threads: (0..THREADS as u64).map(Process::Client).collect(),
             sessions: vec![0; THREADS],
             open: vec![None; THREADS],
         }
@@ -117,14 +116,13 @@ impl Driver {
             Next::Done => return false,
         };
         let node = asked.node.unwrap_or(NodeId((thread % 5) as u16 + 1));
-        let process = self.threads[thread].process;
+        let process = self.threads[thread];
         let Process::Client(number) = process else { return true };
         self.sessions[thread] += 1;
         let session = Session { client: number + 1, seq: self.sessions[thread] };
         let request = self.workload.encode(&asked, session);
         let value = asked.value.clone();
         let event = self.record(process, EventType::Invoke, &asked, value, Some(node));
-        self.threads[thread].free = false;
         self.report(generator, thread, &event);
         self.open[thread] = Some(Invocation { node: Some(node), ..asked });
         self.cluster.begin(thread, node, request);
@@ -139,7 +137,7 @@ impl Driver {
                 panic!("{event:?}");
             };
             let Some(asked) = self.open[thread].take() else { continue };
-            let process = self.threads[thread].process;
+            let process = self.threads[thread];
             if let Process::Client(number) = process {
                 self.workload.learn(number + 1, &outcome);
             }
@@ -148,10 +146,9 @@ impl Driver {
             if done.kind == EventType::Info
                 && let Process::Client(number) = process
             {
-                self.threads[thread].process = Process::Client(number + THREADS as u64);
+                self.threads[thread] = Process::Client(number + THREADS as u64);
                 self.sessions[thread] = 0;
             }
-            self.threads[thread].free = true;
             self.report(generator, thread, &event);
         }
     }
@@ -196,7 +193,7 @@ fn carry_out(run: &Run<'_>, seed: u64) -> History {
             fault = Nanos(fault.0 + rng.random_range(500_000_000..3_000_000_000));
         }
         let thread = rng.random_range(0..THREADS);
-        if driver.threads[thread].free {
+        if driver.open[thread].is_none() {
             driver.ask(main.as_mut(), thread);
         }
         let next = Nanos(driver.now().0 + rng.random_range(0..2 * step));
@@ -210,7 +207,7 @@ fn carry_out(run: &Run<'_>, seed: u64) -> History {
     let mut finale = driver.workload.finale(driver.history.history().events());
     for turn in 0.. {
         let thread = turn % THREADS;
-        if driver.threads[thread].free && !driver.ask(&mut finale, thread) {
+        if driver.open[thread].is_none() && !driver.ask(&mut finale, thread) {
             break;
         }
         let next = Nanos(driver.now().0 + 1_000_000);

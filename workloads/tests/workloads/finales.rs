@@ -12,7 +12,7 @@ use quorate_workloads::registry;
 use quorate_workloads::workload::{Completion, Workload};
 
 fn construct(name: &str, options: &[String], nodes: &[NodeId]) -> Box<dyn Workload> {
-    let options = Options::parse(options).unwrap();
+    let options = Options::parse(options);
     registry::find(name).unwrap().create(&options, Seed(1), nodes).unwrap()
 }
 

@@ -10,7 +10,7 @@ use quorate_workloads::registry;
 
 #[test]
 fn each_acquired_lock_is_used_and_released() {
-    let options = Options::parse(["writes=2"]).unwrap();
+    let options = Options::parse(["writes=2"]);
     let entry = registry::find("lock").unwrap();
     let mut workload = entry.create(&options, Seed(1), &[NodeId(1)]).unwrap();
     let setup = Setup { operations_max: 300, ..Setup::clients(3) };

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 fn orders(options: &[&str]) -> Box<dyn Workload> {
     let entry = registry::find("orders").expect("it is there");
     let nodes: Vec<NodeId> = (1..=5).map(NodeId).collect();
-    let options = Options::parse(options).expect("well-formed");
+    let options = Options::parse(options);
     entry.create(&options, Seed(7), &nodes).expect("good options")
 }
 

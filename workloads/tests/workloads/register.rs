@@ -96,7 +96,7 @@ fn nodes() -> Vec<NodeId> {
 
 fn register(seed: Seed, options: &[&str]) -> Box<dyn Workload> {
     let entry = registry::find("register").expect("it is there");
-    let options = Options::parse(options).expect("well-formed");
+    let options = Options::parse(options);
     entry.create(&options, seed, &nodes()).expect("good options")
 }
 

@@ -16,7 +16,7 @@ use serde_json::json;
 
 fn construct(options: &[&str]) -> Result<Box<dyn Workload>, String> {
     let entry = registry::find("register").map_err(|error| error.to_string())?;
-    let options = Options::parse(options).map_err(|error| error.to_string())?;
+    let options = Options::parse(options);
     entry.create(&options, Seed(1), &[NodeId(1)]).map_err(|error| error.to_string())
 }
 
@@ -26,9 +26,6 @@ fn invalid_options_are_explained() {
     let misspelt = format!("unknown option `kets`; did you mean `keys`? Available: {there_is}");
     let unlike = format!("unknown option `shards`. Available: {there_is}");
     let cases: &[(&[&str], &str)] = &[
-        (&["keys"], "option `keys` is not of the form NAME=VALUE"),
-        (&["=3"], "option `=3` is not of the form NAME=VALUE"),
-        (&["keys=1", "keys=2"], "option `keys` is given twice"),
         (&["keys=many"], "option `keys` must be a whole number from 1 to 10000, not `many`"),
         (&["keys=0"], "option `keys` must be a whole number from 1 to 10000, not `0`"),
         (&["read=-1"], "option `read` must be a whole number from 0 to 1000000, not `-1`"),
@@ -54,7 +51,7 @@ fn each_workload_is_found_by_name_and_accepts_its_defaults() {
     for entry in WORKLOADS {
         assert_eq!(registry::find(entry.name).map(|found| found.name), Ok(entry.name));
         let spelt_out = entry.options.iter().map(|spec| format!("{}={}", spec.name, spec.default));
-        let options = Options::parse(spelt_out).expect("defaults are well-formed");
+        let options = Options::parse(spelt_out);
         assert!(entry.create(&options, Seed(1), &[NodeId(1)]).is_ok(), "{}", entry.name);
         assert!(!entry.checks.is_empty(), "{} checks nothing", entry.name);
     }

@@ -6,7 +6,7 @@
 
 use quorate_checkers::history::{Event, EventType, History, Nanos, OpIndex, Process};
 use quorate_checkers::value::Value;
-use quorate_workloads::generator::{Context, Generator, Invocation, Next, Thread};
+use quorate_workloads::generator::{Context, Generator, Invocation, Next};
 use quorate_workloads::workload::Completion;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -105,7 +105,8 @@ struct Simulation<'a> {
     generator: &'a mut dyn Generator,
     system: &'a mut dyn System,
     clients: u64,
-    threads: Vec<Thread>,
+    threads: Vec<Process>,
+    is_free: Vec<bool>,
     time: u64,
     /// By time of completion, then by order of invocation.
     in_progress: BTreeMap<(u64, usize), InProgress>,
@@ -125,7 +126,8 @@ pub(crate) fn simulate(
         generator,
         system,
         clients: setup.clients as u64,
-        threads: clients.map(|process| Thread { process, free: true }).collect(),
+        is_free: vec![true; setup.clients],
+        threads: clients.collect(),
         time: 0,
         in_progress: BTreeMap::new(),
         invoked: 0,
@@ -160,17 +162,16 @@ pub(crate) fn recorded(events: &[Event]) -> History {
 
 impl Simulation<'_> {
     fn ask(&mut self) -> Next {
-        let free = |(number, thread): (usize, &Thread)| thread.free.then_some(number);
-        let allowed: Vec<usize> = self.threads.iter().enumerate().filter_map(free).collect();
+        let allowed: Vec<usize> = (0..self.threads.len()).filter(|at| self.is_free[*at]).collect();
         let context = Context { time: Nanos(self.time), threads: &self.threads };
         self.generator.next(&context, &allowed)
     }
 
     fn invoke(&mut self, thread: usize, invocation: Invocation) {
-        assert!(self.threads[thread].free, "thread {thread} is busy");
-        let process = self.threads[thread].process;
+        assert!(self.is_free[thread], "thread {thread} is busy");
+        let process = self.threads[thread];
         let due = self.time + self.system.latency(process, &invocation);
-        self.threads[thread].free = false;
+        self.is_free[thread] = false;
         let request =
             Completion { kind: EventType::Invoke, value: invocation.value.clone(), error: None };
         let event = self.record(process, &invocation, request);
@@ -186,12 +187,12 @@ impl Simulation<'_> {
             }
             let InProgress { thread, process, invocation } = entry.remove();
             let completion = self.system.complete(process, &invocation);
-            self.threads[thread].free = true;
+            self.is_free[thread] = true;
             let event = self.record(process, &invocation, completion);
             let kind = event.kind;
             self.report(thread, &event);
             if let (Process::Client(number), EventType::Info) = (process, kind) {
-                self.threads[thread].process = Process::Client(number + self.clients);
+                self.threads[thread] = Process::Client(number + self.clients);
             }
         }
     }

@@ -80,7 +80,7 @@ impl System for Store<'_> {
 }
 
 fn construct(name: &str, options: &[&str], seed: Seed) -> Box<dyn Workload> {
-    let options = Options::parse(options).unwrap();
+    let options = Options::parse(options);
     let nodes = [NodeId(1), NodeId(2), NodeId(3)];
     registry::find(name).unwrap().create(&options, seed, &nodes).unwrap()
 }
@@ -266,7 +266,7 @@ fn invalid_options_are_explained() {
         ("bank", &["negative-balances=maybe"], "must be yes or no"),
         ("g2", &["keys=3"], "unknown option `keys`"),
     ] {
-        let parsed = Options::parse(options).unwrap();
+        let parsed = Options::parse(options);
         let made = registry::find(name).unwrap().create(&parsed, Seed(1), &[NodeId(1)]);
         let error = made.err().map(|error| error.to_string()).unwrap_or_default();
         assert!(error.contains(expected), "{name} {options:?}: {error}");

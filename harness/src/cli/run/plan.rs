@@ -71,6 +71,17 @@ fn complete(
     plan.seed = Seed(args.seed.unwrap_or_else(random_seed));
     plan.fail_fast = args.fail_fast;
     plan.workload_options.extend(pairs("--workload-opt", &args.workload_options)?);
+    // These workloads use all the data, not only keys of their own.
+    let uses_all = ["bank", "closed-predicate", "watch"].contains(&plan.workload.as_str())
+        || plan.workload.ends_with("-counter")
+            && plan.workload_options.get("keys").is_some_and(|it| it == "0");
+    if uses_all && file.as_ref().is_some_and(|it| !it.starts_nodes() && it.client_url().is_none()) {
+        return Err(usage_error(format!(
+            "{}: {} needs an empty database, but this server may already contain data. Use a \
+             target file with `start`",
+            plan.target, plan.workload
+        )));
+    }
     draw_faults(&mut plan, file.as_ref(), args)?;
     aim_faults(&mut plan, file.as_ref(), args)?;
     Ok((plan, file))
@@ -146,14 +157,6 @@ fn external(
             checking::default_guarantee(entry)
         )));
     };
-    // These workloads read all the data, not only their own keys.
-    let may_have_data = !file.starts_nodes() && file.client_url().is_none();
-    if may_have_data && ["bank", "closed-predicate", "watch"].contains(&wanted) {
-        return Err(usage_error(format!(
-            "{argument}: {wanted} needs an empty database, but this server may already contain \
-             data. Use a target file with `start`"
-        )));
-    }
     if args.workload.is_none() && file.promises.len() > 1 && !args.output.quiet {
         let others = promises.keys().map(String::as_str).filter(|other| *other != wanted);
         let others = others.collect::<Vec<_>>().join(", ");

@@ -16,18 +16,19 @@ use quorate_checkers::value::{Name, Value};
 use quorate_targets::api::kv::Session;
 use quorate_targets::api::{Outcome, Response, txn};
 use quorate_targets::node::NodeId;
-use quorate_workloads::generator::{Invocation, Thread};
+use quorate_workloads::generator::Invocation;
 use quorate_workloads::workload::{Completion, Workload};
 use std::collections::BTreeMap;
 
 /// All client threads.
 pub(super) struct Clients {
     /// The threads as generators see them.
-    pub(super) threads: Vec<Thread>,
+    pub(super) threads: Vec<Process>,
     /// The free threads, in ascending order.
     pub(super) free: Vec<usize>,
     slots: Vec<Slot>,
-    is_external: bool,
+    /// Whether reads have a process for each connection.
+    pub(super) splits_sessions: bool,
 }
 
 /// One client thread.
@@ -55,12 +56,11 @@ impl Clients {
             let others = BTreeMap::new();
             Slot { node: node(), process, others, newest: process, seq: 0, open: None }
         };
-        let thread = |process| Thread { process: Process::Client(process), free: true };
         Clients {
-            threads: (0..count as u64).map(thread).collect(),
+            threads: (0..count as u64).map(Process::Client).collect(),
             free: (0..count).collect(),
             slots: (0..count as u64).map(slot).collect(),
-            is_external: plan.external.is_some(),
+            splits_sessions: false,
         }
     }
 
@@ -71,7 +71,6 @@ impl Clients {
 
     /// Sets whether a thread may get an operation.
     pub(super) fn set_free(&mut self, thread: usize, is_free: bool) {
-        self.threads[thread].free = is_free;
         match self.free.binary_search(&thread) {
             Ok(place) if !is_free => _ = self.free.remove(place),
             Err(place) if is_free => self.free.insert(place, thread),
@@ -92,7 +91,7 @@ impl Clients {
         slot.open = Some(invocation.clone());
         let node = invocation.node.unwrap_or(slot.node);
         let is_new = node != slot.node && !slot.others.contains_key(&node);
-        if self.is_external && is_new && is_final_read(&invocation) {
+        if self.splits_sessions && is_new && is_read(&invocation) {
             slot.newest += self.threads.len() as u64;
             slot.others.insert(node, slot.newest);
         }
@@ -119,20 +118,20 @@ impl Clients {
                 (workload.decode(&invocation, outcome), invocation)
             }
         };
-        let is_closed = self.is_external && kind == EventType::Fail && is_final_read(&invocation);
+        let is_closed = self.splits_sessions && kind == EventType::Fail && is_read(&invocation);
         let node = invocation.node.unwrap_or(slot.node);
         let event = Event { kind, value, error, extra, ..slot.event(invocation) };
         if (kind == EventType::Info || is_closed) && slot.others.remove(&node).is_none() {
             slot.newest += self.threads.len() as u64;
             (slot.process, slot.seq) = (slot.newest, 0);
-            self.threads[thread].process = Process::Client(slot.process);
+            self.threads[thread] = Process::Client(slot.process);
         }
         Ok(Some(event))
     }
 }
 
-fn is_final_read(invocation: &Invocation) -> bool {
-    invocation.node.is_some() && matches!(invocation.f.as_str(), "read" | "txn")
+fn is_read(invocation: &Invocation) -> bool {
+    matches!(invocation.f.as_str(), "read" | "txn")
 }
 
 /// Returns the fields for the timestamp that the database has given a transaction, if it has one.

@@ -162,13 +162,11 @@ impl CommandError {
 impl ClientProcess {
     fn start(deployment: &Deployment, node: NodeId) -> io::Result<ClientProcess> {
         let mut process = deployment.start_client(node)?;
-        let (stdin, stdout) = (process.0.stdin.take(), process.0.stdout.take());
         let no_pipe = || io::Error::other("its stdin or stdout is not connected");
-        let answers = FramedRead::new(
-            stdout.ok_or_else(no_pipe)?,
-            LinesCodec::new_with_max_length(ANSWER_MAX),
-        );
-        Ok(ClientProcess { process, stdin: stdin.ok_or_else(no_pipe)?, answers })
+        let stdin = process.0.stdin.take().ok_or_else(no_pipe)?;
+        let stdout = process.0.stdout.take().ok_or_else(no_pipe)?;
+        let answers = FramedRead::new(stdout, LinesCodec::new_with_max_length(ANSWER_MAX));
+        Ok(ClientProcess { process, stdin, answers })
     }
 
     /// Sends one operation and waits for the answer. Also returns its text.
@@ -426,12 +424,16 @@ fn completion(
     mut reply: Reply,
 ) -> Result<Completion, String> {
     let error = reply.fields.remove("error").map(Value::from).filter(|error| !error.is_null());
+    let result = reply.fields.remove("value").map(Value::from);
     let (kind, value) = match reply.kind {
         Kind::Fail => (EventType::Fail, invocation.value.clone()),
+        // The client may have got a message, but no answer to its acknowledgement.
+        Kind::Info if sent.f.as_str() == "dequeue" && matches!(result, Some(Value::Int(1..))) => {
+            (EventType::Info, result.unwrap_or_default())
+        }
         Kind::Info => (EventType::Info, invocation.value.clone()),
         Kind::Ok => {
-            let result =
-                answer::result(workload, sent, reply.fields.remove("value").map(Value::from))?;
+            let result = answer::result(workload, sent, result)?;
             (EventType::Ok, with_keys(&invocation.value, result))
         }
     };

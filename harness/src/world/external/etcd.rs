@@ -138,7 +138,7 @@ impl Client {
                 let txn = Txn {
                     compare: vec![has_value(&key, &old)],
                     success: self.puts(&key, &key, &new),
-                    failure: vec![gateway::range(&key, None, false)],
+                    failure: vec![gateway::range(&key, false)],
                 };
                 match self.gateway.txn(&txn).await? {
                     (true, _) => Ok(kv::Response::Done),
@@ -183,7 +183,7 @@ impl Client {
         }
         let mut keys: BTreeMap<String, KeyValue> =
             ops.iter().map(|op| (op.1.clone(), KeyValue::default())).collect();
-        let ranges = keys.keys().map(|key| gateway::range(key, None, self.serializable)).collect();
+        let ranges = keys.keys().map(|key| gateway::range(key, self.serializable)).collect();
         let reads = Txn { success: ranges, ..Txn::default() };
         // This step only reads, so a failure has no effect.
         let read = self.gateway.txn(&reads).await.map_err(CallError::into_refused);

@@ -235,7 +235,7 @@ fn parse(answer: &Message) -> Result<Value, CallError> {
     let why = error["description"].as_str().unwrap_or("an error without a description").to_owned();
     match error["code"].as_u64() {
         _ if error["err_code"] == NO_MESSAGE => Ok(Value::Null),
-        Some(code) if refusals::nats(code) => Err(CallError::Refused(why)),
+        Some(code) if refusals::NATS.contains(&code) => Err(CallError::Refused(why)),
         _ => Err(CallError::Unknown(why)),
     }
 }

@@ -46,7 +46,7 @@ pub(super) struct Client {
 
 impl From<RedisError> for CallError {
     fn from(error: RedisError) -> CallError {
-        if error.code().is_some_and(refusals::redis) {
+        if error.code().is_some_and(|word| refusals::REDIS.contains(&word)) {
             CallError::Refused(error.to_string())
         } else {
             CallError::Unknown(error.to_string())

@@ -28,7 +28,7 @@ const POSTGRES: &[&str] = &[
 ];
 
 /// Error numbers from the `MySQL` Server Error Message Reference, and of `MariaDB`.
-const MYSQL: &[u16] = &[
+pub(super) const MYSQL: &[u16] = &[
     1020, // the row has changed since it was read
     1044, 1142, // no privilege for the database or the table
     1047, // a Galera node that is not ready refuses all statements
@@ -44,7 +44,7 @@ const MYSQL: &[u16] = &[
 
 /// The codes of gRPC for invalid and forbidden requests. etcd's own errors are in
 /// `api/v3rpc/rpctypes/error.go`; those with these codes are found before the request is proposed.
-const ETCD: &[i64] = &[
+pub(super) const ETCD: &[i64] = &[
     3,  // invalid argument
     5,  // not found, such as a lease
     7,  // permission denied
@@ -56,7 +56,7 @@ const ETCD: &[i64] = &[
 
 /// The first words of errors with which Redis refuses a command before it runs it (`server.c`).
 /// `ERR` is not among them.
-const REDIS: &[&str] = &[
+pub(super) const REDIS: &[&str] = &[
     "ASK",
     "BUSY",
     "CLUSTERDOWN",
@@ -76,26 +76,10 @@ const REDIS: &[&str] = &[
 ];
 
 /// The codes of `JetStream` for invalid requests and missing streams (`server/errors.json`).
-const NATS: &[u64] = &[400, 404];
+pub(super) const NATS: &[u64] = &[400, 404];
 
 pub(super) fn postgres(state: &str) -> bool {
     POSTGRES.iter().any(|start| state.starts_with(start))
-}
-
-pub(super) fn mysql(number: u16) -> bool {
-    MYSQL.contains(&number)
-}
-
-pub(super) fn etcd(code: i64) -> bool {
-    ETCD.contains(&code)
-}
-
-pub(super) fn redis(word: &str) -> bool {
-    REDIS.contains(&word)
-}
-
-pub(super) fn nats(code: u64) -> bool {
-    NATS.contains(&code)
 }
 
 #[cfg(test)]
@@ -109,10 +93,11 @@ mod tests {
         let postgres_errors = ["08P01", "08007", "40003", "57P01", "57014", "XX000", "58000"];
         assert!(!postgres_errors.into_iter().any(postgres));
         // A failed COMMIT, a shutdown, an interrupted query, unknown errors, lost connections.
-        assert!(![1180, 1053, 1317, 1105, 1927, 2006, 2013, 9001].into_iter().any(mysql));
+        let mysql_errors = [1180, 1053, 1317, 1105, 1927, 2006, 2013, 9001];
+        assert!(!mysql_errors.iter().any(|it| MYSQL.contains(it)));
         // Unknown, a timeout, no space, internal, unavailable.
-        assert!(![0, 2, 4, 8, 13, 14].into_iter().any(etcd));
-        assert!(!["ERR", "UNBLOCKED"].into_iter().any(redis));
-        assert!(![408, 500, 503].into_iter().any(nats));
+        assert!(![0, 2, 4, 8, 13, 14].iter().any(|it| ETCD.contains(it)));
+        assert!(!["ERR", "UNBLOCKED"].iter().any(|it| REDIS.contains(it)));
+        assert!(![408, 500, 503].iter().any(|it| NATS.contains(it)));
     }
 }

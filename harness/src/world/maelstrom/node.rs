@@ -101,12 +101,9 @@ impl Nodes {
     }
 
     async fn initialize(&self, node: NodeId, incarnation: u32) -> Result<(), ClusterError> {
-        let names = self.plan.members.iter().map(|node| Value::str(node.to_string()));
-        let fields = [
-            ("type".into(), "init".into()),
-            ("node_id".into(), node.to_string().into()),
-            ("node_ids".into(), Value::list(names.collect::<Vec<_>>())),
-        ];
+        let names: Vec<String> = self.plan.members.iter().map(NodeId::to_string).collect();
+        let id = Value::str(node.to_string());
+        let fields = [("type", Value::str("init")), ("node_id", id), ("node_ids", names.into())];
         // The node may need answers from other nodes, whose `init` is not complete either. If it
         // has sent nothing, it may not have read `init` yet.
         let release_requests = async {
@@ -118,7 +115,7 @@ impl Nodes {
             std::future::pending::<()>().await;
         };
         let requests = async {
-            self.request(node, "init", Value::Map(fields.into())).await?;
+            self.request(node, "init", Value::object(fields)).await?;
             // After a restart, clients are waiting. The node needs its neighbours to serve them.
             if incarnation > 1 { self.send_topology(node).await } else { Ok(()) }
         };

@@ -128,12 +128,7 @@ pub(crate) fn open<R>(
         Err(error) => return Err(io_error(error)),
     };
     let owner = format::Owner { target: target.to_owned(), node: id.0 };
-    let scan = format::scan(&bytes, &owner).map_err(|damage| match damage {
-        format::Damage::Foreign(why) => JournalError::Foreign { file: path.clone(), why },
-        format::Damage::Middle { record, offset } => {
-            JournalError::Damaged { file: path.clone(), record, offset }
-        }
-    })?;
+    let scan = format::scan(&bytes, &owner).map_err(|damage| damaged(&path, damage))?;
     let mut records = Vec::new();
     for (record, range) in scan.payloads.into_iter().enumerate() {
         let offset = range.start;
@@ -162,6 +157,20 @@ pub(crate) fn open<R>(
         folders.try_for_each(|folder| folder.sync_all()).map_err(unusable)?;
     }
     Ok((Journal::new(storage, path, disk), records))
+}
+
+fn damaged(path: &Path, damage: format::Damage) -> JournalError {
+    let file = path.display();
+    JournalError::Damaged(match damage {
+        format::Damage::Foreign(why) => {
+            format!("{file} is not the journal of this node: {why}; choose another data directory")
+        }
+        format::Damage::Middle { record, offset } => format!(
+            "the journal {file} is damaged: record {record} at offset {offset} is corrupt, but \
+             intact records follow, so this is not a torn write; restore the file from a copy, or \
+             delete the data directory and give the node a new ID"
+        ),
+    })
 }
 
 /// Opens a file for writing; creates it if necessary.

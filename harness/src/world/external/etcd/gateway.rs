@@ -108,8 +108,8 @@ pub(super) fn has_revision(key: &str, revision: i64) -> Value {
 }
 
 /// Returns a `range` for a transaction.
-pub(super) fn range(key: &str, end: Option<&str>, serializable: bool) -> Value {
-    json!({"request_range": range_of(key, end, serializable)})
+pub(super) fn range(key: &str, serializable: bool) -> Value {
+    json!({"request_range": range_of(key, None, serializable)})
 }
 
 fn range_of(key: &str, end: Option<&str>, serializable: bool) -> Value {
@@ -157,7 +157,7 @@ impl Gateway {
             // Between the client and etcd there may be a gateway, which answers errors of its own.
             match serde_json::from_slice::<Answer>(&body) {
                 Ok(answer) if status == StatusCode::OK && answer.header.is_some() => Ok(answer),
-                Ok(answer) if refusals::etcd(answer.code) => {
+                Ok(answer) if refusals::ETCD.contains(&answer.code) => {
                     Err(CallError::Refused(answer.message))
                 }
                 _ => {

@@ -28,7 +28,7 @@ impl From<Error> for SqlError {
         SqlError {
             message: server_error.message.clone(),
             state: Some(server_error.state.clone()),
-            is_refusal: refusals::mysql(server_error.code),
+            is_refusal: refusals::MYSQL.contains(&server_error.code),
             is_permanent: PERMANENT.contains(&server_error.code),
         }
     }
@@ -40,17 +40,11 @@ impl Driver for Conn {
     }
 
     fn run<'a>(&'a mut self, sql: &'a str) -> Running<'a, Rows> {
-        Box::pin(async move {
-            let rows: Vec<Row> = self.query(sql).await?;
-            Ok(rows.into_iter().map(columns).collect())
-        })
+        Box::pin(async move { Ok(as_text(self.query(sql).await?)) })
     }
 
     fn find<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, Rows> {
-        Box::pin(async move {
-            let rows: Vec<Row> = self.exec(sql, texts.to_vec()).await?;
-            Ok(rows.into_iter().map(columns).collect())
-        })
+        Box::pin(async move { Ok(as_text(self.exec(sql, texts.to_vec()).await?)) })
     }
 
     fn change<'a>(&'a mut self, sql: &'a str, texts: &'a [&'a str]) -> Running<'a, u64> {
@@ -61,11 +55,11 @@ impl Driver for Conn {
     }
 }
 
-fn columns(row: Row) -> Vec<String> {
+fn as_text(rows: Vec<Row>) -> Rows {
     let text = |value| match value {
         Value::NULL => "null".to_owned(),
         Value::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
         other => other.as_sql(true),
     };
-    row.unwrap().into_iter().map(text).collect()
+    rows.into_iter().map(|row| row.unwrap().into_iter().map(text).collect()).collect()
 }
