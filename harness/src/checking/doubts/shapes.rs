@@ -161,15 +161,15 @@ fn missing_argument(history: &History) -> Option<String> {
 pub(in crate::checking) fn change_of_other_keys(
     history: &History,
 ) -> impl Fn(&Anomaly) -> Option<String> {
-    let harmless =
-        ["acquire", "contains", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
-    let has_unnamed = history.ops().any(|op| op.key().is_none() && ASKS.contains(&op.verb()));
+    let harmless = ["acquire", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
+    let asks = |f| ASKS.contains(&f) || f == "contains";
+    let has_unnamed = history.ops().any(|op| op.key().is_none() && asks(op.verb()));
     let first = history.ops().find(|op| op.key().is_some());
     // The first operation that may change each key, and under `None`, all keys.
     let mut changes = BTreeMap::new();
     for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
         let f = op.verb();
-        if ASKS.contains(&f) || harmless.contains(&f) || harmless.contains(&op.f().as_str()) {
+        if asks(f) || harmless.contains(&f) || harmless.contains(&op.f().as_str()) {
             continue;
         }
         let is_known = ADDS.contains(&f) || matches!(f, "write" | "cas" | "remove");

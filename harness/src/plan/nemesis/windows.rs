@@ -161,10 +161,12 @@ fn without_outcomes(history: &History) -> Vec<Window> {
             ["kill", "stop", "start"].map(|it| firsts.get(&*format!("{it}{rest}")));
         let down = text::label(&format!("kill{rest}"));
         let role = match verb {
-            "kill" | "stop" if kill.is_some() => FaultEvent::Begins(down),
+            "kill" | "stop" if kill.is_some() && f != "stop" => FaultEvent::Begins(down),
             "start" | "restart" | "recover" if kill.is_some() => FaultEvent::Ends(down),
             // A `start` may be the repair of what was stopped before.
-            "start" if stop < start && rest != "-partition" => FaultEvent::Other,
+            "start" if stop < start && !FaultKind::ALL.iter().any(|it| it.events()[0] == f) => {
+                FaultEvent::Other
+            }
             "start" | "stop" if rest.is_empty() => fault_event(&format!("{verb}-fault")),
             "heal" => fault_event("stop-partition"),
             _ => fault_event(f),
@@ -306,6 +308,7 @@ mod tests {
         assert_eq!(spans("start start stop stop start start"), ["fault 0-3", "fault 4-5"]);
         assert_eq!(spans("start kill pause kill start resume"), ["kill 1-4", "pause 2-5"]);
         assert_eq!(spans("kill-kv start-kv kill recover start"), ["kill-kv 0-1", "kill 2-3"]);
+        assert_eq!(spans("stop-packet start-packet kill start stop"), ["packet 1-4", "kill 2-3"]);
         assert!(spans("stop-db start-db stop-db start-db start").is_empty());
     }
 

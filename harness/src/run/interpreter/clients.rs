@@ -4,7 +4,7 @@
 //! forever. So the thread then continues under a new process number, as in Jepsen.
 //!
 //! A process is also a session. A real database has a connection for each node, which may be
-//! replaced after a failure. Final reads go to all nodes, so they have a process for each connection.
+//! replaced after a failure. Final reads go to all nodes, so each connection gets a process.
 
 use crate::plan::Plan;
 use crate::usage::usage_error;
