@@ -351,10 +351,10 @@ impl Caller for CommandClient {
         // A new process could not continue a watch.
         let is_watch = matches!(job.request, Request::Watch(_));
         if !self.is_renewed && !is_watch && self.deployment.has_stale_clients() {
-            // The next operation at each node fails, which ends its session in the history.
             self.is_renewed = true;
             self.running.clear();
             self.unready = None;
+            self.prepare(node).await;
         }
         let had_process = self.running.contains_key(&node);
         let unready = self.unready.take().filter(|(unready, _)| *unready == node);
