@@ -90,6 +90,8 @@ pub struct Tally {
     pub starved: u64,
     /// The number and the command line of the first undecided run, and why it is undecided.
     pub first_undecided: Option<(u64, String, String)>,
+    /// The number of the first other run that is neither valid nor failed, and why it is not valid.
+    pub first_untested: Option<(u64, String)>,
     /// The total virtual time in nanoseconds.
     pub virtual_ns: u128,
     /// The total number of simulator events.
@@ -168,6 +170,8 @@ impl Tally {
         self.starved += other.starved;
         let firsts = self.first_undecided.take().into_iter().chain(other.first_undecided);
         self.first_undecided = firsts.min();
+        let firsts = self.first_untested.take().into_iter().chain(other.first_untested);
+        self.first_untested = firsts.min();
         self.virtual_ns += other.virtual_ns;
         self.events += other.events;
         self.operations += other.operations;
@@ -229,10 +233,15 @@ fn outcome(number: u64, plan: &Plan) -> Tally {
     };
     let undecided = trial.undecided();
     let is_idle = plan.clients_only && checks_only_success(plan);
+    let mut doubts = trial.verdict.checkers.values().filter(|it| it.valid == Valid::Unknown);
+    let untested = is_idle
+        .then(|| "the target does not guarantee what this workload checks".to_owned())
+        .or_else(|| doubts.find_map(|report| report.why.clone()));
     let failed = trial.failure().map(|failure| FailedRun { number, plan: plan.clone(), failure });
     Tally {
         valid: u64::from(trial.verdict.valid == Valid::True && !is_idle),
         starved: u64::from(undecided.is_some() && trial.is_starved()),
+        first_untested: untested.filter(|_| undecided.is_none()).map(|why| (number, why)),
         virtual_ns: u128::from(trial.end.0),
         events: trial.counts.events,
         operations: trial.history.operations().len() as u64,

@@ -40,7 +40,10 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         || !case.claims.registers.is_empty()
         || case.claims.guarantees.contains(&&BANK);
     if may_forget && let Some(value) = only_result(case.history) {
-        return Some(format!("no change became visible to other operations: all read {value}"));
+        return Some(format!(
+            "no change became visible to other operations: all read {value}. Check that the \
+             client commits, and that it reads from where it writes"
+        ));
     }
     if !needs_faults {
         return None;

@@ -326,10 +326,9 @@ fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]
         outln!("{}", summary::wrap(why, 4));
         outln!("{}", style.dim(&summary::wrap(command, 4)));
     }
-    if tally.failures.is_empty() && tally.valid + tally.undecided < tally.runs {
+    if let Some((_, why)) = tally.first_untested.as_ref().filter(|_| tally.failures.is_empty()) {
         let runs = text::count((tally.runs - tally.valid - tally.undecided) as usize, "run");
-        outln!("  {runs} tested little: too few operations succeeded, faults had no effect,");
-        outln!("  or the target does not guarantee what this workload checks");
+        outln!("  {runs} tested little; the first one:\n{}", summary::wrap(why, 4));
     }
     print_failures(tally, style);
     for failure in saved {

@@ -92,5 +92,6 @@ fn the_correct_store_with_true_time_has_no_failures() {
     assert!(!output.contains("not reached"), "{output}");
     // With wrong clocks, it does not promise what this workload checks.
     let idle = format!("--seeds 2 -c 2 -r 50 -w causal-reverse --clients-only {faults}");
-    assert!(hunt(&format!("{idle} commit=spanner"), 2).contains("2 runs tested little"));
+    let why = "2 runs tested little; the first one:\n    the target does not guarantee";
+    assert!(hunt(&format!("{idle} commit=spanner"), 2).contains(why));
 }
