@@ -66,6 +66,8 @@ struct UnexplainedViolation {
     violations: u64,
     /// The operations that cause the first violation.
     causes: BTreeSet<Node>,
+    /// The first session without a valid view, for the models that require views.
+    session: Option<u32>,
 }
 
 /// The violation of a model, if there is one. An error explains why the model is undecided.

@@ -102,7 +102,7 @@ pub(super) fn consistent(
     let graph = Graph::new(registers, &[]);
     let steps = first.iter().flat_map(|edge| [(edge.to, edge.from), (edge.from, edge.reader)]);
     let causes = steps.flat_map(|(from, to)| proof(registers, &graph, from, to)).collect();
-    Ok(Some(UnexplainedViolation { violations: readers.len() as u64, causes }))
+    Ok(Some(UnexplainedViolation { violations: readers.len() as u64, causes, session: None }))
 }
 
 /// Returns those pairs whose `to` comes causally before their `from`. Pairs are sorted, and each
@@ -158,7 +158,7 @@ pub(super) fn convergent(
             causes.extend(proof(registers, &base, edge.from, edge.reader));
         }
     })?;
-    Ok(Some(UnexplainedViolation { violations: keys.len() as u64, causes }))
+    Ok(Some(UnexplainedViolation { violations: keys.len() as u64, causes, session: None }))
 }
 
 /// Describes the violation if the causal order itself has a cycle: some reads saw effects that
@@ -185,5 +185,5 @@ pub(super) fn circular(
     }
     let cycle = graph.shorten(cycle);
     let causes = ends(jumps(registers, &cycle, cycle[0]));
-    UnexplainedViolation { violations: broken.len() as u64, causes }
+    UnexplainedViolation { violations: broken.len() as u64, causes, session: None }
 }

@@ -246,11 +246,12 @@ impl<'h, 'o> ConsistencyChecker<'h, 'o> {
 
 /// Explains a violation by the smallest part of the history that shows it.
 fn explain(registers: &ReadsFrom<'_>, model: Model, broken: &UnexplainedViolation) -> Anomaly {
-    let part = reduce::smallest(registers, &broken.causes, |part| breaks(part, model));
+    let breaks = |part: &Table| in_part(&ReadsFrom::new(part), model).is_some();
+    let part = reduce::smallest(registers, &broken.causes, breaks);
     let part = part.as_ref().map(ReadsFrom::new);
     let small = part.as_ref().filter(|part| part.len() <= explain::OPERATIONS_MAX);
     let explanation =
-        small.and_then(|part| explain::explain(part, model, first_broken(part, model)));
+        small.and_then(|part| explain::explain(part, model, in_part(part, model)?.session));
     let ops = match &part {
         Some(part) => part.events(1..part.len() as Node),
         None => registers.events(broken.causes.iter().copied()),
@@ -302,11 +303,10 @@ fn violated(model: Model, violations: u64, anomaly: Anomaly) -> ModelResult {
     ModelResult { model, valid: Valid::False, why, violations, anomaly, implied_by: None }
 }
 
-/// Returns whether a small table violates a model.
-fn breaks(part: &Table, model: Model) -> bool {
-    let registers = ReadsFrom::new(part);
+/// Returns the violation of a model in a small part of a history.
+fn in_part(part: &ReadsFrom<'_>, model: Model) -> Option<UnexplainedViolation> {
     let options = Options { threads: 1, ..Options::default() };
-    registers.flawed() == 0 && matches!(find(&registers, model, &options), Ok(Some(_)))
+    if part.flawed() == 0 { find(part, model, &options).ok()? } else { None }
 }
 
 /// Returns a violation of one of the models weaker than sequential consistency.
@@ -359,20 +359,5 @@ fn views(registers: &ReadsFrom<'_>, views: &Views<'_, '_>, options: &Options<'_>
         return if open { Err("the check reached its time limit".into()) } else { Ok(None) };
     };
     let causes = View::new(views, first as u32 + 1).causes();
-    Ok(Some(UnexplainedViolation { violations, causes }))
-}
-
-/// Returns the first session without a valid view, for the models that require views.
-fn first_broken(registers: &ReadsFrom<'_>, model: Model) -> Option<u32> {
-    let pasts = match model {
-        Model::Pram => None,
-        Model::CausalMemory => {
-            let order = Graph::new(registers, &[]).order().ok()?;
-            Some(CausalPasts::new(registers, &order, usize::MAX)?)
-        }
-        _ => return None,
-    };
-    let views = Views::new(registers, pasts);
-    let mut sessions = 1..registers.sessions() as u32;
-    sessions.find(|session| View::new(&views, *session).refute(&|| false) == Some(true))
+    Ok(Some(UnexplainedViolation { violations, causes, session: Some(first as u32 + 1) }))
 }

@@ -28,17 +28,6 @@ struct Edge {
     reason: Reason,
 }
 
-/// A read of `old`, although it comes after the write `new`, which itself comes after `old`.
-struct Contradiction {
-    reader: Node,
-    old: Node,
-    new: Node,
-    /// The path from the old write to the new one; empty if the old value is the initial one.
-    old_to_new: Vec<usize>,
-    /// The path from the new write to the reader.
-    seen: Vec<usize>,
-}
-
 struct Explainer<'r, 't> {
     registers: &'r ReadsFrom<'t>,
     model: Model,
@@ -56,7 +45,7 @@ pub(super) fn explain(
     explainer.add_preserved_order(session);
     let mut end = match explainer.cycle() {
         Some(path) => explainer.describe_cycle(&path),
-        None => explainer.contradiction(session).map(|found| explainer.describe(&found))?,
+        None => explainer.contradiction(session)?,
     };
     let operations = explainer.list_operations();
     if let Some(session) = session {
@@ -101,8 +90,8 @@ impl Explainer<'_, '_> {
         nodes.filter_map(|node| self.path(node, node, self.edges.len())).min_by_key(Vec::len)
     }
 
-    /// Derives new edges until one contradicts the known ones.
-    fn contradiction(&mut self, session: Option<u32>) -> Option<Contradiction> {
+    /// Derives new edges until one contradicts the known ones, and describes that.
+    fn contradiction(&mut self, session: Option<u32>) -> Option<String> {
         let kept = self.edges.len();
         loop {
             let before = self.edges.len();
@@ -112,11 +101,11 @@ impl Explainer<'_, '_> {
             for (reader, old, new) in self.sites(session) {
                 let Some(seen) = self.path(new, reader, limit) else { continue };
                 if old == INITIAL {
-                    return Some(Contradiction { reader, old, new, old_to_new: Vec::new(), seen });
+                    return Some(self.describe(reader, old, new, &seen));
                 }
                 let known = if self.model == Model::Causal { kept } else { self.edges.len() };
                 if let Some(old_to_new) = self.path(old, new, known) {
-                    return Some(Contradiction { reader, old, new, old_to_new, seen });
+                    return Some(self.describe(reader, old, new, &[old_to_new, seen].concat()));
                 }
                 if self.model != Model::Causal && self.path(new, old, self.edges.len()).is_none() {
                     let why = Reason::Seen { reader, path: seen };
@@ -153,18 +142,19 @@ impl Explainer<'_, '_> {
         format!("{}: each comes before the next, and the last before the first.", steps.join("; "))
     }
 
-    fn describe(&self, found: &Contradiction) -> String {
-        let Contradiction { reader, old, new, .. } = found;
-        let (r, n) = (name(*reader), name(*new));
+    /// Describes a read of `old`, although a `path` leads from there through the write `new` to the
+    /// reader. If the old value is the initial one, the path begins at `new`.
+    fn describe(&self, reader: Node, old: Node, new: Node, path: &[usize]) -> String {
+        let (r, n) = (name(reader), name(new));
         let mut steps = Vec::new();
         let mut explained = Vec::new();
-        for at in found.old_to_new.iter().chain(&found.seen) {
+        for at in path {
             self.premises(*at, &mut explained, &mut steps);
         }
-        let older = if *old == INITIAL {
+        let older = if old == INITIAL {
             "the initial value".to_owned()
         } else {
-            format!("the value of {}, which comes before {n}", name(*old))
+            format!("the value of {}, which comes before {n}", name(old))
         };
         format!("{}. So {r} comes after {n}, but it sees {older}.", steps.join("; "))
     }

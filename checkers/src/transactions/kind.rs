@@ -8,27 +8,19 @@
 //! *Elle*, VLDB 2020.)
 
 use crate::verdict::Anomaly;
-use std::fmt;
 use std::sync::LazyLock;
 
 macro_rules! kinds {
     ($($variant:ident $name:literal $about:literal $([$($implied:ident)+])?;)*) => {
-        /// A kind of anomaly.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        #[repr(u8)]
-        pub enum AnomalyKind {
-            $(#[doc = $about] $variant,)*
+        crate::named_enum! {
+            /// A kind of anomaly, with its established name. The most basic ones come first.
+            #[repr(u8)]
+            pub enum AnomalyKind {
+                $(#[doc = $about] $variant = $name,)*
+            }
         }
 
         impl AnomalyKind {
-            /// All kinds, the most basic ones first.
-            pub const ALL: &[AnomalyKind] = &[$(AnomalyKind::$variant,)*];
-
-            /// Returns the established name of the anomaly.
-            pub fn name(self) -> &'static str {
-                match self { $(AnomalyKind::$variant => $name,)* }
-            }
-
             /// Returns a description in one line.
             pub fn about(self) -> &'static str {
                 match self { $(AnomalyKind::$variant => $about,)* }
@@ -96,7 +88,7 @@ static IMPLIED: LazyLock<Vec<KindSet>> = LazyLock::new(|| {
     fn closed(kind: AnomalyKind) -> KindSet {
         kind.implied().iter().copied().map(closed).fold(KindSet::EMPTY.with(kind), KindSet::or)
     }
-    AnomalyKind::ALL.iter().copied().map(closed).collect()
+    AnomalyKind::ALL.into_iter().map(closed).collect()
 });
 
 impl AnomalyKind {
@@ -108,7 +100,7 @@ impl AnomalyKind {
             "GSIb" => "G-SIb",
             name => name,
         };
-        AnomalyKind::ALL.iter().copied().find(|kind| kind.name() == old)
+        AnomalyKind::ALL.into_iter().find(|kind| kind.name() == old)
     }
 
     /// Returns the kind of a reported anomaly.
@@ -126,12 +118,6 @@ impl AnomalyKind {
     pub fn implied_by(self) -> KindSet {
         let those = AnomalyKind::ALL.iter().filter(|kind| kind.implies().contains(self));
         those.copied().collect()
-    }
-}
-
-impl fmt::Display for AnomalyKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 
@@ -175,7 +161,7 @@ impl KindSet {
 
     /// Iterates over the kinds in the order of [`AnomalyKind::ALL`].
     pub fn iter(self) -> impl Iterator<Item = AnomalyKind> {
-        AnomalyKind::ALL.iter().copied().filter(move |kind| self.contains(*kind))
+        AnomalyKind::ALL.into_iter().filter(move |kind| self.contains(*kind))
     }
 }
 
@@ -192,7 +178,7 @@ mod tests {
     #[test]
     fn names_are_unique_and_found() {
         for kind in AnomalyKind::ALL {
-            assert_eq!(AnomalyKind::from_name(kind.name()), Some(*kind));
+            assert_eq!(AnomalyKind::from_name(kind.name()), Some(kind));
         }
         assert_eq!(AnomalyKind::from_name("G7"), None);
     }

@@ -49,28 +49,19 @@ impl<'a> TimedAccesses<'a> {
     /// Returns a lower bound of k. If a write lies entirely between the latest moment of another
     /// write and the start of a read that returned the other one, it must come between the two.
     pub(super) fn below(&self) -> u32 {
-        let mut inner: Vec<(u32, u32)> = self.writes[1..]
-            .iter()
-            .filter(|write| write.latest != NEVER)
-            .map(|write| (write.latest, write.begin))
-            .collect();
-        inner.sort_unstable();
-        let mut begins: Vec<u32> = inner.iter().map(|(_, begin)| *begin).collect();
-        begins.sort_unstable();
-        let mut reads: Vec<(u32, u32)> = self
-            .accesses
-            .iter()
-            .filter_map(|access| Some((access.begin, self.writes[access.read? as usize].latest)))
-            .collect();
-        reads.sort_unstable();
-        let mut counts = Counts::new(begins.len());
-        let mut ended = inner.into_iter().peekable();
+        let mut ended: Vec<usize> = (1..self.writes.len()).collect();
+        ended.sort_unstable_by_key(|number| self.writes[*number].latest);
+        let mut ended = ended.into_iter().peekable();
+        let mut counts = Counts::new(self.writes.len());
         let mut most = 0;
-        for (begin, latest) in reads {
-            while let Some((_, began)) = ended.next_if(|(end, _)| *end < begin) {
-                counts.add(begins.partition_point(|other| *other < began));
+        // Accesses and writes are in the order of their starts.
+        for access in self.accesses {
+            while let Some(number) = ended.next_if(|it| self.writes[*it].latest < access.begin) {
+                counts.add(number);
             }
-            most = most.max(counts.from(begins.partition_point(|other| *other <= latest)));
+            let Some(seen) = access.read else { continue };
+            let latest = self.writes[seen as usize].latest;
+            most = most.max(counts.from(self.writes.partition_point(|it| it.begin <= latest)));
         }
         most + 1
     }

@@ -19,7 +19,9 @@ pub(super) struct Explainer<'a, 'b, 'c> {
 }
 
 /// Returns a function of a position: the greatest second item of the pairs whose first precedes it.
-fn latest_before(pairs: impl Iterator<Item = (u32, u32)>) -> impl Fn(u32) -> Option<u32> {
+pub(super) fn latest_before(
+    pairs: impl Iterator<Item = (u32, u32)>,
+) -> impl Fn(u32) -> Option<u32> {
     let mut pairs: Vec<_> = pairs.collect();
     pairs.sort_unstable();
     (1..pairs.len()).for_each(|at| pairs[at].1 = pairs[at].1.max(pairs[at - 1].1));

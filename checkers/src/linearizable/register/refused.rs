@@ -65,7 +65,7 @@ fn heads(zones: &[(ValueId, Zone)], order: fn(&Zone) -> u64) -> Vec<ValueId> {
     zones.into_iter().map(|(head, _)| head).collect()
 }
 
-/// Returns whether some order of the chains gives each of these refused calls a moment at which
+/// Returns whether some order of the chains gives each refused `original` call a moment at which
 /// the value is not the expected one. Values may have several versions here; `value_of` maps each
 /// version to its value. The result `false` proves nothing.
 pub(super) fn fits(
@@ -73,12 +73,11 @@ pub(super) fn fits(
     calls: &[RegisterCall],
     zones: &[(ValueId, Zone)],
     value_of: &[ValueId],
-    refused: &[(RegisterCall, ValueId)],
+    original: &[RegisterCall],
 ) -> bool {
     ORDERS.iter().any(|order| {
         let mut times = Schedule::new(clusters, calls, &heads(zones, *order));
-        times.earliest()
-            && refused.iter().all(|(call, old)| times.shows_other(call, *old, value_of))
+        times.earliest() && original.iter().all(|call| times.allows(call, value_of))
     })
 }
 
@@ -216,8 +215,9 @@ impl Schedule {
         false
     }
 
-    /// Returns whether the register has another value than `old` at some moment of a call.
-    fn shows_other(&self, call: &RegisterCall, old: ValueId, value_of: &[ValueId]) -> bool {
+    /// Returns false for a refused call during which the register always has the expected value.
+    fn allows(&self, call: &RegisterCall, value_of: &[ValueId]) -> bool {
+        let Action::Refused(old) = call.action else { return true };
         let from = self.lifetimes.partition_point(|lifetime| lifetime.begins < call.invoke);
         // The value before that one is present when the call begins.
         self.lifetimes[from.saturating_sub(1)..]

@@ -15,8 +15,8 @@
 use super::calls::{Action, INITIAL, OPEN, RegisterCall, RegisterCalls, ValueId};
 use super::explain::Explainer;
 use super::segments::{Segment, cut};
-use super::versions::{Versions, installs, observes, rename};
-use super::zones::{Clusters, Conflict, NONE};
+use super::versions::{Versions, installs, leaves, observes, rename};
+use super::zones::{Clusters, Conflict};
 use super::{by_zones, refused};
 use crate::history::{EventType, EventView};
 use crate::linearizable::Outcome;
@@ -144,32 +144,16 @@ fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> KeyR
 /// Removes refused compare-and-sets that another call within them explains.
 fn without_easy_refusals<'a>(register: &RegisterCalls<'a>) -> RegisterCalls<'a> {
     let calls = &register.calls;
-    let is_refused = |call: &RegisterCall| matches!(call.action, Action::Refused(_));
-    if !calls.iter().any(is_refused) {
-        return RegisterCalls { calls: calls.clone(), values: register.values.clone() };
-    }
-    // The start, the end and the value of each completed call that shows a value, by start.
-    let mut shows: Vec<(u32, u32, ValueId)> = calls
-        .iter()
-        .filter(|call| call.complete != OPEN)
-        .filter_map(|call| {
-            let old = observes(call.action);
-            let new = installs(call.action);
-            // A compare-and-set shows two values, so at least one of them is not the expected
-            // one.
-            let value = if old.is_some() && new.is_some() { NONE } else { old.or(new)? };
-            Some((call.invoke, call.complete, value))
-        })
-        .collect();
-    shows.sort_unstable();
+    let shows = |call: &&RegisterCall| call.complete != OPEN && leaves(call.action).is_some();
     let is_easy = |call: &RegisterCall| {
         let Action::Refused(old) = call.action else { return false };
-        let from = shows.partition_point(|(begin, _, _)| *begin < call.invoke);
-        shows[from..]
-            .iter()
-            .take(WITNESSES_MAX)
-            .take_while(|(begin, _, _)| *begin < call.complete)
-            .any(|(_, end, value)| *end < call.complete && *value != old)
+        let later = &calls[calls.partition_point(|other| other.invoke <= call.invoke)..];
+        let within = later.iter().take_while(|other| other.invoke < call.complete);
+        within.filter(shows).take(WITNESSES_MAX).any(|other| {
+            // A compare-and-set shows two values.
+            let mut values = observes(other.action).into_iter().chain(installs(other.action));
+            other.complete < call.complete && values.any(|value| value != old)
+        })
     };
     let calls = calls.iter().filter(|call| !is_easy(call)).copied().collect();
     RegisterCalls { calls, values: register.values.clone() }
@@ -207,8 +191,8 @@ fn by_versions(
     register: &RegisterCalls<'_>,
     versions: &Versions<'_>,
 ) -> Option<Result<(), Conflict>> {
-    let Versions { register: unique, value_of, refused: left } = versions;
-    if left.is_empty() {
+    let Versions { register: unique, value_of, omits_refusals } = versions;
+    if !*omits_refusals {
         return by_zones(unique);
     }
     let mut clusters = Clusters::new(&unique.calls, unique.values.len())?;
@@ -216,13 +200,7 @@ fn by_versions(
         Ok(zones) => zones,
         Err(conflict) => return Some(Err(conflict)),
     };
-    let single = unique.calls.iter().filter_map(|call| match call.action {
-        Action::Refused(version) => Some((*call, value_of[version as usize])),
-        _ => None,
-    });
-    let several = left.iter().map(|(call, value)| (register.calls[*call as usize], *value));
-    let all: Vec<(RegisterCall, ValueId)> = single.chain(several).collect();
-    refused::fits(&clusters, &unique.calls, &zones, value_of, &all).then_some(Ok(()))
+    refused::fits(&clusters, &unique.calls, &zones, value_of, &register.calls).then_some(Ok(()))
 }
 
 /// Returns a call that observed a value that nobody can have written.

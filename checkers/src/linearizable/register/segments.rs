@@ -33,8 +33,6 @@ pub(super) struct Segment {
 
 /// The calls between two successive moments at which none is open.
 struct Stretch {
-    /// The first call that completes.
-    first: u32,
     /// The last completion.
     end: u32,
     /// The call that makes the value at the end certain, if there is one.
@@ -126,7 +124,7 @@ fn stretches(calls: &[RegisterCall], crashed_from: Option<u32>) -> Vec<Stretch> 
             members.push(index);
         }
         let crashed = crashed_from.is_some_and(|from| from < end);
-        stretches.push(Stretch { first, end, pivot: pivot(calls, &members, crashed) });
+        stretches.push(Stretch { end, pivot: pivot(calls, &members, crashed) });
     }
     stretches
 }
@@ -188,6 +186,7 @@ fn crashed_homes(
 }
 
 /// The stretches in which a completed call may need a crashed one.
+#[derive(Default)]
 struct Needs {
     /// The stretches in which each value is observed, in ascending order.
     observed: FxMap<ValueId, Vec<usize>>,
@@ -200,38 +199,22 @@ struct Needs {
 
 impl Needs {
     fn new(calls: &[RegisterCall], crashed: &[u32], stretches: &[Stretch]) -> Option<Needs> {
-        let mut observed: FxMap<ValueId, Vec<usize>> = FxMap::default();
-        let mut refusals = Vec::new();
-        let mut at = 0;
-        for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.complete != OPEN) {
-            while stretches.get(at + 1).is_some_and(|next| next.first <= index as u32) {
-                at += 1;
-            }
-            if refused(call) && refusals.last() != Some(&at) {
-                refusals.push(at);
-            }
-            if let Some(value) = observes(call.action) {
-                let list = observed.entry(value).or_default();
-                if list.last() != Some(&at) {
-                    list.push(at);
-                }
+        let (mut needs, mut at) = (Needs::default(), 0);
+        for call in calls.iter().filter(|call| call.complete != OPEN) {
+            at += usize::from(stretches[at].end < call.invoke);
+            if refused(call) {
+                needs.refused.push(at);
+            } else if let Some(value) = observes(call.action) {
+                needs.observed.entry(value).or_default().push(at);
             }
         }
-        let mut needs = Needs { observed, refused: refusals, chained: FxMap::default() };
-        let pairs: Vec<(ValueId, ValueId)> = crashed
-            .iter()
-            .filter_map(|index| match calls[*index as usize].action {
-                Action::Cas(old, new) => Some((old, new)),
-                _ => None,
-            })
-            .collect();
         for _ in 0..ROUNDS_MAX {
             let mut changed = false;
-            for (old, new) in &pairs {
-                let Some(last) = needs.last(*new) else { continue };
-                let known = needs.chained.get(old).copied();
-                if known.is_none_or(|known| known < last) {
-                    needs.chained.insert(*old, last);
+            for index in crashed {
+                let Action::Cas(old, new) = calls[*index as usize].action else { continue };
+                let Some(last) = needs.last(new) else { continue };
+                if needs.chained.get(&old).is_none_or(|known| *known < last) {
+                    needs.chained.insert(old, last);
                     changed = true;
                 }
             }

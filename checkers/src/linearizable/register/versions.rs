@@ -27,9 +27,8 @@ pub(super) struct Versions<'a> {
     pub(super) register: RegisterCalls<'a>,
     /// The value of each version.
     pub(super) value_of: Vec<ValueId>,
-    /// Refused compare-and-sets that expected a value with several versions, which `register`
-    /// omits: the index of the original call, and the value.
-    pub(super) refused: Vec<(u32, ValueId)>,
+    /// Whether `register` omits a refused compare-and-set, whose value has several versions.
+    pub(super) omits_refusals: bool,
 }
 
 /// One version of a value.
@@ -214,7 +213,7 @@ impl<'a, 'b> Renaming<'a, 'b> {
         for observer in &self.observers {
             seen[observer.call as usize] = first[observer.value as usize] + observer.version;
         }
-        let mut refused = Vec::new();
+        let mut omits_refusals = false;
         let mut renamed = Vec::with_capacity(calls.len());
         for (at, call) in calls.iter().enumerate() {
             let version = |value: ValueId| first[value as usize] + self.place[at] as ValueId;
@@ -224,7 +223,7 @@ impl<'a, 'b> Renaming<'a, 'b> {
                     0 => continue, // The expected value was never present.
                     1 => Action::Refused(first[value as usize]),
                     _ => {
-                        refused.push((at as u32, value));
+                        omits_refusals = true;
                         continue;
                     }
                 },
@@ -238,7 +237,7 @@ impl<'a, 'b> Renaming<'a, 'b> {
             };
             renamed.push(RegisterCall { action, ..*call });
         }
-        Versions { register: RegisterCalls { calls: renamed, values }, value_of, refused }
+        Versions { register: RegisterCalls { calls: renamed, values }, value_of, omits_refusals }
     }
 }
 

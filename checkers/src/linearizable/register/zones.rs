@@ -173,16 +173,12 @@ impl<'a> Clusters<'a> {
 
     /// Marks the installers that took effect: those that completed, or whose value was observed.
     pub(super) fn settle_who_took_effect(&mut self) -> Result<(), Conflict> {
-        let mut observed: Vec<(ValueId, u32)> = Vec::new();
         for value in 0..self.clusters.len() {
-            let cluster = self.clusters[value];
-            if cluster.first_end != NONE {
-                observed.push((value as ValueId, cluster.first_end));
+            let Cluster { installer, first_end, .. } = self.clusters[value];
+            let installer = self.calls.get(installer as usize);
+            if first_end != NONE || installer.is_some_and(|it| it.complete != OPEN) {
+                self.observe(value as ValueId, first_end)?;
             }
-            if self.calls.get(cluster.installer as usize).is_some_and(|it| it.complete != OPEN) {
-                observed.push((value as ValueId, cluster.installer));
-            }
-            self.observe(&mut observed)?;
         }
         match self.calls.iter().position(|call| matches!(call.action, Action::Contradiction(_))) {
             Some(index) => Err(Conflict::Contradiction(index as u32)),
@@ -190,22 +186,15 @@ impl<'a> Clusters<'a> {
         }
     }
 
-    /// Marks the installers of observed values as having taken effect. If such an installer is a
-    /// compare-and-set, the value that it replaced was observed too.
-    fn observe(&mut self, observed: &mut Vec<(ValueId, u32)>) -> Result<(), Conflict> {
-        while let Some((value, by)) = observed.pop() {
+    /// Marks the installer of a value as having taken effect, or blames the read `by` if there is
+    /// none. If the installer is a compare-and-set, the value that it replaced was observed too.
+    fn observe(&mut self, mut value: ValueId, mut by: u32) -> Result<(), Conflict> {
+        while value != INITIAL && !self.clusters[value as usize].took_effect {
             let cluster = &mut self.clusters[value as usize];
-            if value == INITIAL || cluster.took_effect {
-                continue;
-            }
-            if cluster.installer == NONE {
-                return Err(Conflict::ThinAir(by));
-            }
+            let call = self.calls.get(cluster.installer as usize).ok_or(Conflict::ThinAir(by))?;
             cluster.took_effect = true;
-            let installer = cluster.installer;
-            if let Action::Cas(old, _) = self.calls[installer as usize].action {
-                observed.push((old, installer));
-            }
+            let Action::Cas(old, _) = call.action else { break };
+            (value, by) = (old, cluster.installer);
         }
         Ok(())
     }

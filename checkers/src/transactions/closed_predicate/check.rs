@@ -2,7 +2,7 @@
 
 use super::observations::{Expected, Observation};
 use super::{State, Universe, written};
-use crate::transactions::finding::{Finding, Findings, WrongRead, evidence};
+use crate::transactions::finding::{Finding, WrongRead, evidence};
 use crate::transactions::kind::AnomalyKind;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use serde_json::json;
@@ -39,8 +39,8 @@ impl Universe {
                     let missed = own
                         .filter(|(_, (state, _))| !self.fits(table, Expected::Not(op.key), *state))
                         .find(|(key, _)| !found.contains(*key));
-                    if let Some((key, (state, _))) = missed {
-                        report_internal(&mut self.findings, table, txn, *key, (*state, None), true);
+                    if let Some((&key, _)) = missed {
+                        self.expect(table, txn, (key, None), &mut known);
                     }
                 }
                 _ => {}
@@ -48,10 +48,13 @@ impl Universe {
         }
     }
 
+    /// Reports a read that contradicts an earlier read or write of its own transaction.
     fn expect(&mut self, table: &Table, txn: u32, (key, state): (KeyId, State), known: &mut Known) {
         let (expected, own) = *known.entry(key).or_insert((state, false));
         if expected != state {
-            report_internal(&mut self.findings, table, txn, key, (expected, state), own);
+            let shown = WrongRead { table, key, value: state.unwrap_or(ValueId::NIL), reader: txn };
+            let but = |expected| format!("its own earlier reads and writes imply {expected}");
+            self.findings.add_internal(shown, (expected.unwrap_or(ValueId::NIL), own), but);
         }
     }
 
@@ -143,19 +146,4 @@ impl Universe {
             }
         });
     }
-}
-
-/// Reports a read that contradicts an earlier read or, if `own`, an earlier write of its own
-/// transaction.
-fn report_internal(
-    findings: &mut Findings,
-    table: &Table,
-    txn: u32,
-    key: KeyId,
-    (expected, state): (State, State),
-    own: bool,
-) {
-    let shown = WrongRead { table, key, value: state.unwrap_or(ValueId::NIL), reader: txn };
-    let but = |expected| format!("its own earlier reads and writes imply {expected}");
-    findings.add_internal(shown, (expected.unwrap_or(ValueId::NIL), own), but);
 }

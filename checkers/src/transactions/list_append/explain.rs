@@ -17,6 +17,18 @@ pub(in crate::transactions) fn explain(
     why: DependencyKind,
     stop: &Stop<'_>,
 ) -> Option<Reason> {
+    // The elements of a read without the reader's own appends at the end.
+    let by_others = |reader: u32, key: KeyId, read: Action| {
+        let accesses = lists.accesses.of_key(key);
+        let later = &accesses[accesses.partition_point(|access| access.txn < reader)..];
+        let is_own = |element: &&ValueId| {
+            let mut own = later.iter().take_while(|access| access.txn == reader);
+            own.any(|access| access.action == Action::Append(**element))
+        };
+        let elements = table.list_read(read)?;
+        let own = elements.iter().rev().take_while(is_own).count();
+        Some(&elements[..elements.len() - own])
+    };
     let ranked = pairs(table, &lists.findings, (a, b), stop).filter_map(|(key, ops, actions)| {
         let order = order_of(table, lists, key);
         // An element that no read shows comes after all others.
@@ -33,13 +45,12 @@ pub(in crate::transactions) fn explain(
                 (distance, Some(before), Some(after), text)
             }
             (DependencyKind::Wr, (Action::Append(element), read)) => {
-                by_others(table, lists, b, key, read)?.last().filter(|last| **last == element)?;
+                by_others(b, key, read)?.last().filter(|last| **last == element)?;
                 let text = format!("{B} read {A}'s append of {}", append(element));
                 (0, Some(element), None, text)
             }
             (DependencyKind::Rw, (read, Action::Append(after))) => {
-                let seen =
-                    by_others(table, lists, a, key, read).filter(|seen| order.starts_with(seen))?;
+                let seen = by_others(a, key, read).filter(|seen| order.starts_with(seen))?;
                 let text = format!("{A} did not see {B}'s append of {}", append(after));
                 (place(after).checked_sub(seen.len())?, seen.last().copied(), Some(after), text)
             }
@@ -51,23 +62,4 @@ pub(in crate::transactions) fn explain(
         Some((distance, Reason { key, ops, before, after, is_unread, text }))
     });
     ranked.min_by_key(|(distance, _)| *distance).map(|(_, reason)| reason)
-}
-
-/// Returns the elements of a read without the reader's own appends at the end.
-fn by_others<'t>(
-    table: &'t Table,
-    lists: &Lists,
-    reader: u32,
-    key: KeyId,
-    read: Action,
-) -> Option<&'t [ValueId]> {
-    let accesses = lists.accesses.of_key(key);
-    let later = &accesses[accesses.partition_point(|access| access.txn < reader)..];
-    let is_own = |element: &&ValueId| {
-        let mut own = later.iter().take_while(|access| access.txn == reader);
-        own.any(|access| access.action == Action::Append(**element))
-    };
-    let elements = table.list_read(read)?;
-    let own = elements.iter().rev().take_while(is_own).count();
-    Some(&elements[..elements.len() - own])
 }

@@ -3,7 +3,7 @@
 use super::Key;
 use crate::transactions::access::Access;
 use crate::transactions::finding::{Finding, Findings, internal};
-use crate::transactions::kind::{AnomalyKind, KindSet};
+use crate::transactions::kind::AnomalyKind;
 use crate::transactions::scratch::Scratch;
 use crate::transactions::table::{Action, ValueId};
 
@@ -31,7 +31,8 @@ pub(super) fn check(key: &Key<'_>, run: &[Access], findings: &mut Findings, scra
         };
         if !agrees {
             let breaks = internal(!elements.ends_with(&own));
-            report_internal(key, (*access, elements), shown, added, breaks, findings);
+            let describe = || unexpected(key, access.txn, elements, shown, added);
+            findings.add_as(AnomalyKind::Internal, breaks, describe);
         }
         future(key, &run[at..], elements, findings, scratch);
         (shown, since) = (Some(elements), own.len());
@@ -70,39 +71,25 @@ pub(super) fn own_order(
     }
 }
 
-fn report_internal(
+/// Describes a read that differs from the one `shown` before it and the elements `added` since.
+fn unexpected(
     key: &Key<'_>,
-    (access, elements): (Access, &[ValueId]),
+    txn: u32,
+    elements: &[ValueId],
     shown: Option<&[ValueId]>,
     added: &[ValueId],
-    breaks: KindSet,
-    findings: &mut Findings,
-) {
+) -> Finding {
     let table = key.table;
-    findings.add_as(AnomalyKind::Internal, breaks, || {
-        let name = table.key_text(key.id);
-        let expected = match shown {
-            Some(shown) => {
-                let all: Vec<ValueId> = shown.iter().chain(added).copied().collect();
-                format!(
-                    "the transaction's own earlier reads and appends imply {}",
-                    table.elements_text(&all)
-                )
-            }
-            None => format!("it had appended {} before", table.elements_text(added)),
-        };
-        let mut evidence = key.evidence(&[]);
-        evidence.insert("value".into(), table.elements_json(elements));
-        Finding {
-            text: format!(
-                "{} read {} from {name}, but {expected}.",
-                table.describe(access.txn),
-                table.elements_text(elements),
-            ),
-            txns: vec![access.txn],
-            evidence,
-        }
-    });
+    let all = table.elements_text(&[shown.unwrap_or_default(), added].concat());
+    let expected = match shown {
+        Some(_) => format!("the transaction's own earlier reads and appends imply {all}"),
+        None => format!("it had appended {all} before"),
+    };
+    let (who, what) = (table.describe(txn), table.elements_text(elements));
+    let text = format!("{who} read {what} from {}, but {expected}.", table.key_text(key.id));
+    let mut evidence = key.evidence(&[]);
+    evidence.insert("value".into(), table.elements_json(elements));
+    Finding { text, txns: vec![txn], evidence }
 }
 
 /// Reports a read that returned an element which the same transaction appended only later. `rest`

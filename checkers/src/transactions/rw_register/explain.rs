@@ -6,7 +6,7 @@ use crate::transactions::graph::DependencyKind;
 use crate::transactions::reason::{A, B, Reason, pairs};
 use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, MicroOp, Table, TxnId, ValueId};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// Returns the evidence for a data dependency from `a` to `b`.
 pub(in crate::transactions) fn explain(
@@ -67,11 +67,13 @@ fn rule(
     if u == ValueId::NIL {
         return Some("the initial version comes first".into());
     }
-    let rules = registers.rules;
-    let visits = visits(registers, key);
+    let Registers { rules, intervals, accesses, committed, positions, .. } = registers;
+    // For each committed transaction, the version that it found and the one that it left.
+    let runs = Accesses::runs(accesses.of_key(key)).filter(|run| committed.contains(run[0].txn));
+    let visits: Vec<_> = runs.map(|run| (run[0].txn, Accesses::found_and_left(run))).collect();
     let rank = |value: ValueId| {
         let left = visits.iter().find(|(_, visit)| visit.1 == Some(value))?;
-        registers.positions.get(left.0 as usize)?.as_ref()
+        positions.get(left.0 as usize)?.as_ref()
     };
     if let (Some(first), Some(second)) = (rank(u), rank(v))
         && first < second
@@ -85,62 +87,25 @@ fn rule(
     {
         return Some(format!("{} read the first and wrote the second", table.describe(both.0)));
     }
-    if rules.sequential
-        && let Some(process) = in_session(table, &visits, u, v)
-    {
-        return Some(format!("client {process} saw them in this order"));
-    }
-    if rules.linearizable { in_time(table, registers, &visits, u, v) } else { None }
-}
-
-type FoundAndLeft = (Option<ValueId>, Option<ValueId>);
-
-/// Returns for each committed transaction the version of a key that it found, and the one that it
-/// left.
-fn visits(registers: &Registers, key: KeyId) -> Vec<(u32, FoundAndLeft)> {
-    let runs = Accesses::runs(registers.accesses.of_key(key));
-    let counting = runs.filter(|run| registers.committed.contains(run[0].txn));
-    let visits = counting.map(|run| (run[0].txn, Accesses::found_and_left(run)));
-    visits.filter(|(_, versions)| *versions != (None, None)).collect()
-}
-
-fn holds(versions: &FoundAndLeft, value: ValueId) -> bool {
-    versions.0 == Some(value) || versions.1 == Some(value)
-}
-
-fn in_session(
-    table: &Table,
-    visits: &[(u32, FoundAndLeft)],
-    u: ValueId,
-    v: ValueId,
-) -> Option<u64> {
-    let mut saw_first = BTreeSet::new();
-    visits.iter().find_map(|(txn, versions)| {
-        let session = table.txns()[*txn as usize].session;
-        let saw_both = holds(versions, v) && saw_first.contains(&session);
-        saw_first.extend(holds(versions, u).then_some(session));
-        saw_both.then(|| table.process(session))
-    })
-}
-
-fn in_time(
-    table: &Table,
-    registers: &Registers,
-    visits: &[(u32, FoundAndLeft)],
-    u: ValueId,
-    v: ValueId,
-) -> Option<String> {
-    let intervals = &registers.intervals;
-    let with = |value: ValueId| {
-        visits.iter().filter(move |(_, versions)| holds(versions, value)).map(|(txn, _)| *txn)
+    let saw = |value: ValueId| {
+        let with = visits.iter().filter(move |(_, it)| [it.0, it.1].contains(&Some(value)));
+        with.map(|(txn, _)| *txn)
     };
-    let first = with(u).min_by_key(|txn| intervals.end[*txn as usize])?;
-    let last = with(v).max_by_key(|txn| intervals.begin[*txn as usize])?;
-    intervals.precedes(first, last).then(|| {
-        format!(
-            "{} saw the first and ended before {}, which saw the second, began",
-            table.describe(first),
-            table.describe(last)
-        )
+    if rules.sequential {
+        let session = |txn: u32| table.txn(TxnId(txn)).session;
+        let mut earliest = BTreeMap::<_, u32>::new();
+        for txn in saw(u) {
+            earliest.entry(session(txn)).or_insert(txn);
+        }
+        let is_later = |txn: &u32| earliest.get(&session(*txn)).is_some_and(|first| first < txn);
+        if let Some(txn) = saw(v).find(is_later) {
+            return Some(format!("client {} saw them in this order", table.process(session(txn))));
+        }
+    }
+    let first = saw(u).min_by_key(|txn| intervals.end[*txn as usize])?;
+    let last = saw(v).max_by_key(|txn| intervals.begin[*txn as usize])?;
+    (rules.linearizable && intervals.precedes(first, last)).then(|| {
+        let (first, last) = (table.describe(first), table.describe(last));
+        format!("{first} saw the first and ended before {last}, which saw the second, began")
     })
 }

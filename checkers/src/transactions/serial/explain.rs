@@ -175,48 +175,29 @@ fn kind(problem: &Problem<'_, '_>, cycle: &[u32], model: Goal) -> String {
 
 /// Converts the links of a cycle into steps. A path through real time alone becomes one step.
 fn cycle_steps(problem: &Problem<'_, '_>, links: &[Link]) -> Vec<CycleStep> {
-    let begin = links.iter().position(|link| problem.node(link.from).is_some()).unwrap_or(0);
-    let links: Vec<Link> = links[begin..].iter().chain(&links[..begin]).copied().collect();
-    let mut steps = Vec::new();
-    let mut before: Option<Node> = None;
-    for link in links {
-        match (problem.node(link.from), problem.node(link.to)) {
-            (Some(from), Some(to)) if from == to => {}
-            (Some(from), Some(_)) => {
-                let kind = link.cause.name();
-                steps.push(CycleStep { from, kind, text: step(problem, link) });
-            }
-            (Some(from), None) => before = Some(from),
-            (None, Some(to)) => {
-                let Some(from) = before.take() else { continue };
-                let [a, b] = [from, to].map(|node| problem.registers.name(node));
-                let text = format!("{a} ended before {b} began");
-                steps.push(CycleStep { from, kind: "realtime", text });
-            }
-            (None, None) => {}
-        }
-    }
-    steps
+    let starts = links.iter().filter_map(|link| Some((problem.node(link.from)?, *link)));
+    let pairs = starts.clone().zip(starts.cycle().skip(1));
+    let between = pairs.filter(|((from, link), _)| problem.node(link.to) != Some(*from));
+    between.map(|((from, link), (to, _))| step(problem.registers, from, to, link.cause)).collect()
 }
 
-/// States the fact that a link follows from.
-fn step(problem: &Problem<'_, '_>, link: Link) -> String {
-    let registers = problem.registers;
-    let [from, to] = [link.from, link.to].map(|point| problem.node(point).unwrap_or(INITIAL));
+/// States the fact by which one transaction precedes another.
+fn step(registers: &ReadsFrom<'_>, from: Node, to: Node, cause: Cause) -> CycleStep {
     let (a, b) = (registers.name(from), registers.name(to));
-    match link.cause {
-        Cause::Time | Cause::Tried => "this case assumes it".to_owned(),
-        Cause::Session => registers.session_order(from, to),
-        Cause::Reads(key) => registers.read_from(to, from, key),
-        Cause::Overwritten { key, reader } => format!(
-            "{} after {a} had written {}",
-            registers.read_from(reader, to, key),
-            registers.written(from, key)
-        ),
-        Cause::Overlap { key } => {
-            let key = registers.key_text(key);
-            format!("{a} must have taken its snapshot before {b} committed, and both wrote {key}")
+    let (kind, text) = match cause {
+        Cause::Time => ("realtime", format!("{a} ended before {b} began")),
+        Cause::Tried => ("ww", "this case assumes it".to_owned()),
+        Cause::Session => ("process", registers.session_order(from, to)),
+        Cause::Reads(key) => ("wr", registers.read_from(to, from, key)),
+        Cause::Overwritten { key, reader } => {
+            let read = registers.read_from(reader, to, key);
+            ("ww", format!("{read} after {a} had written {}", registers.written(from, key)))
         }
-        Cause::Anti { key, writer } => registers.missed(from, writer, to, key),
-    }
+        Cause::Overlap { key } => {
+            let overlap = format!("{a} must have taken its snapshot before {b} committed");
+            ("ww", format!("{overlap}, and both wrote {}", registers.key_text(key)))
+        }
+        Cause::Anti { key, writer } => ("rw", registers.missed(from, writer, to, key)),
+    };
+    CycleStep { from, kind, text }
 }

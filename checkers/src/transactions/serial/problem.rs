@@ -39,19 +39,6 @@ pub(super) enum Cause {
     Tried,
 }
 
-impl Cause {
-    /// Returns the kind of dependency, as it is named in cycles.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Cause::Time => "realtime",
-            Cause::Session => "process",
-            Cause::Reads(_) => "wr",
-            Cause::Overwritten { .. } | Cause::Overlap { .. } | Cause::Tried => "ww",
-            Cause::Anti { .. } => "rw",
-        }
-    }
-}
-
 /// The fact that one point precedes another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Link {
