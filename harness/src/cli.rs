@@ -31,7 +31,7 @@ use crate::world::remote::agent;
 use crate::world::switch::namespace;
 use crate::{errln, secret};
 use anyhow::Result;
-use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Arg, ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorate_checkers::verdict::Valid;
 use std::any::TypeId;
 use std::io;
@@ -108,12 +108,12 @@ pub enum Format {
 /// Parses the command line and runs the command.
 pub fn main() -> ExitCode {
     let matches = with_negative_values(Cli::command()).try_get_matches();
-    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => cli,
+    let (cli, matches) = match matches.and_then(|it| Ok((Cli::from_arg_matches(&it)?, it))) {
+        Ok(parsed) => parsed,
         Err(error) => return print_usage(&error),
     };
     // A panic has printed its message already.
-    let ended = catch_unwind(AssertUnwindSafe(|| dispatch(cli.command)));
+    let ended = catch_unwind(AssertUnwindSafe(|| dispatch(cli.command, &matches)));
     let code = ended.unwrap_or(Ok(ExitCode::from(EXIT_FAILURE))).unwrap_or_else(|error| {
         errln!("quorate: {}", secret::hide_words(&format!("{error:#}")));
         if matches!(error.downcast_ref(), Some(StartError::Interrupted)) {
@@ -160,7 +160,7 @@ fn cannot_print(error: &io::Error) -> ExitCode {
     ExitCode::from(EXIT_FAILURE)
 }
 
-fn dispatch(command: Command) -> Result<ExitCode> {
+fn dispatch(command: Command, matches: &ArgMatches) -> Result<ExitCode> {
     match command {
         Command::Run(args) => run::main(&args),
         Command::Sim(args) => sim::main(&args),
@@ -169,7 +169,7 @@ fn dispatch(command: Command) -> Result<ExitCode> {
         Command::Storm(args) => storm::main(&args),
         Command::Regress(args) => regress::main(&args),
         Command::Check(args) => check::main(&args),
-        Command::Compare(args) => compare::main(&args),
+        Command::Compare(args) => compare::main(&args, matches),
         Command::Isolation(args) => isolation::main(&args),
         Command::Maelstrom(args) => maelstrom::main(&args),
         Command::Convert(args) => convert::main(&args),

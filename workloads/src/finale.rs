@@ -76,6 +76,8 @@ struct OpenTask {
     task: Box<dyn Task>,
     /// When the database began to answer without any news.
     quiet: Option<Nanos>,
+    /// When its last attempt began.
+    tried: Nanos,
 }
 
 /// The generator of the final phase.
@@ -94,6 +96,8 @@ pub struct FinalPhase {
     turn: RoundRobin,
     /// When a task last made progress.
     progress: Nanos,
+    /// When the newest attempt that failed began.
+    failed: Nanos,
     /// The number of tasks that have begun, and of those that were given up.
     begun: usize,
     given_up: usize,
@@ -148,7 +152,7 @@ impl FinalPhase {
         self.progress = now;
         for task in stage {
             self.clients.extend(task.client().map(|client| (self.begun, client)));
-            self.open.insert(self.begun, OpenTask { task, quiet: None });
+            self.open.insert(self.begun, OpenTask { task, quiet: None, tried: now });
             self.due.insert((now, self.begun));
             self.begun += 1;
         }
@@ -206,7 +210,10 @@ impl Generator for FinalPhase {
             let Some(stage) = self.stages.pop_front() else { return Next::Done };
             self.begin(stage, now);
         }
-        let late = after(self.progress, self.recovery);
+        // The database may have recovered since an earlier attempt began, so one must fail after
+        // the recovery time. The wait for that is limited, because no client may be free.
+        let end = after(self.progress, self.recovery);
+        let late = if self.failed >= end { end } else { after(end, self.recovery) };
         if now >= late {
             self.give_up();
             if self.open.is_empty() {
@@ -219,6 +226,7 @@ impl Generator for FinalPhase {
             self.due.remove(&entry);
             self.turn.take(&[thread]);
             self.in_flight.insert(thread, entry.1);
+            open.tried = now;
             let invocation = open.task.next(context.threads[thread]);
             return Next::Op { thread, invocation };
         }
@@ -241,7 +249,10 @@ impl Generator for FinalPhase {
         let pause = match progress {
             Progress::Complete => return self.close(number),
             Progress::New => Duration::ZERO,
-            Progress::Failed => pause(self.progress, now),
+            Progress::Failed => {
+                self.failed = self.failed.max(open.tried);
+                pause(self.progress, now)
+            }
             Progress::Same | Progress::Partial => {
                 let since = *open.quiet.get_or_insert(now);
                 if progress == Progress::Same && after(since, self.recovery) <= now {

@@ -117,7 +117,7 @@ impl<'a> Scanner<'a> {
     /// Consumes the text up to the next delimiter.
     fn token(&mut self) -> &'a str {
         let rest = &self.text[self.at..];
-        let delimits = |c: char| c.is_whitespace() || ",;\"()[]{}\\^`~@".contains(c);
+        let delimits = |c: char| c.is_whitespace() || ",;\"()[]{}\\^`~".contains(c);
         let token = &rest[..rest.find(delimits).unwrap_or(rest.len())];
         self.at += token.len();
         token
@@ -127,7 +127,8 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         self.at += 1;
         let token = self.token();
-        if !is_name(token) {
+        // Clojure also prints `:a/b/c` and `:rabbit@n1`, which are no EDN.
+        if !is_name(token) && !token.split(['/', '@']).all(is_name) {
             return Err(EdnError { at: begin, problem: format!("`:{token}` is not a keyword") });
         }
         Ok(Value::Keyword(self.names.get(token)))

@@ -73,6 +73,15 @@ impl History {
         self.after(&earlier)
     }
 
+    /// Like [`History::with_earlier_writes`], if the objects are known to be registers. The lists
+    /// that reads return are then values, even if they look like rows.
+    pub fn with_earlier_lists(&self) -> Option<(History, Value)> {
+        if self.has_known_start() {
+            return None;
+        }
+        self.after(&self.first_values(true)?)
+    }
+
     /// Returns whether the first reads of all registers found the same value that nobody wrote.
     pub fn has_one_earlier_value(&self) -> bool {
         self.earlier_values()
@@ -184,13 +193,18 @@ impl History {
     /// Returns the values that the registers had at first, or `None` if there are other objects.
     /// A register may have had several, on replicas that lagged.
     fn earlier_values(&self) -> Option<Vec<(Object<'_>, Value)>> {
-        let mut accesses: Vec<Access<'_>> = Vec::new();
         let is_cleared = self.ops().all(|op| op.verb() == "read" || op.input().is_null());
         let has_lists = self.ops().any(|op| match op.verb() {
             "write" => op.input().as_items().is_some() || is_cleared && op.input().is_null(),
             "read" => op.output().is_some_and(|seen| !seen.is_null() && seen.as_items().is_none()),
             verb => verb == "cas",
         });
+        self.first_values(has_lists)
+    }
+
+    /// Returns these values. Reads of lists count only if a register `has_lists` as values.
+    fn first_values(&self, has_lists: bool) -> Option<Vec<(Object<'_>, Value)>> {
+        let mut accesses: Vec<Access<'_>> = Vec::new();
         let (keys, mut scans) = (LazyCell::new(|| row_keys(self)), Vec::new());
         let row = |name| row_key(&keys, name);
         for (op, is_seen) in self.accessing_ops() {

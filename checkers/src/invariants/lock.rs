@@ -126,10 +126,11 @@ pub fn check(history: &History) -> CheckerReport {
 
 /// Finds reads of a value whose writes had all failed, or had not begun.
 fn check_reads(group: &KeyGroup<'_>, findings: &mut Findings) {
-    let (history, mut first) = (group.history(), BTreeMap::new());
-    for op in group.ops().filter(|op| op.verb() == "write" && op.outcome != EventType::Fail) {
+    let (history, mut first, mut failed) = (group.history(), BTreeMap::new(), BTreeMap::new());
+    for op in group.ops().filter(|op| op.verb() == "write") {
         let value = op.output().filter(|_| op.input().is_null()).unwrap_or(op.input());
-        first.entry(value).or_insert(op);
+        let writes = if op.outcome == EventType::Fail { &mut failed } else { &mut first };
+        writes.entry(value).or_insert(op);
     }
     for (read, value) in results(group.ops(), "read") {
         let is_initial = value.is_null() || value.is_default() || value == history.initial();
@@ -140,10 +141,15 @@ fn check_reads(group: &KeyGroup<'_>, findings: &mut Findings) {
         }
         let what = || format!("Client {} read {value}, which nobody had written.", read.process());
         // A map may have a value for each key.
-        if history.has_known_start() && history.initial().as_map().is_none() {
-            findings.add_about("thin-air-read", (group.key, value), [read], what);
-        } else {
+        if !history.has_known_start() || history.initial().as_map().is_some() {
             findings.undecided(|| format!("{} It may be older than the history", what()));
+        } else if let Some(write) = failed.get(value).or(first.get(value)) {
+            let why = if write.outcome == EventType::Fail { "failed" } else { "had not begun" };
+            findings.add("thin-air-read", [*write, read], || {
+                format!("Client {} read {value}, although the write of it {why}.", read.process())
+            });
+        } else {
+            findings.add_about("thin-air-read", (group.key, value), [read], what);
         }
     }
 }

@@ -47,10 +47,11 @@ struct Floor<'a> {
 
 /// Checks whether counters never decrease and no two increments return the same value.
 pub fn check(history: &History) -> CheckerReport {
+    let was_empty = history.has_known_start() && history.initial().is_null();
+    let report = check_from(history, was_empty);
     // A violation that holds for any start is shown by two operations, without all earlier ones.
-    let report = check_from(history, false);
-    let is_done = report.valid == Valid::False || !history.has_known_start();
-    if is_done { report } else { check_from(history, history.initial().is_null()) }
+    let shorter = (was_empty && report.valid == Valid::False).then(|| check_from(history, false));
+    shorter.filter(|it| it.valid == Valid::False).unwrap_or(report)
 }
 
 fn check_from(history: &History, was_empty: bool) -> CheckerReport {

@@ -130,8 +130,12 @@ pub fn has_rows<'h>(history: &'h History) -> bool {
         };
         !keys.is_empty() && scans().any(is_table)
     };
+    // In EDN, rows may come as a set, unless sets are what is written.
+    let is_set = |value: &Value| matches!(value, Value::Set(_));
+    let finds_set = |op: OpView<'_>| op.verb() == "read" && op.output().is_some_and(is_set);
+    let finds_sets = || history.ops().any(finds_set) && !writes().any(|op| is_set(op.input()));
     history.ops().all(|op| op.verb() == "read" || inserts(op))
-        && scans().next().is_some()
+        && (scans().next().is_some() || finds_sets())
         && (writes().any(|op| !op.input().is_null()) || deletes_rows())
 }
 

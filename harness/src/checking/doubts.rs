@@ -10,10 +10,12 @@ mod shapes;
 
 pub(super) use excerpts::{is_excerpt, of_excerpt};
 pub(super) use models::{doubt_other_models, violates};
-pub(super) use shapes::change_of_other_keys;
+pub(super) use shapes::{change_of_other_keys, names_keys};
 
 use crate::plan::command::quote;
-use quorate_checkers::checker::{BANK, COUNTER, Claims, G2, MONOTONIC};
+use quorate_checkers::checker::{
+    BANK, CAUSAL_REVERSE, COUNTER, Claims, G2, MONOTONIC, SET, TOTAL_QUEUE,
+};
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::invariants::feed;
 use quorate_checkers::linearizable::{self, ModelKind};
@@ -136,23 +138,11 @@ pub(super) fn doubt(
     let mut found = kinds.clone();
     let is_counter = claims.guarantees.contains(&&COUNTER);
     let objects: &[ModelKind] = if is_counter { &[ModelKind::Counter] } else { &claims.objects };
-    let has_objects = !objects.is_empty() || !claims.registers.is_empty();
+    let has_objects = !objects.is_empty() || checks_by_key(history, claims);
     if has_objects && let Some(why) = excuse_changes(history, verdict) {
         return Some(why);
     }
-    let mut all = readings(history, claims);
-    // Unsupported operations hide the type of the objects, and so what they held at first.
-    let has_items = || history.ops().any(|op| op.output().and_then(Value::as_items).is_some());
-    if !objects.is_empty() && linearizable::guess(history).is_empty()
-        || objects.contains(&ModelKind::Counter) && has_items()
-    {
-        let blamed = verdict.anomalies.iter().flat_map(|anomaly| history.ops_at(&anomaly.ops));
-        let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
-        let fits = |op: &OpView<'_>| !is_counter || matches!(op.verb(), "add" | "read");
-        let own = history.part(|op| keys.contains(&op.key()) && fits(op), |_| true);
-        all.extend(readings(&own, claims));
-    }
-    for (reading, why) in all {
+    for (reading, why) in readings_for(history, claims, objects, verdict.anomalies.iter()) {
         let is_violated = |model: Model| verdict.models.get(model.name()) == Some(&Valid::False);
         if claims.registers.iter().any(|model| is_unaffected(*model, &why) && is_violated(*model)) {
             continue;
@@ -190,6 +180,16 @@ pub(super) fn doubt(
     verdict.notes.extend(super::spelling::number_as_text(history));
     models::forget_boundaries(verdict, has_excused);
     of_excerpt(history, objects, &found, &kinds)
+}
+
+/// Checks whether models or guarantees assume that each operation concerns only its own key.
+fn checks_by_key(history: &History, claims: &Claims) -> bool {
+    // These checkers notice a missing key, but take a list of keys for a single one.
+    let has_items =
+        [&CAUSAL_REVERSE, &SET, &TOTAL_QUEUE].iter().any(|it| claims.guarantees.contains(it));
+    !claims.registers.is_empty()
+        || !claims.isolation.is_empty() && !is_transactional(history)
+        || has_items && history.ops().any(|op| names_keys(&op))
 }
 
 /// Marks the anomalies that a change of other keys may have caused. Returns why, if that is all.
@@ -293,7 +293,7 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let is_monotonic = claims.guarantees.contains(&&MONOTONIC);
     // These checkers allow any initial value anyway.
     let needs_beginning = ![&MONOTONIC, &BANK, &G2].iter().any(|it| claims.guarantees.contains(it));
-    let earlier = |history: &History| needs_beginning.then(|| earlier_writes(history)).flatten();
+    let earlier = |it: &History| needs_beginning.then(|| earlier_writes(it, claims)).flatten();
     let (reordered, after_writes) = (reorder(history), earlier(history));
     let both = reordered.as_ref().and_then(|(reordered, of_order)| {
         let (both, why) = earlier(reordered)?;
@@ -349,6 +349,29 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     if let Some(rest) = history.without_cut_line() {
         let others = readings(&rest, claims);
         all.extend([(rest, CUT.to_owned())].into_iter().chain(others));
+    }
+    all
+}
+
+/// Returns the [`readings`] that may excuse these anomalies of `objects`.
+pub(super) fn readings_for<'a>(
+    history: &History,
+    claims: &Claims,
+    objects: &[ModelKind],
+    anomalies: impl Iterator<Item = &'a Anomaly>,
+) -> Vec<(History, String)> {
+    let is_counter = claims.guarantees.contains(&&COUNTER);
+    let mut all = readings(history, claims);
+    // Unsupported operations hide the type of the objects, and so what they held at first.
+    let has_items = || history.ops().any(|op| op.output().and_then(Value::as_items).is_some());
+    if !objects.is_empty() && linearizable::guess(history).is_empty()
+        || objects.contains(&ModelKind::Counter) && has_items()
+    {
+        let blamed = anomalies.flat_map(|anomaly| history.ops_at(&anomaly.ops));
+        let keys: BTreeSet<_> = blamed.map(|op| op.key()).collect();
+        let fits = |op: &OpView<'_>| !is_counter || matches!(op.verb(), "add" | "read");
+        let own = history.part(|op| keys.contains(&op.key()) && fits(op), |_| true);
+        all.extend(readings(&own, claims));
     }
     all
 }
@@ -414,8 +437,10 @@ fn has_appends(history: &History) -> bool {
 }
 
 /// Returns the history after writes of the values that its first reads returned.
-fn earlier_writes(history: &History) -> Option<(History, String)> {
-    let (assumed, value) = history.with_earlier_writes()?;
+fn earlier_writes(history: &History, claims: &Claims) -> Option<(History, String)> {
+    let is_register = claims.objects == [ModelKind::Register];
+    let lists = || is_register.then(|| history.with_earlier_lists()).flatten();
+    let (assumed, value) = history.with_earlier_writes().or_else(lists)?;
     if history.default_values().contains(&value) {
         return Some((assumed, missing_key(&value.to_string())));
     } else if feed::is_feed(history) {
@@ -540,7 +565,7 @@ mod tests {
             let text = format!("0 :ok :read 2\n0 :ok :write {written}\n");
             let options = Options { synthesise: true, ..Options::default() };
             let read = format::read(text.as_bytes(), "test", Format::JepsenLog, options).unwrap();
-            let (_, why) = earlier_writes(&read.history).unwrap();
+            let (_, why) = earlier_writes(&read.history, &Claims::default()).unwrap();
             assert!(why.contains(reason), "{why}");
         }
     }

@@ -1,5 +1,6 @@
 //! Guesses from the operations of a history what it should be checked against.
 
+use super::doubts::names_keys;
 use super::{ModelOptions, Request};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
@@ -154,7 +155,6 @@ fn reads_whole_rows(history: &History) -> bool {
     let lengths: BTreeSet<_> = lists().map(<[Value]>::len).filter(|it| *it > 0).collect();
     let has_two = |rows: &[Value]| rows.iter().filter(|row| known.contains(row)).nth(1).is_some();
     let may_be_older = lengths.len() > 1 && lists().any(|rows| rows.len() > 2 && has_two(rows));
-    let names_keys = |op: &OpView<'_>| op.key().is_some_and(|key| key.as_list().is_some());
     if reads.iter().any(names_keys) && !writes.iter().any(names_keys) {
         return false;
     }

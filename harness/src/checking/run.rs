@@ -1,8 +1,8 @@
 //! Checks whether a run tested what it planned to test.
 
-use crate::checking::share::{during_and_after_faults, faults_end, is_answered};
+use crate::checking::share::{self, during_and_after_faults, faults_end, is_answered};
 use crate::plan::nemesis::windows;
-use quorate_checkers::checker::{BANK, Case, Checker};
+use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker};
 use quorate_checkers::history::{EventType, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
@@ -12,6 +12,8 @@ use quorate_checkers::{final_phase, recovery};
 const ANSWERED_MIN: f64 = 0.01;
 /// With fewer reads or changes than this, all reads may find the same by chance.
 const SUCCESSES_MIN: usize = 20;
+/// For fewer nanoseconds than this, all changes may fail because of an election.
+const STALL_MIN: u64 = 5_000_000_000;
 
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {
@@ -38,11 +40,15 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     // Weak models allow a database to store nothing, and a bank keeps its total that way.
     let may_forget = case.claims.transactions.is_some()
         || !case.claims.registers.is_empty()
-        || case.claims.guarantees.contains(&&BANK);
-    if may_forget && let Some(value) = only_result(case.history) {
+        || !case.claims.isolation.is_empty()
+        || [&BANK, &CAUSAL_REVERSE].iter().any(|it| case.claims.guarantees.contains(it));
+    if may_forget && let Some(why) = invisible_changes(case.history) {
+        return Some(why);
+    }
+    if let Some(count) = stalled_changes(case.history) {
         return Some(format!(
-            "no change became visible to other operations: all read {value}. Check that the \
-             client commits, and that it reads from where it writes"
+            "none of {count} changes succeeded after the first fault had ended; the logs of the \
+             database may say why"
         ));
     }
     if !needs_faults {
@@ -67,20 +73,50 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         .then(|| format!("only {answered} of {all} operations succeeded after the first fault"))
 }
 
-/// Returns the value that all reads found, although many of them ran beside many changes.
-fn only_result(history: &History) -> Option<&Value> {
+/// Returns the number of changes after the first fault if none succeeded, although many were tried
+/// between faults. The final phase does not notice this, because it only reads.
+fn stalled_changes(history: &History) -> Option<usize> {
+    let faults = share::certain_faults(history);
+    let healed = faults.iter().map(|fault| fault.end).min()?;
+    let later = || history.ops().filter(|op| op.invoke.time().0 >= healed && is_change(op));
+    if later().any(|op| op.outcome == EventType::Ok) {
+        return None;
+    }
+    let fair: Vec<_> = later().filter(|op| !share::began_in(&faults, op)).collect();
+    let is_long = fair.last()?.invoke.time().0 - healed >= STALL_MIN;
+    (is_long && fair.len() >= SUCCESSES_MIN).then(|| later().count())
+}
+
+/// Returns what is wrong if all reads found the same, although many of them ran beside many
+/// changes.
+pub(super) fn invisible_changes(history: &History) -> Option<String> {
     let end = faults_end(history);
     let (mut first, mut reads, mut changes) = (None, 0, 0);
     for op in history.ops().filter(|op| op.outcome == EventType::Ok) {
-        changes += usize::from(has_writes(&op) || matches!(op.f().as_str(), "write" | "transfer"));
+        changes += usize::from(is_change(&op));
         for value in found(&op) {
+            let is_empty =
+                matches!((value.as_list(), value.as_map()), (Some([]), _) | (_, Some([])));
+            let value = if is_empty { &Value::Null } else { value };
             if *first.get_or_insert(value) != value {
                 return None;
             }
             reads += usize::from(op.invoke.time().0 < end);
         }
     }
-    first.filter(|_| reads >= SUCCESSES_MIN && changes >= SUCCESSES_MIN)
+    let value = first.filter(|_| reads >= SUCCESSES_MIN && changes >= SUCCESSES_MIN)?;
+    let value = if value.is_null() { "nothing".to_owned() } else { value.to_string() };
+    Some(format!(
+        "no change became visible to other operations: all read {value}. Check that the client \
+         commits, and that it reads from where it writes"
+    ))
+}
+
+/// Checks whether an operation of a workload asks for a change.
+fn is_change(op: &OpView<'_>) -> bool {
+    let names =
+        ["write", "transfer", "add", "broadcast", "enqueue", "send", "put", "acquire", "generate"];
+    has_writes(op) || names.contains(&op.f().as_str())
 }
 
 /// Returns the values that an operation read before it changed anything.
@@ -109,6 +145,45 @@ mod tests {
     use quorate_checkers::final_phase::{MAIN_PHASE, RUN_ENDED};
     use quorate_checkers::history::jsonl;
 
+    fn phase(f: &str) -> Vec<String> {
+        vec![format!(r#""nemesis","type":"info","f":"{f}""#)]
+    }
+
+    fn done(f: &str) -> Vec<String> {
+        vec![format!(r#""nemesis","type":"info","f":"{f}","outcome":"installed""#)]
+    }
+
+    fn op(f: &str, value: &str, outcome: Option<&str>) -> Vec<String> {
+        let kinds = outcome.map(|outcome| ["invoke", outcome]).into_iter().flatten();
+        kinds.map(|kind| format!(r#"0,"type":"{kind}","f":"{f}","value":{value}"#)).collect()
+    }
+
+    /// Returns a history with one event in each second.
+    fn history(events: &[Vec<String>]) -> History {
+        let line = |(at, rest)| format!(r#"{{"time":{at}000000000,"process":{rest}}}"#);
+        let lines: Vec<String> = (1..).zip(events.concat()).map(line).collect();
+        jsonl::read(lines.join("\n").as_bytes(), "test").unwrap()
+    }
+
+    #[test]
+    fn a_change_must_succeed_after_the_first_fault() {
+        let add = |outcome| op("add", "1", Some(outcome));
+        for (last, stalled) in [("ok", None), ("fail", Some(21))] {
+            let failures = vec![add("fail"); 20].concat();
+            let events = [add("ok"), done("kill"), done("start"), failures, add(last)];
+            assert_eq!(stalled_changes(&history(&events)), stalled);
+        }
+    }
+
+    #[test]
+    fn a_change_must_become_visible() {
+        for (rows, is_visible) in [("{}", false), (r#"{"1":1}"#, true)] {
+            let steps = format!(r#"[["r",1,null],["rp",true,{rows}],["w",1,1]]"#);
+            let history = history(&vec![op("txn", &steps, Some("ok")); 20]);
+            assert_eq!(invisible_changes(&history).is_none(), is_visible);
+        }
+    }
+
     /// The arguments are the outcomes of an operation during the fault, of one after it, and of one
     /// in the final phase.
     #[test]
@@ -121,14 +196,7 @@ mod tests {
             ("fail", None, Some("fail"), false),
             ("fail", None, None, false),
         ] {
-            let phase = |f: &str| vec![format!(r#""nemesis","type":"info","f":"{f}""#)];
-            let done = |f: &str| {
-                vec![format!(r#""nemesis","type":"info","f":"{f}","outcome":"installed""#)]
-            };
-            let read = |outcome: Option<&str>| {
-                let kinds = outcome.map(|outcome| ["invoke", outcome]).into_iter().flatten();
-                kinds.map(|kind| format!(r#"0,"type":"{kind}","f":"read""#)).collect::<Vec<_>>()
-            };
+            let read = |outcome| op("read", "null", outcome);
             let events = [
                 phase(MAIN_PHASE),
                 done("kill"),
@@ -139,10 +207,7 @@ mod tests {
                 read(last),
                 phase(RUN_ENDED),
             ];
-            let events = events.concat().into_iter().enumerate();
-            let lines: Vec<String> =
-                events.map(|(at, rest)| format!(r#"{{"time":{at},"process":{rest}}}"#)).collect();
-            let history = jsonl::read(lines.join("\n").as_bytes(), "test").unwrap();
+            let history = history(&events);
             let claims = &Claims { needs_faults: Some(true), ..Claims::default() };
             let why = incomplete(&Case { history: &history, claims, threads: 1, stop: &|| false });
             assert_eq!(why.is_none(), is_enough, "{during} {after:?} {last:?}: {why:?}");

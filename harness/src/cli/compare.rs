@@ -23,24 +23,17 @@ use crate::world::external::file::TargetFile;
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
 use anyhow::{Result, ensure};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Args as _, Command};
 use quorate_checkers::verdict::Valid;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The arguments that decide runs, and mean nothing for recorded histories.
-#[rustfmt::skip]
-const FOR_RUNS: [&str; 15] = [
-    "workload", "nodes", "concurrency", "rate", "time_limit", "nemesis", "nemesis_interval",
-    "nemesis_min", "nemesis_aim", "recovery", "seed", "bugs", "target_options", "workload_options",
-    "fail_fast",
-];
-
 /// Show which consistency models histories or databases satisfy.
 #[derive(clap::Args, Debug)]
 #[command(
-    group = clap::ArgGroup::new("runs").args(FOR_RUNS).multiple(true).requires("targets"),
     after_help = "Examples:\n  quorate compare results/latest my-history.jsonl\n  quorate compare a.edn b.edn --html compare.html\n  quorate compare --targets raft-kv,raft-kv:bug=stale-read --workload register --nemesis partition --seed 7\n  quorate compare --targets raft-kv --workload append --sim --format json\n  quorate compare --targets shards:commit=2pc,shards:commit=paxos --nemesis power\n\nAppend options to a target's name: NAME:KEY=VALUE,KEY=VALUE; `bug` is an option too.\nThe exit code is 0 whatever the models."
 )]
 pub struct Args {
@@ -66,7 +59,16 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn main(args: &Args) -> Result<ExitCode> {
+pub fn main(args: &Args, matches: &ArgMatches) -> Result<ExitCode> {
+    if let Some(name) = option_of_runs(matches).filter(|_| args.targets.is_none()) {
+        return Err(usage_error(format!(
+            "--{name} does not apply to recorded histories, only to runs of --targets; remove it"
+        )));
+    }
+    if args.histories.is_empty() && (args.input.initial.is_some() || args.input.from.is_some()) {
+        let why = "--initial and --from apply only to recorded histories; remove them";
+        return Err(usage_error(why));
+    }
     // All runs are resolved before anything is checked, so that errors are reported immediately.
     let runs = args.targets.as_ref().map(|targets| resolve(args, &configurations(targets)?));
     let runs = runs.transpose()?.unwrap_or_default();
@@ -76,6 +78,18 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     columns.extend(run_all(args, runs)?);
     let default = args.targets.is_some().then(|| args.options.output.results.join("compare.html"));
     show(columns, args.html.clone().or(default).as_deref(), args.options.output.format)
+}
+
+/// Returns the name of an option on the command line that decides runs.
+fn option_of_runs(matches: &ArgMatches) -> Option<String> {
+    let (_, given) = matches.subcommand()?;
+    let all = RunOptions::augment_args(Command::new("run"));
+    let output = Output::augment_args(Command::new("output"));
+    let decides = |arg: &&Arg| {
+        given.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine)
+            && output.get_arguments().all(|it| it.get_id() != arg.get_id())
+    };
+    all.get_arguments().find(decides)?.get_long().map(str::to_owned)
 }
 
 /// Carries out storms and compares them.

@@ -6,6 +6,7 @@
 
 use super::script::{Script, Step};
 use super::session::{Database, Session};
+use crate::usage::usage_error;
 use crate::world::external::sql::dialect::SqlError;
 use anyhow::{Context, Result};
 use serde::Serialize;
@@ -164,6 +165,11 @@ impl<'a> Execution<'a> {
         let answer = answer.with_context(|| format!("`{}` did not finish", statement.sql))??;
         match answer {
             Ok(result) => statement.result = result,
+            // A missing privilege or a time limit says nothing about the isolation level.
+            Err(stop) if !stop.may_be_conflict() => {
+                let (level, sql) = (self.level, &step.sql);
+                return Err(usage_error(format!("cannot test {level}: `{sql}` failed: {stop}")));
+            }
             Err(stop) => {
                 if let Some(failed) = self.sessions.get(&session) {
                     // A lost connection must not count as an anomaly that the database prevented.

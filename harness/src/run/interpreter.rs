@@ -191,8 +191,9 @@ impl<'a> Interpreter<'a> {
             match generator.next(&context, &self.clients.free) {
                 Next::Op { thread, invocation } => {
                     let workload = self.run.workload.as_ref();
-                    self.clients.are_stale = self.world.has_stale_clients();
-                    let (event, operation) = self.clients.begin(thread, invocation, workload);
+                    let are_stale = self.world.has_stale_clients();
+                    let (event, operation) =
+                        self.clients.begin(thread, invocation, workload, are_stale);
                     self.record(generator, thread, event)?;
                     self.world.invoke(thread, operation);
                     until = now;

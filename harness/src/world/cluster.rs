@@ -45,7 +45,7 @@ pub trait Launch: Send + Sync {
     /// Returns the nodes.
     fn members(&self) -> &[NodeId];
 
-    /// Returns whether a new cluster starts node by node, each when the previous one is ready.
+    /// Returns whether nodes start in turn, each when the start of the previous one has returned.
     fn one_by_one(&self) -> bool {
         false
     }
@@ -195,12 +195,17 @@ impl Cluster {
     ) -> Result<Cluster, ClusterError> {
         let mut cluster = Cluster { launch, exits, nodes: BTreeMap::new() };
         let members = cluster.members().to_vec();
-        for group in members.chunks(if cluster.launch.one_by_one() { 1 } else { usize::MAX }) {
+        for group in members.chunks(cluster.group_size()) {
             let started =
                 try_join_all(group.iter().map(|node| cluster.start_node(*node, 1))).await?;
             cluster.nodes.extend(group.iter().copied().zip(started));
         }
         Ok(cluster)
+    }
+
+    /// Returns how many nodes start at the same time.
+    fn group_size(&self) -> usize {
+        if self.launch.one_by_one() { 1 } else { usize::MAX }
     }
 
     async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Member, ClusterError> {
@@ -261,8 +266,8 @@ impl Cluster {
         result
     }
 
-    /// Restarts all nodes that are down, at the same time and with their data. Returns when they
-    /// are ready.
+    /// Restarts all nodes that are down, with their data, even if some fail. Returns when they are
+    /// ready, or the [`Launch`] no longer waits for that.
     pub async fn start_stopped(&mut self) -> ActionResult {
         let mut starts = Vec::new();
         for (node, member) in self.nodes.iter_mut().filter(|(_, m)| m.child.has_ended()) {
@@ -272,11 +277,13 @@ impl Cluster {
             member.incarnation += 1;
             starts.push((*node, member.incarnation));
         }
-        let started = starts.iter().map(|(node, incarnation)| self.start_node(*node, *incarnation));
-        let started = join_all(started).await;
         let mut result = ActionResult::default();
-        for ((node, _), member) in starts.into_iter().zip(started) {
-            result.note(node, member.map(|member| drop(self.nodes.insert(node, member))));
+        for group in starts.chunks(self.group_size()) {
+            let started = group.iter().map(|(node, number)| self.start_node(*node, *number));
+            let started = join_all(started).await;
+            for (&(node, _), member) in group.iter().zip(started) {
+                result.note(node, member.map(|member| drop(self.nodes.insert(node, member))));
+            }
         }
         result
     }

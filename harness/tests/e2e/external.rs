@@ -226,6 +226,7 @@ fn errors_in_target_files_are_reported_before_the_load() {
             format!("{sleeps}client = 'c {{ip}}:{port}'\n"),
             &["taken", "all addresses", "change the port"],
         ),
+        (format!("{sleeps}client = 'c {{ip}}:{{port}}'\noptions.port = {port}"), &["taken"]),
         (format!("start = 'no-such-db'\nrestart = true\n{client}"), &["n1", "exit status: 127"]),
         // The node ends after it counted as ready, and while the client still waits for it.
         (
@@ -281,6 +282,35 @@ fn a_file_can_restart_its_nodes_and_name_its_database() {
     expect_nothing_left(&bench);
 }
 
+/// Both nodes are killed, and n2 exits if it restarts before n1. In the second run, n1 becomes
+/// ready only when n2 is back.
+#[test]
+fn nodes_restart_one_by_one_even_if_they_need_a_quorum() {
+    let bench = Bench::new();
+    let file = r"
+        nodes = 2
+        one_by_one = true
+        options = { quorum = false }
+        workload_options = { write = 0, cas = 0 }
+        ready = 'rm {data}/up'
+        start = '''cd {data}
+            if [ -e ran ] && [ {node} = n1 ]; then
+                sleep 3; touch back
+                while {quorum} && [ ! -e {peers:{data}}/back ]; do sleep 0.1; done
+            elif [ -e ran ]; then
+                cp {peers:{data}}/back .
+            fi
+            touch ran up; sleep 86400'''";
+    let file = format!("client = {PARROT:?}{file}");
+    std::fs::write(bench.folder.path().join("s.toml"), file).unwrap();
+    let args = ["run", "s.toml", "-t", "1", "--nemesis", "kill", "--seed", "4", "--target-opt"];
+    for option in ["quorum=false", "quorum=true"] {
+        bench.quorate(&[&args[..], &[option]].concat()).expect(0);
+        let has_both = |event: &Value| event["f"] == "start" && event["value"][1] == "n2";
+        assert!(bench.history().iter().any(has_both), "{option}");
+    }
+}
+
 /// The first file has a minimum length of faults, and the second leaves its server running.
 #[test]
 fn compared_files_share_their_times_and_keep_the_data_of_servers_without_start() {
@@ -318,6 +348,18 @@ fn known_databases_bring_their_clients() {
     std::fs::write(path("client.py"), "mine").unwrap();
     assert!(new("three.toml").expect(254).stderr.contains("client.py already exists"));
     assert!(!path("three.toml").exists());
+}
+
+#[test]
+fn a_crash_during_a_restart_is_reported() {
+    let bench = Bench::new();
+    let file = format!(
+        "client = {PARROT:?}\nstart = 'mkdir {{data}}/lock; sleep 86400'\n\
+         workload_options = {{ write = 0, cas = 0 }}"
+    );
+    std::fs::write(bench.folder.path().join("s.toml"), file).unwrap();
+    let ran = bench.quorate(&["run", "s.toml", "-t", "1", "--nemesis", "kill", "--seed", "4"]);
+    assert!(ran.expect(2).stdout.contains("n1 crashed"), "{}", ran.stdout);
 }
 
 #[test]

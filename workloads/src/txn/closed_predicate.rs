@@ -109,12 +109,20 @@ fn decoded(item: &Value, MicroOp(kind, _, result): MicroOp) -> Value {
     };
     let result = Value::from(result);
     let seen = match kind {
-        Kind::R => pair(&result).map_or(Value::Null, |(_, value)| value),
+        Kind::R => pair(&result).map_or(result, |(_, value)| value),
         Kind::Scan => {
             let predicate = Predicate::of(key);
             let matches = |value: &Value| predicate.as_ref().is_some_and(|p| p.matches(value));
             let rows = result.as_list().unwrap_or_default().iter().filter_map(pair);
-            Value::Map(rows.filter(|(_, value)| matches(value)).collect())
+            let mut rows: Vec<_> = rows.filter(|(_, value)| matches(value)).collect();
+            // Two rows with the same key become a value that nobody wrote.
+            rows.dedup_by(|next, first| {
+                if next.0 == first.0 {
+                    first.1 = Value::list([first.1.clone(), next.1.clone()]);
+                }
+                next.0 == first.0
+            });
+            Value::Map(rows.into())
         }
         _ => return item.clone(),
     };

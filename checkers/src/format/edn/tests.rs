@@ -85,7 +85,8 @@ fn reads_names() {
     check("-", Value::Symbol("-".into()), "-");
     check("/", Value::Symbol("/".into()), "/");
     check("...", Value::Symbol("...".into()), "...");
-    for wrong in [":", "::a", ":a/", ":/a", ":a/b/c"] {
+    assert_eq!(read(":a/b/c@n1"), Ok(keyword("a/b/c@n1")));
+    for wrong in [":", "::a", ":a/", ":/a", ":a@"] {
         refuse(wrong, 0, &format!("`{wrong}` is not a keyword"));
     }
     refuse("@x", 0, "no form begins with `@`");

@@ -74,6 +74,11 @@ fn find_duplicates(steps: &Steps<'_>, offsets: &[MessageOffset], findings: &mut 
             findings.add("duplicate", ops, || {
                 let (value, key) = (message.value, name(&steps.keys[message.key as usize]));
                 let (first, second) = (message.offset.unwrap_or_default(), again.offset);
+                if let sends @ 2.. = message.sends {
+                    return format!(
+                        "Message {value} was sent {sends} times, but is in {key} more often."
+                    );
+                }
                 format!("Message {value} is in {key} twice, at offsets {first} and {second}.")
             });
         }

@@ -202,7 +202,8 @@ fn add_doubts(
     check: impl Fn(&History) -> Results,
 ) {
     let silent = || checking::missing_evidence(history).map(str::to_owned);
-    if let Some(why) = final_phase::unfinished(history).or_else(silent) {
+    let forgetful = || checking::run::invisible_changes(history).filter(|_| is_intact_run(history));
+    if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(forgetful) {
         undecide(cells, models(cells, Valid::True), why);
     }
     if models(cells, Valid::False).is_empty() || is_intact_run(history) {
@@ -211,7 +212,7 @@ fn add_doubts(
     let (first, mut remaining) = (anomalies.clone(), BTreeMap::new());
     let objects = linearizable::guess(history);
     let claims = Claims { objects: objects.clone(), ..Claims::default() };
-    for (reading, why) in doubts::readings(history, &claims) {
+    for (reading, why) in doubts::readings_for(history, &claims, &objects, first.values()) {
         let results;
         (results, remaining) = check(&reading);
         let violated = cells.iter_mut().filter(|(_, cell)| cell.valid == Valid::False);

@@ -157,6 +157,11 @@ fn missing_argument(history: &History) -> Option<String> {
     ))
 }
 
+/// Checks whether an operation has a list of keys.
+pub(in crate::checking) fn names_keys(op: &OpView<'_>) -> bool {
+    op.key().and_then(Value::as_list).is_some()
+}
+
 /// Returns a function that describes an operation on another key that may have caused an anomaly.
 pub(in crate::checking) fn change_of_other_keys(
     history: &History,
@@ -166,7 +171,7 @@ pub(in crate::checking) fn change_of_other_keys(
     let has_unnamed = history.ops().any(|op| op.key().is_none() && asks(op.verb()));
     let first = history.ops().find(|op| op.key().is_some());
     // A key is absent, single or a list. `MGET` and `BLPOP` have another form than their writes.
-    let form = |op: &OpView<'_>| op.key().map(|key| key.as_list().is_some());
+    let form = |op: &OpView<'_>| (op.key().is_some(), names_keys(op));
     let stores = |f| ADDS.contains(&f) || matches!(f, "write" | "cas");
     let forms: BTreeSet<_> =
         history.ops().filter(|op| stores(op.verb())).map(|op| form(&op)).collect();

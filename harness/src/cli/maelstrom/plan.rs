@@ -8,6 +8,7 @@ use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::{Limits, Plan, catalog};
 use crate::run::Run;
 use crate::secret;
+use crate::text;
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::{Result, ensure};
 use quorate_targets::names::UnknownName;
@@ -72,7 +73,12 @@ pub(super) fn of(args: &Test) -> Result<Run> {
         limits: Limits { recovery: RECOVERY, ..Limits::default() },
         ..Plan::new(&catalog::folder_name(&name), workload.name, nodes)
     };
-    plan.draw_faults(&faults(args)?);
+    let faults = faults(args)?;
+    plan.draw_faults(&faults);
+    // Maelstrom accepts such a command, so it is no error.
+    for fault in faults.iter().filter(|fault| !plan.schedules(**fault)) {
+        errln!("warning: --nemesis {fault} has no effect on {}", text::count(nodes.into(), "node"));
+    }
     nemesis::aim_at_random_nodes(&mut plan.schedule, &members, seed);
     Run::new(plan, None)
 }

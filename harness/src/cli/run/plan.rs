@@ -168,6 +168,7 @@ fn external(
     if remote.is_some() && nodes != file.nodes {
         return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
     }
+    file.check_nodes(nodes).map_err(|why| usage_error(format!("{argument}: {why}")))?;
     let mut plan = Plan::new(name, entry.name, nodes);
     for (name, value) in target_options {
         plan.target_options.insert(name.clone(), secret::hide_option(&name, &value));

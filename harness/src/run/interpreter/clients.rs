@@ -30,8 +30,6 @@ pub(super) struct Clients {
     slots: Vec<Slot>,
     /// Whether reads have a process for each connection.
     pub(super) splits_sessions: bool,
-    /// Whether each thread must replace its connections once.
-    pub(super) are_stale: bool,
 }
 
 /// One client thread.
@@ -74,7 +72,6 @@ impl Clients {
             free: (0..count).collect(),
             slots: (0..count as u64).map(slot).collect(),
             splits_sessions: false,
-            are_stale: false,
         }
     }
 
@@ -92,15 +89,17 @@ impl Clients {
         }
     }
 
-    /// Begins an operation. Returns its event, and the operation for the world.
+    /// Begins an operation. Returns its event, and the operation for the world. If the connections
+    /// `are_stale`, each thread replaces its own once.
     pub(super) fn begin(
         &mut self,
         thread: usize,
         invocation: Invocation,
         workload: &dyn Workload,
+        are_stale: bool,
     ) -> (Event, Operation) {
         self.set_free(thread, false);
-        let renews = self.are_stale && !mem::replace(&mut self.slots[thread].is_renewed, true);
+        let renews = are_stale && !mem::replace(&mut self.slots[thread].is_renewed, true);
         if renews && is_read(&invocation) {
             self.slots[thread].others.clear();
             self.renumber(thread);

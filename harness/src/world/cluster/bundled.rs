@@ -65,7 +65,7 @@ impl Bundled {
         let (child, ready_line) = self.spawn(node, incarnation, &folder)?;
         let line = tokio::select! {
             Ok(line) = ready_line => line,
-            ended = child.end() => return Err(ClusterError::Ended { node, ended }),
+            ended = child.end() => return child.ended_early(incarnation, ended),
             () = sleep(setup.ready_max) => {
                 let log = logs::log_excerpt(&folder);
                 return Err(ClusterError::not_ready(node, setup.ready_max, &log));

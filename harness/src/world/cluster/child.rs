@@ -113,6 +113,12 @@ impl Child {
         }
     }
 
+    /// Returns the result of a start in which it `ended` before it was ready. After a restart, this
+    /// is a crash like any later one, which the cluster reports.
+    pub fn ended_early(self, incarnation: u32, ended: String) -> Result<Child, ClusterError> {
+        if incarnation > 1 { Ok(self) } else { Err(ClusterError::Ended { node: self.node, ended }) }
+    }
+
     pub(super) fn has_ended(&self) -> bool {
         self.ended.borrow().is_some()
     }

@@ -163,6 +163,20 @@ impl TargetFile {
         }
     }
 
+    /// Checks that the file has the commands for this many nodes.
+    pub fn check_nodes(&self, nodes: u16) -> Result<(), String> {
+        if let Some(node) = (1..=nodes).find(|node| self.commands(*node).client.is_none()) {
+            return Err(format!(
+                "`client` is missing for n{node}: set it to a URL such as \"http://{{ip}}:4000\", \
+                 or to a command that reads and writes JSON lines"
+            ));
+        }
+        if (1..=nodes).any(|node| self.commands(node).start.is_some() != self.starts_nodes()) {
+            return Err("set `start` for all nodes or for none".into());
+        }
+        Ok(())
+    }
+
     /// Returns all commands that run on a node, one per line.
     pub fn node_commands(&self, number: u16) -> String {
         let Commands { setup, start, ready, leader, .. } = self.commands(number);
@@ -180,7 +194,7 @@ impl TargetFile {
             for commands in self.own.values_mut().chain([&mut self.commands]) {
                 (commands.setup, commands.start, commands.ready) = (None, None, None);
             }
-            (self.bootstrap, self.cleanup) = (None, None);
+            (self.bootstrap, self.cleanup, self.one_by_one) = (None, None, false);
         }
         if self.starts_nodes() && self.nodes == 1 && nodes > 1 {
             return Err("it starts a single server; name one host, or set `nodes` in the file");
@@ -364,16 +378,7 @@ impl Source<'_> {
                 _ => return Err(self.unknown_key(name, &key.span(), &KEYS)),
             }
         }
-        let all: Vec<_> = (1..=file.nodes.max(2)).map(|number| file.commands(number)).collect();
-        if all.iter().any(|commands| commands.client.is_none()) {
-            let why = "`client` is missing: set it to a URL such as \"http://{ip}:4000\", or to a \
-                       command that reads and writes JSON lines";
-            return Err(self.error(&(0..0), why));
-        }
-        if all.iter().any(|commands| commands.start.is_some() != all[0].start.is_some()) {
-            let why = "set `start` for all nodes or for none";
-            return Err(self.error(&(0..0), why));
-        }
+        file.check_nodes(file.nodes).map_err(|why| self.error(&(0..0), why))?;
         Ok(file)
     }
 

@@ -113,6 +113,11 @@ impl Client {
         }
         let mut arguments = FieldTable::default();
         arguments.insert("x-queue-type".into(), AMQPValue::LongString(self.kind.into()));
+        if self.kind == "quorum" {
+            // Version 4 drops a message after 20 redeliveries. It takes -1 for no limit, but
+            // version 3 then allows none at all.
+            arguments.insert("x-delivery-limit".into(), AMQPValue::LongInt(i32::MAX));
+        }
         let options = QueueDeclareOptions::durable();
         self.channel.queue_declare(queue.into(), options, arguments).await?;
         self.known.insert(queue.to_owned());

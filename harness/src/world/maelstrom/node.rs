@@ -51,7 +51,7 @@ impl Launch for Nodes {
         Box::pin(async move {
             let child = self.spawn(node)?;
             tokio::select! {
-                ended = child.end() => return Err(ClusterError::Ended { node, ended }),
+                ended = child.end() => return child.ended_early(incarnation, ended),
                 initialized = self.initialize(node, incarnation) => initialized?,
             }
             Ok(child)

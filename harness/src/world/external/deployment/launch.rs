@@ -4,6 +4,7 @@ use super::{Deployment, NodeNetwork};
 use crate::sync::locked;
 use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
 use crate::world::external::common::{CONNECT_MAX, role};
+use crate::world::external::file::fill;
 use crate::world::external::power::Disk;
 use crate::world::external::shell::{self, NOT_FOUND};
 use crate::world::external::supervise::Supervised;
@@ -27,8 +28,9 @@ const ALIVE_MIN: Duration = Duration::from_millis(300);
 /// The maximum time that the restart of a node delays other faults. The node may take longer, for
 /// example because it needs other nodes that are still down.
 const RESTART_MAX: Duration = Duration::from_secs(2);
-/// The same for the only node. Before it is ready, other faults would test nothing.
-const RESTART_ALONE_MAX: Duration = Duration::from_secs(10);
+/// The same for a node that the next one waits for, and for the only node, without which other
+/// faults would test nothing.
+const RESTART_AWAITED_MAX: Duration = Duration::from_secs(10);
 
 /// Further signs that a package is missing: in the words of shells, the system, Python, Node and
 /// Java. They are not certain enough to give up at once.
@@ -172,7 +174,7 @@ impl Deployment {
 
     /// Returns the address of a node for clients, if `client` contains it as `{ip}:PORT`.
     fn client_address(&self, node: NodeId) -> Option<SocketAddr> {
-        let template = self.commands(node).client?;
+        let template = fill(&self.commands(node).client?, &self.0.options);
         let (_, rest) = template.split_once("{ip}:")?;
         let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
         self.0.render(node, &format!("{{ip}}:{digits}")).parse().ok()
@@ -199,7 +201,7 @@ impl Deployment {
     }
 
     /// Starts a process and waits until it is ready. After a restart, waits only for
-    /// [`RESTART_MAX`] or [`RESTART_ALONE_MAX`].
+    /// [`RESTART_MAX`] or [`RESTART_AWAITED_MAX`].
     async fn start_node(&self, node: NodeId, incarnation: u32) -> Result<Child, ClusterError> {
         if incarnation == 1 {
             if self.0.file.starts_nodes() {
@@ -208,6 +210,9 @@ impl Deployment {
             self.set_up(node).await?;
         }
         locked(&self.0.down).remove(&node);
+        let has_next = locked(&self.0.down).last() > Some(&node);
+        // If another node is still not ready, both probably need the next ones for a quorum.
+        let is_awaited = self.0.file.one_by_one && has_next && self.is_ready();
         locked(&self.0.unready).insert(node);
         let child = self.spawn_node(node, incarnation).await?;
         let (deployment, end) = (self.clone(), child.end());
@@ -221,15 +226,20 @@ impl Deployment {
             locked(&deployment.0.unready).remove(&node);
             Ok(())
         });
-        let limit = match (incarnation, self.0.members.len()) {
-            (1, _) => self.0.file.ready_timeout,
-            (_, 1) => RESTART_ALONE_MAX,
+        let limit = match incarnation {
+            1 => self.0.file.ready_timeout,
+            _ if is_awaited || self.0.members.len() == 1 => RESTART_AWAITED_MAX,
             _ => RESTART_MAX,
         };
         // The command `ready` has the same limit, and its error quotes what it printed.
         let needs_limit = incarnation > 1 || self.commands(node).ready.is_none();
         tokio::select! {
-            result = ready => result.context("the start was abandoned")??,
+            result = ready => match result.context("the start was abandoned")? {
+                Err(ClusterError::Ended { ended, .. }) => {
+                    return child.ended_early(incarnation, ended);
+                }
+                result => result?,
+            },
             () = sleep(limit), if needs_limit => if incarnation == 1 {
                 let log = logs::log_excerpt(&node_folder(&self.0.folder, node));
                 let log = self.with_hint(format!("{MORE_TIME}\n{log}"));

@@ -37,6 +37,17 @@ fn nodes_can_have_their_own_commands() {
 }
 
 #[test]
+fn only_the_nodes_of_a_run_need_commands() {
+    for (text, part) in [
+        ("[node.n1]\nclient = 'c'", "`client` is missing for n2"),
+        ("client = 'c'\n[node.n1]\nstart = 's'", "for all nodes or for none"),
+    ] {
+        assert!(parse(text).unwrap().check_nodes(2).unwrap_err().contains(part));
+        assert!(parse(&format!("nodes = 2\n{text}")).unwrap_err().contains(part));
+    }
+}
+
+#[test]
 fn options_have_defaults_and_can_be_overridden() {
     let file =
         parse("client = 'c {sync} {n-max}'\noptions = { sync = true, n-max = 100 }").unwrap();

@@ -44,6 +44,12 @@ impl std::fmt::Display for SqlError {
 }
 
 impl SqlError {
+    /// Returns whether it may be due to a conflict with another transaction. Some conflicts of
+    /// `MySQL` and its relatives have only the general SQLSTATE.
+    pub fn may_be_conflict(&self) -> bool {
+        matches!(self.state.as_deref(), Some("40000" | "40001" | "40P01" | "HY000"))
+    }
+
     /// Creates the error of an operation that refuses to run, with no effect.
     pub(super) fn refused(message: impl Into<String>) -> SqlError {
         SqlError { message: message.into(), state: None, is_refusal: true, is_permanent: false }

@@ -128,7 +128,7 @@ impl Open {
         let lock = if self.sql.lock && self.busy { " FOR UPDATE" } else { "" };
         let read = format!("SELECT v FROM {} WHERE k = ?{lock}", self.sql.table_of(key));
         let found = self.connection.find(&read, &[key]).await?;
-        Ok(found.concat().first().map_or(Value::Null, parse))
+        Ok(value_of(&found.concat()))
     }
 
     /// Reads keys of the same table. Keys that were never written are missing in the result.
@@ -141,8 +141,11 @@ impl Open {
         let lock = if self.sql.lock { " FOR UPDATE" } else { "" };
         let read = format!("SELECT k, v FROM {table} WHERE k IN ({each}){lock}");
         let found = self.connection.find(&read, keys).await?.into_iter();
-        let pairs = found.filter_map(|row| <[String; 2]>::try_from(row).ok());
-        Ok(pairs.map(|[key, value]| (key, parse(value))).collect())
+        let mut rows: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for [key, value] in found.filter_map(|row| <[String; 2]>::try_from(row).ok()) {
+            rows.entry(key).or_default().push(value);
+        }
+        Ok(rows.into_iter().map(|(key, rows)| (key, value_of(&rows))).collect())
     }
 
     /// Writes a value; `null` deletes the row.
@@ -238,5 +241,25 @@ impl Open {
             Kind::None if self.scan(key).await?.is_empty() => Ok(Value::Null),
             Kind::None => Err(SqlError::refused(format!("keys with the prefix {key} exist"))),
         }
+    }
+}
+
+/// Returns the value in the rows of one key. Several rows violate its uniqueness, so they become a
+/// value that nobody wrote.
+fn value_of(rows: &[String]) -> Value {
+    if rows.is_empty() { Value::Null } else { parse(rows.join(" and another row: ")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_second_row_with_the_same_key_is_not_hidden() {
+        assert_eq!(value_of(&[]), Value::Null);
+        assert_eq!(value_of(&["1,2,".into()]), json!([1, 2]));
+        assert_eq!(value_of(&["1".into(), "1".into()]), json!("1 and another row: 1"));
+        assert_eq!(value_of(&["1,".into(), "2,".into()]), json!([1, " and another row: 2"]));
     }
 }
