@@ -70,7 +70,6 @@ mod store;
 pub mod token;
 mod update;
 
-pub use coordinator::AcknowledgedUpdate;
 pub use message::{Key, Kind, Message, Record, Timer};
 pub use options::{Options, Resolve};
 pub use ring::Ring;
@@ -118,7 +117,7 @@ pub struct Eventual {
     /// The interesting states reached in this step, for observers.
     reached_states: Vec<&'static str>,
     /// The updates acknowledged in this step, for observers.
-    acknowledged: Vec<AcknowledgedUpdate>,
+    acknowledged: Vec<coordinator::OpenWrite>,
 }
 
 impl Node for Eventual {

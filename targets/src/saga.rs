@@ -110,15 +110,14 @@ impl Node for SagaOrders {
             }
         }
         let log = || SagaLog::boot(log_config(&config, options), shared);
-        let service = match config.id {
-            PAYMENTS => stage::Service::Payments,
-            INVENTORY => stage::Service::Inventory,
-            SHIPPING => stage::Service::Shipping,
-            _ if !own.is_empty() => return Err("the journal belongs to a service".to_owned()),
-            _ => return Ok(SagaOrders::Orders(Box::new(Orders::new(log()?, config)))),
-        };
+        if ORCHESTRATORS.contains(&config.id) {
+            if !own.is_empty() {
+                return Err("the journal belongs to a service".to_owned());
+            }
+            return Ok(SagaOrders::Orders(Box::new(Orders::new(log()?, config))));
+        }
         let log = (config.id == SHIPPING).then(log).transpose()?;
-        let node = Service::boot(config, options, service, log, own)?;
+        let node = Service::boot(config, options, log, own)?;
         Ok(SagaOrders::Service(Box::new(node)))
     }
 

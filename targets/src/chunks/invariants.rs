@@ -173,24 +173,6 @@ impl Invariants {
         facts.committed.extend(new.map(|record| (Arc::clone(record), version)));
         Ok(())
     }
-
-    fn check(
-        &mut self,
-        view: &View<'_, Chunks>,
-        node: &Chunks,
-        effects: &[Effect<Chunks>],
-    ) -> Checked {
-        self.check_versions(node)?;
-        for effect in effects {
-            if let Effect::Append(record) = effect {
-                self.check_record(node, record)?;
-            }
-        }
-        if node.master.applied() > self.learned {
-            return Ok(());
-        }
-        node.leases.keys().try_for_each(|chunk| self.check_lease(view, node, *chunk))
-    }
 }
 
 impl Observer<Chunks> for Invariants {
@@ -204,7 +186,16 @@ impl Observer<Chunks> for Invariants {
             self.applied = self.learned;
             return Ok(());
         };
-        self.check(view, node, effects)
+        self.check_versions(node)?;
+        for effect in *effects {
+            if let Effect::Append(record) = effect {
+                self.check_record(node, record)?;
+            }
+        }
+        if node.master.applied() > self.learned {
+            return Ok(());
+        }
+        node.leases.keys().try_for_each(|chunk| self.check_lease(view, node, *chunk))
     }
 
     fn coverage(&self) -> CoverageCounters {

@@ -9,7 +9,7 @@
 
 use super::cell::Cell;
 use super::clock::Stamp;
-use super::message::{Key, Kind, Message, OperationId, Timer};
+use super::message::{Key, Kind, Message, OperationId, Record, Timer};
 use super::token::Token;
 use super::update::{self, Plan, UpdateContext};
 use super::{Eventual, OPERATIONS_MAX};
@@ -22,14 +22,14 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 /// A client's operation.
 #[derive(Debug)]
-struct Operation {
+pub(super) struct Operation {
     id: RequestId,
     op: Op,
     session: Option<Session>,
     token: Option<Token>,
-    key: Key,
+    pub(super) key: Key,
     read_quorum: usize,
-    write_quorum: usize,
+    pub(super) write_quorum: usize,
 }
 
 /// A read in progress: the nodes that were asked, and their replies.
@@ -44,25 +44,12 @@ pub(super) struct OpenRead {
 /// A write in progress: the update, and the nodes that have it.
 #[derive(Debug)]
 pub(super) struct OpenWrite {
-    operation: Operation,
-    cell: Cell,
+    pub(super) operation: Operation,
+    pub(super) cell: Cell,
     /// Stand-ins, each with the home that it replaces.
     stand_ins: BTreeMap<NodeId, NodeId>,
     /// The nodes that have acknowledged the update.
-    acknowledged_by: BTreeSet<NodeId>,
-}
-
-/// An update that was acknowledged to its client.
-#[derive(Clone, Debug)]
-pub struct AcknowledgedUpdate {
-    /// The key.
-    pub key: Key,
-    /// The update.
-    pub cell: Cell,
-    /// The write quorum.
-    pub quorum: usize,
-    /// The nodes that have acknowledged the update.
-    pub acknowledged_by: BTreeSet<NodeId>,
+    pub(super) acknowledged_by: BTreeSet<NodeId>,
 }
 
 impl OpenRead {
@@ -189,7 +176,9 @@ impl Eventual {
             token,
         };
         let cell = context.update(&operation.op).map_err(definite)?;
-        self.issue(operation.session, &operation.key, &cell, cx);
+        // The update is recorded before it is sent to any replica.
+        let (session, key) = (operation.session, operation.key.clone());
+        self.change(Record::Issued { session, key, cell: cell.clone() }, cx);
         Ok(cell)
     }
 
@@ -366,15 +355,14 @@ impl Eventual {
         if entry.get().done().len() < quorum {
             return;
         }
-        let OpenWrite { operation, cell, acknowledged_by, .. } = entry.remove();
+        let mut write = entry.remove();
         cancel_timers(id, cx);
-        let token = operation.token.map(|mut token| {
-            update::record_seen(&mut token, &operation.key, &cell);
+        let token = write.operation.token.take().map(|mut token| {
+            update::record_seen(&mut token, &write.operation.key, &write.cell);
             token.text()
         });
-        cx.reply(operation.id, Response::Done { token });
-        let key = operation.key;
-        self.acknowledged.push(AcknowledgedUpdate { key, cell, quorum, acknowledged_by });
+        cx.reply(write.operation.id, Response::Done { token });
+        self.acknowledged.push(write);
     }
 
     /// Asks further nodes because replicas are slow.

@@ -11,7 +11,8 @@
 //! end of a run; soak tests and checkers verify that. The module also counts how often
 //! interesting states were reached.
 
-use super::{AcknowledgedUpdate, Cell, Eventual, Key, Message, Record};
+use super::coordinator::OpenWrite;
+use super::{Cell, Eventual, Key, Message, Record};
 use crate::node::{Effect, Input, NodeId};
 use crate::sim::{Checked, CoverageCounters, NodeEvent, Observer, View, violation};
 use std::collections::BTreeMap;
@@ -50,8 +51,8 @@ impl Invariants {
         id: NodeId,
         node: &Eventual,
     ) -> Result<(), String> {
-        for AcknowledgedUpdate { key, cell: update, quorum, acknowledged_by } in &node.acknowledged
-        {
+        for OpenWrite { operation, cell: update, acknowledged_by, .. } in &node.acknowledged {
+            let (key, quorum) = (&operation.key, operation.write_quorum);
             // All homes may purge a delete as soon as all have it.
             if update.has_tombstones(u64::MAX) {
                 continue;
@@ -59,7 +60,7 @@ impl Invariants {
             let down = view.members() - view.nodes().count();
             let holds = |other: &Eventual| other.cell(key).is_some_and(|cell| cell.covers(update));
             let holders = view.nodes().filter(|(_, other)| holds(other)).count();
-            if holders + down < *quorum {
+            if holders + down < quorum {
                 return Err(format!(
                     "an update of {} was acknowledged, but only {holders} of {quorum} nodes have it",
                     key.name

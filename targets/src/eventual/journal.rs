@@ -7,7 +7,6 @@
 use super::cell::Cell;
 use super::message::{Key, Record};
 use super::{Eventual, Options, Resolve, Ring, gossip, store::Store};
-use crate::api::kv::Session;
 use crate::bugs::Bug;
 use crate::node::{Config, Context};
 use crate::sessions::Sessions;
@@ -21,26 +20,6 @@ pub(super) struct IssuedUpdates {
     pub(super) own: BTreeMap<Key, Cell>,
     /// The last update of each client, which a retry repeats.
     pub(super) sessions: Sessions<Cell>,
-}
-
-impl IssuedUpdates {
-    fn add(&mut self, session: Option<Session>, key: &Key, cell: &Cell, sessions: usize) {
-        if matches!(cell, Cell::Counter(_) | Cell::Siblings(_)) {
-            cell.merge_into(&mut self.own, key);
-        }
-        if let Some(session) = session {
-            self.sessions.record(session, cell.clone(), sessions);
-        }
-    }
-
-    fn records(&self) -> impl Iterator<Item = Record> + '_ {
-        let own = self.own.iter().map(|(key, cell)| Record::Issued {
-            session: None,
-            key: key.clone(),
-            cell: cell.clone(),
-        });
-        own.chain([Record::Sessions(self.sessions.clone())])
-    }
 }
 
 /// Restores a node from its journal.
@@ -96,7 +75,12 @@ impl Eventual {
             Record::Delivered { home, key } => _ = self.hints.entry(home).or_default().remove(&key),
             Record::Issued { session, key, cell } => {
                 self.clock.observe(cell.latest());
-                self.issued.add(session, &key, &cell, self.options.sessions);
+                if matches!(cell, Cell::Counter(_) | Cell::Siblings(_)) {
+                    cell.merge_into(&mut self.issued.own, &key);
+                }
+                if let Some(session) = session {
+                    self.issued.sessions.record(session, cell, self.options.sessions);
+                }
             }
             Record::Sessions(sessions) => self.issued.sessions = sessions,
             Record::Clock(time) => self.clock.observe(time),
@@ -108,18 +92,6 @@ impl Eventual {
     pub(super) fn change(&mut self, record: Record, cx: &mut Context<'_, Eventual>) {
         self.replay(record.clone());
         self.persist(record, cx);
-    }
-
-    /// Records an update that this node coordinates, before it is sent to any replica.
-    pub(super) fn issue(
-        &mut self,
-        session: Option<Session>,
-        key: &Key,
-        cell: &Cell,
-        cx: &mut Context<'_, Eventual>,
-    ) {
-        self.issued.add(session, key, cell, self.options.sessions);
-        self.persist(Record::Issued { session, key: key.clone(), cell: cell.clone() }, cx);
     }
 
     /// Persists a record, and counts it towards the next compaction.
@@ -137,13 +109,14 @@ impl Eventual {
         let put = |(key, cell): (&Key, &Cell)| Record::Put { key: key.clone(), cell: cell.clone() };
         records.extend(self.store.iter().map(put));
         for (home, hints) in &self.hints {
-            records.extend(hints.iter().map(|(key, cell)| Record::Hint {
-                home: *home,
-                key: key.clone(),
-                cell: cell.clone(),
-            }));
+            for (key, cell) in hints.clone() {
+                records.push(Record::Hint { home: *home, key, cell });
+            }
         }
-        records.extend(self.issued.records());
+        for (key, cell) in self.issued.own.clone() {
+            records.push(Record::Issued { session: None, key, cell });
+        }
+        records.push(Record::Sessions(self.issued.sessions.clone()));
         // Counts only new records; otherwise, a large state would be rewritten at every step.
         self.records = 0;
         cx.rewrite(records);

@@ -116,7 +116,7 @@ impl StateMachine for OrderBook {
             Command::Client(_) => return self.read(entry, index, options),
         };
         if let Some((to, why)) = self.sagas.get_mut(id).and_then(|it| it.update(command, options)) {
-            self.moves.push(StageChange { at: at.0, order: id.clone(), to: to.to_owned(), why });
+            self.moves.push(StageChange { at: at.0, order: id.clone(), to, why });
         }
         if let Some(saga) = self.get(id).filter(|saga| !saga.stage.is_end()) {
             return Reply::Open(id.clone(), saga.stage);
@@ -165,7 +165,7 @@ impl StateMachine for OrderBook {
 
 impl Saga {
     /// Applies a command. Returns the name of the change of stage and its reason, if there is one.
-    fn update(&mut self, command: &Command, options: &Options) -> Option<(&'static str, String)> {
+    fn update(&mut self, command: &Command, options: &Options) -> Option<(String, String)> {
         let is_too_late = matches!(self.stage, Stage::Capturing | Stage::Picking);
         let mut reason = String::new();
         match command {
@@ -179,7 +179,7 @@ impl Saga {
                 if options.style == Style::Choreography {
                     self.outbox.insert(OrderEvent::CancelRequested);
                 }
-                return Some((CANCEL_ASKED, reason));
+                return Some((CANCEL_ASKED.to_owned(), reason));
             }
             Command::StepEnded(_, step, outcome) if self.stage.step() == Some(*step) => {
                 self.stage = self.stage.next(outcome, self.cancel, options.locks);
@@ -194,7 +194,7 @@ impl Saga {
             }
             Command::Client(_) | Command::StepEnded(..) => return None,
         }
-        Some((self.stage.name(), reason))
+        Some((self.stage.to_string(), reason))
     }
 }
 

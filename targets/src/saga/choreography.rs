@@ -53,7 +53,7 @@ pub(super) fn reaction(kind: EventKind) -> Reaction {
 /// Sends an event to the service that reacts to it. Only the orders service has a token.
 pub(super) fn deliver(event: &Event, token: Option<Token>, cx: &mut Context<'_, SagaOrders>) {
     let receivers: &[NodeId] = match reaction(event.kind) {
-        Reaction::Step(step) => &[step.service().node()],
+        Reaction::Step(step) => &[step.service()],
         Reaction::RefuseShipment => &[SHIPPING],
         // Only the leader handles it.
         Reaction::EndOrder => &ORCHESTRATORS,

@@ -10,7 +10,7 @@
 
 use super::ledger::Entry;
 use super::message::{Message, Record};
-use super::stage::{Outcome, Stage, Step};
+use super::stage::{Outcome, Step};
 use super::{Orders, SagaOrders};
 use crate::api::orders::StageChange;
 use crate::node::{Effect, Input, NodeId};
@@ -105,9 +105,9 @@ impl Invariants {
             let StageChange { order, to, .. } = change;
             if number == self.moves.len() {
                 self.moves.push(change.clone());
-                if to == Stage::Confirmed.name() {
+                if to == "confirmed" {
                     self.counters.hit("an order was confirmed");
-                } else if to == Stage::Cancelled.name() {
+                } else if to == "cancelled" {
                     self.counters.hit("an order was cancelled");
                 }
             } else if self.moves[number] != *change {

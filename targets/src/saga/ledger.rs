@@ -7,7 +7,8 @@
 //! Deciding ([`Ledger::decide`]) and applying ([`Ledger::apply`]) are separate, because a restart
 //! applies the entries in the journal again without deciding anew.
 
-use super::stage::{Outcome, Service, Step};
+use super::PAYMENTS;
+use super::stage::{Outcome, Step};
 use crate::api::orders::{Effect, Order, Snapshot};
 use crate::node::Time;
 use serde::{Deserialize, Serialize};
@@ -110,8 +111,8 @@ impl Ledger {
     pub fn entries_for(&self, order: &Order, step: Step, outcome: Outcome, at: Time) -> Vec<Entry> {
         let entry = |step: Step, outcome| {
             let (account, amount) = match step.service() {
-                Service::Payments => (&order.customer, i64::from(order.amount)),
-                Service::Inventory | Service::Shipping => (&order.item, i64::from(order.quantity)),
+                PAYMENTS => (&order.customer, i64::from(order.amount)),
+                _ => (&order.item, i64::from(order.quantity)),
             };
             let (order, account) = (order.id.clone(), account.clone());
             Entry { at, order, step, account, amount, outcome }
@@ -150,7 +151,7 @@ impl Ledger {
         self.effects.push(Effect {
             at: entry.at.0,
             order: entry.order.clone(),
-            step: entry.step.name().to_owned(),
+            step: entry.step.to_string(),
             account: entry.account.clone(),
             change,
             after: account.amount,

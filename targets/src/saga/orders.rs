@@ -190,7 +190,7 @@ impl Orders {
         let (Some(token), Some(saga)) = (self.token, self.book().get(&id)) else { return };
         if let Some(step) = saga.stage.step() {
             let order = Arc::clone(&saga.order);
-            cx.send(step.service().node(), Message::ExecuteStep { token, step, order });
+            cx.send(step.service(), Message::ExecuteStep { token, step, order });
         } else if saga.outbox.is_empty() {
             return;
         }

@@ -9,8 +9,8 @@ use super::choreography::{self, Reaction, deliver};
 use super::ledger::{Entry, Ledger, Rules};
 use super::message::{Event, EventKind, Message, Record, Timer, Token};
 use super::options::{Options, Style};
-use super::stage::{self, Outcome, Step};
-use super::{LOG, SagaOrders};
+use super::stage::{Outcome, Step};
+use super::{INVENTORY, LOG, PAYMENTS, SagaOrders};
 use crate::api::orders::{Order, Request, Response};
 use crate::bugs::Bug;
 use crate::node::{Config, Context, Input, Node, NodeId, RequestId, Status};
@@ -33,7 +33,6 @@ const RELAY_MAX: usize = 256;
 pub struct Service {
     config: Config,
     options: Options,
-    role: stage::Service,
     /// The highest token seen. On disk.
     fence: Token,
     /// The ledger. On disk.
@@ -56,15 +55,14 @@ impl Service {
     pub(super) fn boot(
         config: Config,
         options: Options,
-        service: stage::Service,
         log: Option<SagaLog>,
         journal: Vec<Record>,
     ) -> Result<Service, String> {
         let rules = Rules {
-            initial: match service {
-                stage::Service::Payments => options.balance,
-                stage::Service::Inventory => options.stock,
-                stage::Service::Shipping => 0,
+            initial: match config.id {
+                PAYMENTS => options.balance,
+                INVENTORY => options.stock,
+                _ => 0,
             },
             locks: options.locks,
             forgets_keys: config.has(Bug::NoIdempotency),
@@ -73,7 +71,6 @@ impl Service {
         let mut node = Service {
             config,
             options,
-            role: service,
             fence: Token::default(),
             ledger: Ledger::new(rules),
             cancelled: BTreeSet::new(),
@@ -141,9 +138,9 @@ impl Service {
             let account = self.ledger.account(name);
             Response::Amount { amount: account.amount, version: account.version }
         };
-        let response = match (request, self.role) {
-            (Request::Balance { customer }, stage::Service::Payments) => amount(customer),
-            (Request::Stock { item }, stage::Service::Inventory) => amount(item),
+        let response = match (request, self.config.id) {
+            (Request::Balance { customer }, PAYMENTS) => amount(customer),
+            (Request::Stock { item }, INVENTORY) => amount(item),
             (Request::Snapshot, _) => {
                 Response::Snapshot(self.ledger.snapshot(self.role(), cx.now()))
             }
@@ -159,7 +156,7 @@ impl Service {
         match message {
             Message::Log(message) => self.step_log(Input::Message { from, message }, cx),
             Message::ExecuteStep { token, step, order } => {
-                if self.accepts_token(from, token, cx) && step.service() == self.role {
+                if self.accepts_token(from, token, cx) && step.service() == self.config.id {
                     self.execute(Some(from), &order, step, cx);
                 }
             }
@@ -315,10 +312,10 @@ impl Service {
     }
 
     fn role(&self) -> &'static str {
-        match self.role {
-            stage::Service::Payments => "payments",
-            stage::Service::Inventory => "inventory",
-            stage::Service::Shipping => "shipping",
+        match self.config.id {
+            PAYMENTS => "payments",
+            INVENTORY => "inventory",
+            _ => "shipping",
         }
     }
 

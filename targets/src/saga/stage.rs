@@ -38,17 +38,6 @@ pub enum Step {
     Release,
 }
 
-/// A service that executes steps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Service {
-    /// Charges customers.
-    Payments,
-    /// Manages the stock.
-    Inventory,
-    /// Ships orders.
-    Shipping,
-}
-
 /// The outcome of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -89,24 +78,13 @@ pub enum Stage {
     Refused,
 }
 
-impl Service {
-    /// Returns the node that runs the service.
-    pub(super) fn node(self) -> NodeId {
-        match self {
-            Service::Payments => PAYMENTS,
-            Service::Inventory => INVENTORY,
-            Service::Shipping => SHIPPING,
-        }
-    }
-}
-
 impl Step {
-    /// Returns the service that executes the step.
-    pub fn service(self) -> Service {
+    /// Returns the node of the service that executes the step.
+    pub fn service(self) -> NodeId {
         match self {
-            Step::Charge | Step::Capture | Step::Refund => Service::Payments,
-            Step::Reserve | Step::Pick | Step::Release => Service::Inventory,
-            Step::Ship | Step::Recall => Service::Shipping,
+            Step::Charge | Step::Capture | Step::Refund => PAYMENTS,
+            Step::Reserve | Step::Pick | Step::Release => INVENTORY,
+            Step::Ship | Step::Recall => SHIPPING,
         }
     }
 
@@ -117,20 +95,6 @@ impl Step {
             Step::Refund => Some(Step::Charge),
             Step::Release => Some(Step::Reserve),
             _ => None,
-        }
-    }
-
-    /// Returns the name of the step.
-    pub fn name(self) -> &'static str {
-        match self {
-            Step::Reserve => "reserve",
-            Step::Charge => "charge",
-            Step::Ship => "ship",
-            Step::Capture => "capture",
-            Step::Pick => "pick",
-            Step::Recall => "recall",
-            Step::Refund => "refund",
-            Step::Release => "release",
         }
     }
 }
@@ -182,35 +146,18 @@ impl Stage {
             (Stage::Placed | Stage::Confirmed | Stage::Cancelled | Stage::Refused, _) => self,
         }
     }
-
-    /// Returns the name of the stage, as clients see it.
-    pub fn name(self) -> &'static str {
-        match self {
-            Stage::Placed => "placed",
-            Stage::Reserving => "reserving",
-            Stage::Charging => "charging",
-            Stage::Shipping => "shipping",
-            Stage::Capturing => "capturing",
-            Stage::Picking => "picking",
-            Stage::Recalling => "recalling",
-            Stage::Refunding => "refunding",
-            Stage::Releasing => "releasing",
-            Stage::Confirmed => "confirmed",
-            Stage::Cancelled => "cancelled",
-            Stage::Refused => "refused",
-        }
-    }
 }
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
+        self.serialize(f)
     }
 }
 
+/// Writes the name of the stage, as clients see it.
 impl fmt::Display for Stage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
+        self.serialize(f)
     }
 }
 

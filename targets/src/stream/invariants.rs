@@ -50,16 +50,9 @@ pub struct Invariants {
     groups: BTreeMap<NodeId, (u64, BTreeMap<u16, u64>)>,
     /// The number of in-sync replicas that the leader of each partition last knew.
     in_sync: BTreeMap<u16, usize>,
-    txns: BTreeMap<Session, TxnOutcome>,
+    /// Whether each transaction commits, by the partitions in which its marker is committed.
+    markers: BTreeMap<Session, BTreeMap<u16, bool>>,
     counters: CoverageCounters,
-}
-
-/// The outcome of a transaction.
-#[derive(Debug)]
-struct TxnOutcome {
-    commits: bool,
-    /// The partitions in which its marker is committed.
-    marked: BTreeSet<u16>,
 }
 
 impl Invariants {
@@ -103,27 +96,23 @@ impl Invariants {
     fn check_txn(&mut self, partition: u16, record: &LogRecord) -> Result<(), String> {
         let (Some(txn), Some(role)) = (record.session, record.role) else { return Ok(()) };
         let name = || format!("transaction {} of producer {}", txn.seq, txn.client);
+        let (markers, value) = (self.markers.entry(txn).or_default(), &record.value);
         let commits = match role {
-            RecordRole::Step(_) => {
-                let end = self.txns.get(&txn).filter(|end| end.marked.contains(&partition));
-                return end.map_or(Ok(()), |_| {
-                    let value = &record.value;
-                    Err(format!(
-                        "{value} is in partition {partition} after the marker of {}",
-                        name()
-                    ))
-                });
+            RecordRole::Step(_) if markers.contains_key(&partition) => {
+                let name = name();
+                return Err(format!(
+                    "{value} is in partition {partition} after the marker of {name}"
+                ));
             }
+            RecordRole::Step(_) => return Ok(()),
             RecordRole::Commit => true,
             RecordRole::Abort => {
                 self.counters.hit("a transaction was aborted");
                 false
             }
         };
-        let new = || TxnOutcome { commits, marked: BTreeSet::new() };
-        let end = self.txns.entry(txn).or_insert_with(new);
-        end.marked.insert(partition);
-        if end.commits == commits {
+        if markers.values().all(|known| *known == commits) {
+            markers.insert(partition, commits);
             return Ok(());
         }
         Err(format!("{} is committed in one partition and aborted in another", name()))

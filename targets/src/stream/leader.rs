@@ -6,11 +6,12 @@
 //! both the old and the new set (KIP-497), because either may supply the next leader.
 
 use super::controller::{Acks, ControllerCommand};
-use super::log::{LogRecord, Lookup, RecordRole};
+use super::log::{LogRecord, RecordRole};
 use super::{LocalPartition, Message, NODE_TIMEOUT, Recipient, Record, Stream};
 use crate::api::log::{Request, Response};
 use crate::node::{Context, NodeId};
 use crate::replica::OPEN_MAX;
+use crate::sessions::RequestStatus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -140,15 +141,15 @@ impl Stream {
         };
         let part = self.part(number);
         let in_sync = part.state.as_ref().map_or(0, |state| state.in_sync.len());
-        let offset = match record.session.and_then(|session| part.log.look_up(session, step)) {
-            Some(Lookup::Found(offset)) => offset,
-            Some(Lookup::Superseded) => {
+        let offset = match record.session.map(|session| part.log.look_up(session, step)) {
+            Some(RequestStatus::Answered(offset)) => *offset,
+            Some(RequestStatus::Superseded) => {
                 return Some(error(false, "a later message of this producer is already stored"));
             }
-            None if is_safe && in_sync < self.rules.min_in_sync => {
+            _ if is_safe && in_sync < self.rules.min_in_sync => {
                 return Some(error(self.is_only_copy(recipient), "too few in-sync replicas"));
             }
-            None => self.append(number, record, cx),
+            _ => self.append(number, record, cx),
         };
         if let Some(leadership) = &mut self.parts[usize::from(number)].leadership
             && is_safe

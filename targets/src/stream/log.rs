@@ -1,6 +1,7 @@
 //! The messages of one partition on one node.
 
 use crate::api::kv::Session;
+use crate::sessions::RequestStatus;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -32,15 +33,6 @@ pub enum RecordRole {
     Commit,
     /// The marker of an aborted transaction.
     Abort,
-}
-
-/// The result of looking up a producer's message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Lookup {
-    /// The message is at this offset.
-    Found(u64),
-    /// A later one is stored; whether this one was is unknown.
-    Superseded,
 }
 
 /// The log of a partition. Epochs never decrease along it.
@@ -112,15 +104,13 @@ impl Log {
     }
 
     /// Looks up a message that may have been sent before, perhaps as a step of a transaction.
-    pub(super) fn look_up(&self, session: Session, step: u16) -> Option<Lookup> {
-        if self.markers.contains_key(&session) {
-            return Some(Lookup::Superseded);
-        }
-        let (last, offset) = *self.producers.get(&session.client)?;
-        match last.cmp(&(session.seq, step)) {
-            std::cmp::Ordering::Less => None,
-            std::cmp::Ordering::Equal => Some(Lookup::Found(offset)),
-            std::cmp::Ordering::Greater => Some(Lookup::Superseded),
+    /// The answer to a stored one is its offset.
+    pub(super) fn look_up(&self, session: Session, step: u16) -> RequestStatus<'_, u64> {
+        match self.producers.get(&session.client) {
+            _ if self.markers.contains_key(&session) => RequestStatus::Superseded,
+            Some((last, offset)) if *last == (session.seq, step) => RequestStatus::Answered(offset),
+            Some((last, _)) if *last > (session.seq, step) => RequestStatus::Superseded,
+            _ => RequestStatus::New,
         }
     }
 
@@ -207,15 +197,15 @@ mod tests {
     #[test]
     fn look_up_finds_stored_messages() {
         let mut log = log(&[1, 1, 2, 2]);
-        let sent = |log: &Log, client, seq| log.look_up(Session { client, seq }, 0);
-        assert_eq!(sent(&log, 1, 3), None);
+        let sent = |seq| Session { client: 1, seq };
+        assert_eq!(log.look_up(sent(3), 0), RequestStatus::New);
         log.rebuild_index(true);
-        assert_eq!(sent(&log, 1, 3), Some(Lookup::Found(3)));
-        assert_eq!(sent(&log, 1, 1), Some(Lookup::Superseded));
-        assert_eq!(sent(&log, 1, 5), None);
+        assert_eq!(log.look_up(sent(3), 0), RequestStatus::Answered(&3));
+        assert_eq!(log.look_up(sent(1), 0), RequestStatus::Superseded);
+        assert_eq!(log.look_up(sent(5), 0), RequestStatus::New);
         log.truncate(3);
         log.rebuild_index(true);
-        assert_eq!(sent(&log, 1, 3), None);
+        assert_eq!(log.look_up(sent(3), 0), RequestStatus::New);
     }
 
     #[test]
@@ -234,6 +224,6 @@ mod tests {
         assert_eq!(push(1, Some(RecordRole::Commit)), "[1]");
         assert_eq!(push(2, Some(RecordRole::Abort)), "[1,3]");
         let late = Session { client: 2, seq: 2 };
-        assert_eq!(log.look_up(late, 1), Some(Lookup::Superseded), "its marker is stored");
+        assert_eq!(log.look_up(late, 1), RequestStatus::Superseded, "its marker is stored");
     }
 }
