@@ -114,14 +114,17 @@ pub fn hunt(
     report: &mut dyn FnMut(&Tally),
 ) -> Result<Tally> {
     let begun = Instant::now();
+    let is_over = || {
+        interrupt.load(Ordering::Relaxed)
+            || options.time.is_some_and(|time| begun.elapsed() >= time)
+    };
     let mut tally = Tally::default();
     let faults = options.fixed.faults.as_deref().unwrap_or(FaultKind::ALL);
     let seed = |run: u64| Seed(options.from.wrapping_add(options.shard.number(run)));
     let mut corpus = Corpus::new(seed(0), faults.to_vec());
     loop {
         let left = options.runs.map_or(u64::MAX, |runs| options.shard.share(runs) - tally.runs);
-        let late = options.time.is_some_and(|time| begun.elapsed() >= time);
-        if left == 0 || late || interrupt.load(Ordering::Relaxed) {
+        if left == 0 || is_over() {
             return Ok(tally);
         }
         let plans = (tally.runs..tally.runs + left.min(BATCH))
@@ -133,7 +136,7 @@ pub fn hunt(
                 })
             })
             .collect::<Result<Vec<Plan>>>()?;
-        for (plan, outcome) in plans.iter().zip(batch(tally.runs, &plans, options, interrupt)) {
+        for (plan, outcome) in plans.iter().zip(batch(tally.runs, &plans, options, &is_over)) {
             let Some(outcome) = outcome else { return Ok(tally) };
             let (is_passed, known) = (outcome.failures.is_empty(), tally.situations.len());
             tally.merge(outcome);
@@ -186,13 +189,13 @@ impl Tally {
 }
 
 /// Runs plans on all threads and returns the outcomes in the order of the plans. The shard has
-/// `done` runs before them. Runs skipped after an interrupt are `None`, and so are those after a
-/// failure if only the first one matters.
+/// `done` runs before them. Runs skipped once the hunt `is_over` are `None`, and so are those after
+/// a failure if only the first one matters.
 fn batch(
     done: u64,
     plans: &[Plan],
     options: &Options,
-    interrupt: &AtomicBool,
+    is_over: &(dyn Fn() -> bool + Sync),
 ) -> Vec<Option<Tally>> {
     let next = AtomicUsize::new(0);
     let first_failure = AtomicUsize::new(usize::MAX);
@@ -205,7 +208,7 @@ fn batch(
                     let Some(plan) = plans.get(place) else { return };
                     let is_unneeded =
                         options.first && first_failure.load(Ordering::Relaxed) < place;
-                    if is_unneeded || interrupt.load(Ordering::Relaxed) {
+                    if is_unneeded || is_over() {
                         return;
                     }
                     let number = options.shard.number(done + place as u64);

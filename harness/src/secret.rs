@@ -151,7 +151,9 @@ pub fn split(url: &Url) -> (String, Option<String>) {
 
 fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    NAMES.iter().any(|end| name.ends_with(end))
+    // A flag such as `--no-password` has no value.
+    let is_switch = name.starts_with("--no-") || name.starts_with("--skip-");
+    !is_switch && NAMES.iter().any(|end| name.ends_with(end))
 }
 
 /// Finds the password of the URL whose `://` ends at `begin`. People do not always escape their
@@ -199,15 +201,17 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         if !is_assigned && (!is_argument || separator.is_empty()) {
             continue;
         }
+        // A command may continue on the next line.
+        let value = value.strip_prefix("\\\n").map_or(value, str::trim_start);
         // Quotes within a quoted command have backslashes.
         let (value, last) = match value.strip_prefix('\\') {
             Some(value) => (value, Some('\\')),
             None => (value, value.chars().next()),
         };
         let last = last.filter(|_| value.starts_with(['"', '\'']));
-        // Two quotes are an empty text; three begin a text in TOML.
-        let quotes = value.bytes().take_while(|byte| b"\"'".contains(byte)).count();
-        let value = &value[if quotes == 2 { 1 } else { quotes }..];
+        // Three equal quotes begin a text in TOML.
+        let is_long = value.starts_with("\"\"\"") || value.starts_with("'''");
+        let value = &value[if is_long { 3 } else { usize::from(last.is_some()) }..];
         let mut is_escaped = false;
         let length = value.find(|c: char| {
             let is_end = !is_escaped && last.map_or_else(|| ends(c), |last| c == last);
@@ -245,6 +249,11 @@ mod tests {
             ("redis://:a&b,c;'d@h/0?x=@ mysql://u:e#f/g@h", "redis://:*@h/0?x=@ mysql://u:*@h"),
             ("nats://t@h:1 nats://u:p@h mysql://u@h", "nats://*@h:1 nats://u:*@h mysql://u@h"),
             (r#"password = "a\"b\\" # "c""#, r#"password = "*" # "c""#),
+            ("db --password \\\n  x", "db --password \\\n  *"),
+            (
+                "\"a --password=''\" \"b --password='x'\"",
+                "\"a --password=''\" \"b --password='*'\"",
+            ),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
             ("{\"password\": \"x\"}", "{\"password\": \"*\"}"),
@@ -260,6 +269,7 @@ mod tests {
             "redis://:{password}@{ip}:1",
             "# a password is not needed",
             "--password-file x",
+            "psql --no-password -h db",
             "http://h:80/me@x",
             "password = ''\nclient = 'c'",
         ] {

@@ -111,7 +111,8 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     {
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
     } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into())
-        || matches!(sent.f.as_str(), "cas" | "acquire") && returned == Some(Value::Int(0))
+        || matches!(sent.f.as_str(), "cas" | "acquire" | "insert")
+            && is(&|count| *count == Value::Int(0) && count != argument)
     {
         (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
     } else {
@@ -164,7 +165,9 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 28] = [
+    const ANSWERS: [Row; 30] = [
+        ("g2", "insert", "1", "0", Err("must be `fail`")),
+        ("g2", "insert", "0", "0", Ok("0")),
         ("queue", "enqueue", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),

@@ -46,8 +46,7 @@ pub struct Feedback {
 pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: &str) -> Feedback {
     let is_reported = verdict.anomaly_types.iter().any(|kind| kind == name);
     let right = name == exercise.anomaly || is_reported;
-    let known = |name| meaning("transactions", name).or_else(|| meaning("linearizable", name));
-    let why = match (right, known(name)) {
+    let why = match (right, meaning("transactions", name)) {
         (true, _) if name == NONE => "This run violated no guarantee.".to_owned(),
         (true, Some(meaning)) => format!("{name}: {meaning}."),
         (true, None) => format!("The report shows it: {name}."),
@@ -61,9 +60,7 @@ pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: 
         (false, Some(meaning)) => {
             format!("{name} means that {meaning}. The report does not show that.")
         }
-        (false, None) => format!(
-            "There is no anomaly called {name}. The headings of the report name the anomalies found."
-        ),
+        (false, None) => format!("The headings of the report name no anomaly called {name}."),
     };
     Feedback { question: Question::Broken, right, why }
 }

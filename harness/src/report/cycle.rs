@@ -61,22 +61,6 @@ pub(super) struct StepRole<'a> {
     missing: Option<&'a Json>,
 }
 
-impl StepRole<'_> {
-    /// Returns the micro-operation at which the edge to the next transaction begins. For `rw`, it
-    /// did not see what the next transaction wrote.
-    fn before(step: &Step) -> Option<StepRole<'_>> {
-        let missing = step.next_value.as_ref().filter(|_| step.kind == "rw");
-        Some(StepRole { at: step.a_mop?, seen: None, missing })
-    }
-
-    /// Returns the micro-operation at which the edge from the previous transaction ends. For
-    /// `wr`, it saw what the previous transaction had written.
-    fn after(step: &Step) -> Option<StepRole<'_>> {
-        let seen = step.value.as_ref().filter(|_| step.kind == "wr");
-        Some(StepRole { at: step.b_mop?, seen, missing: None })
-    }
-}
-
 /// Renders the cycle; returns nothing if the anomaly has none.
 pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
     let Some((mut members, edges)) = read(history, anomaly) else { return html! {} };
@@ -93,9 +77,10 @@ pub(super) fn view(history: &History, anomaly: &Anomaly) -> Markup {
             ol.cycle-steps {
                 @for (at, edge) in edges.iter().enumerate() {
                     @let next = &members[(at + 1) % members.len()];
+                    @let (_, words) = class_and_words(&edge.kind);
                     li {
                         (link(&members[at])) " → " (link(next)) " "
-                        span.edge-kind { (kind_words(&edge.kind)) } ": "
+                        span.edge-kind { (text::label(&edge.kind)) (words) } ": "
                         (text::visible(&text::cut(&edge.text, 600)))
                     }
                 }
@@ -113,19 +98,18 @@ fn link(member: &Member<'_>) -> Markup {
     }
 }
 
-/// Explains the kind of an edge.
-fn kind_words(kind: &str) -> String {
-    let text = match kind {
-        "ww" => "ww, overwrites",
-        "wr" => "wr, is read",
-        "rw" => "rw, read before it was overwritten",
-        "wrp" => "wrp, explains why a predicate did not match",
-        "rwp" => "rwp, not yet visible to a predicate read",
-        "process" => "process, the same client",
-        "realtime" => "realtime, ended before",
-        other => return text::label(other),
-    };
-    text.to_owned()
+/// Returns the CSS class of a kind of edge, and the explanation that follows its name.
+fn class_and_words(kind: &str) -> (&'static str, &'static str) {
+    match kind {
+        "ww" => ("ww", ", overwrites"),
+        "wr" => ("wr", ", is read"),
+        "rw" => ("rw", ", read before it was overwritten"),
+        "wrp" => ("wr", ", explains why a predicate did not match"),
+        "rwp" => ("rw", ", not yet visible to a predicate read"),
+        "process" => ("order", ", the same client"),
+        "realtime" => ("order", ", ended before"),
+        _ => ("order", ""),
+    }
 }
 
 fn read<'a>(history: &'a History, anomaly: &'a Anomaly) -> Option<(Vec<Member<'a>>, &'a [Step])> {
@@ -136,9 +120,13 @@ fn read<'a>(history: &'a History, anomaly: &'a Anomaly) -> Option<(Vec<Member<'a
     let members = (0..steps.len()).map(|at| {
         let op = events[at].and_then(|event| history.op_at(OpIndex(event)));
         let name = names.get(at).map_or_else(|| format!("T{}", at + 1), |name| text::label(name));
-        let before = &steps[(at + steps.len() - 1) % steps.len()];
-        let roles = [StepRole::before(&steps[at]), StepRole::after(before)];
-        let roles: Vec<StepRole<'_>> = roles.into_iter().flatten().collect();
+        let (inward, outward) = (&steps[(at + steps.len() - 1) % steps.len()], &steps[at]);
+        // For `wr`, it saw what the previous one wrote. For `rw`, it missed what the next wrote.
+        let seen = inward.value.as_ref().filter(|_| inward.kind == "wr");
+        let missing = outward.next_value.as_ref().filter(|_| outward.kind == "rw");
+        let begins = outward.a_mop.map(|at| StepRole { at, seen: None, missing });
+        let ends = inward.b_mop.map(|at| StepRole { at, seen, missing: None });
+        let roles: Vec<StepRole<'_>> = begins.into_iter().chain(ends).collect();
         let lines = op.map_or_else(Vec::new, |op| lines(&op, &roles));
         Member { name, op, lines, x: 0.0, y: 0.0 }
     });
@@ -287,7 +275,7 @@ fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Step, count: usize, height: 
     let control = (mx + sx * bow, my + sy * bow);
     let begin = edge_of_box(from, control);
     let end = edge_of_box(to, control);
-    let class = format!("edge why-{}", class_of(&edge.kind));
+    let class = format!("edge why-{}", class_and_words(&edge.kind).0);
     let key = edge.key.clone().map(|key| text::visible(&text::plain(&key.into())));
     let on = key.map_or_else(String::new, |key| format!(" {}", text::cut(&key, 12)));
     let point = |(x, y)| format!("{} {}", n(x), n(y));
@@ -310,15 +298,6 @@ fn edge_of_box(member: &Member<'_>, (x, y): (f64, f64)) -> (f64, f64) {
     let (half_x, half_y) = (BOX / 2.0 + 3.0, member.height() / 2.0 + 3.0);
     let share = (half_x / dx.abs().max(1e-6)).min(half_y / dy.abs().max(1e-6));
     (member.x + dx * share, member.y + dy * share)
-}
-
-fn class_of(kind: &str) -> &'static str {
-    match kind {
-        "ww" => "ww",
-        "wr" | "wrp" => "wr",
-        "rw" | "rwp" => "rw",
-        _ => "order",
-    }
 }
 
 #[cfg(test)]

@@ -260,6 +260,10 @@ fn polls<'a>(history: &'a History, send: &OpView<'a>, lost: LostMessage<'a>) -> 
     let mut reached: BTreeMap<Process, i64> = BTreeMap::new();
     let mut readings = Vec::new();
     for op in history.ops() {
+        // A reader that is assigned an offset has not read what lies before it.
+        if op.f().as_str() == "assign" && op.input().as_map().is_some() {
+            reached.remove(&op.process());
+        }
         let Some(result) = result(&op) else { continue };
         let (mut span, mut has_it) = (None, false);
         for message in log::messages(result).filter(|m| !m.is_sent && text::plain(m.key) == name) {

@@ -6,16 +6,14 @@ use axum::body::{Body, Bytes};
 use axum::extract::Path as UrlPath;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
-use tokio::sync::mpsc;
+use tokio_util::io::{ReaderStream, SyncIoBridge};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
-/// The maximum number of chunks that wait for the browser.
-const CHUNKS: usize = 8;
 /// The size of a chunk in bytes.
 const CHUNK: usize = 256 << 10;
 /// The maximum depth of nested folders; a run has `nodes/n1/data`.
@@ -31,16 +29,14 @@ pub(super) async fn zip(state: State, UrlPath(path): UrlPath<String>) -> Respons
     };
     let relative = folder.strip_prefix(state.root.path()).unwrap_or(&folder);
     let name = file_name(relative);
-    let (send, mut receive) = mpsc::channel(CHUNKS);
+    let (reader, writer) = tokio::io::duplex(CHUNK);
     let prefix = name.clone();
-    tokio::task::spawn_blocking(move || {
-        let out = io::BufWriter::with_capacity(CHUNK, Pipe(send.clone()));
-        if let Err(error) = write(&folder, &prefix, out) {
-            // The error aborts the download, so that the browser does not take it for complete.
-            let _ = send.blocking_send(Err(error));
-        }
+    let writing = tokio::task::spawn_blocking(move || {
+        write(&folder, &prefix, io::BufWriter::with_capacity(CHUNK, SyncIoBridge::new(writer)))
     });
-    let chunks = stream::poll_fn(move |context| receive.poll_recv(context));
+    // An error aborts the download, so that the browser does not take it for complete.
+    let end = stream::once(async move { writing.await?.map(|()| Bytes::new()) });
+    let chunks = ReaderStream::with_capacity(reader, CHUNK).chain(end);
     let disposition = format!("attachment; filename=\"{name}.zip\"");
     let headers =
         [(header::CONTENT_TYPE, "application/zip"), (header::CONTENT_DISPOSITION, &disposition)];
@@ -84,21 +80,4 @@ fn add<W: Write>(
         }
     }
     Ok(())
-}
-
-/// A writer that passes chunks to the task that sends them.
-struct Pipe(mpsc::Sender<io::Result<Bytes>>);
-
-impl Write for Pipe {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let chunk = Bytes::copy_from_slice(bytes);
-        let gone =
-            |_| io::Error::new(io::ErrorKind::BrokenPipe, "the browser closed the connection");
-        self.0.blocking_send(Ok(chunk)).map_err(gone)?;
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }

@@ -19,8 +19,6 @@ use std::path::{Path, PathBuf};
 const READ_MAX: u64 = 8 << 20;
 /// The period over which rate and latency are measured, in nanoseconds.
 const RECENT: u64 = 1_000_000_000;
-/// The maximum number of completions in this period.
-const RECENT_MAX: usize = 20_000;
 /// The maximum number of points in the chart. If there are more, they are merged in pairs.
 const POINTS_MAX: usize = 480;
 /// The initial length of a point's interval, in nanoseconds.
@@ -196,9 +194,6 @@ impl Follower {
         point.ok += u64::from(took.is_some());
         point.took = point.took.saturating_add(took.unwrap_or(0));
         self.recent.push_back((time, took));
-        if self.recent.len() > RECENT_MAX {
-            self.recent.pop_front();
-        }
     }
 
     /// Updates the rate and the latencies of the last second.

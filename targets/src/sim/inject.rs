@@ -11,6 +11,10 @@ use rand::Rng;
 
 const NO_NODE: &str = "there is no such node";
 
+/// The maximum duration of a boot. A longer one would use up the time that a database has to
+/// recover, so that a correct node would seem not to.
+const BOOT_MAX: Nanos = Nanos::from_secs(2);
+
 impl Simulation {
     /// Applies a fault now. Its consequences show in later calls of `poll`.
     pub fn inject(&mut self, fault: &Fault) -> Injected {
@@ -91,7 +95,7 @@ impl Simulation {
     pub(super) fn plan_boot(&mut self, node: usize) {
         self.hosts[node].state = ProcessState::Booting;
         let word = self.hosts[node].boot_rng.next_u64();
-        self.schedule(node, self.setup.boot.draw(word), ProcessEvent::Boot);
+        self.schedule(node, self.setup.boot.draw(word).min(BOOT_MAX), ProcessEvent::Boot);
     }
 
     pub(super) fn plan_resume(&mut self, node: usize) {
