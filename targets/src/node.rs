@@ -200,13 +200,21 @@ pub struct Status {
     /// The node that it believes to be the leader.
     pub leader: Option<NodeId>,
     /// Its term, epoch or generation; 0 if it has none.
+    #[serde(default)]
     pub term: u64,
     /// The highest log index that it knows to be committed.
+    #[serde(default)]
     pub commit: u64,
     /// The highest log index that it has applied.
+    #[serde(default)]
     pub applied: u64,
     /// Whether it can answer requests now.
+    #[serde(default = "yes")]
     pub ready: bool,
+}
+
+fn yes() -> bool {
+    true
 }
 
 /// The configuration of a node.

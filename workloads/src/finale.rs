@@ -98,6 +98,8 @@ pub struct FinalPhase {
     progress: Nanos,
     /// When the newest attempt that failed began.
     failed: Nanos,
+    /// When an attempt last failed.
+    failure_ended: Nanos,
     /// The number of tasks that have begun, and of those that were given up.
     begun: usize,
     given_up: usize,
@@ -213,8 +215,9 @@ impl Generator for FinalPhase {
         // The database may have recovered since an earlier attempt began, so one must fail after
         // the recovery time. The wait for that is limited, because no client may be free.
         let end = after(self.progress, self.recovery);
-        let late = if self.failed >= end { end } else { after(end, self.recovery) };
-        if now >= late {
+        let has_failed = self.failed >= end;
+        let late = after(end.max(self.failure_ended), self.recovery);
+        if has_failed || now >= late && self.in_flight.is_empty() {
             self.give_up();
             if self.open.is_empty() {
                 return self.next(context, allowed);
@@ -251,6 +254,7 @@ impl Generator for FinalPhase {
             Progress::New => Duration::ZERO,
             Progress::Failed => {
                 self.failed = self.failed.max(open.tried);
+                self.failure_ended = now;
                 pause(self.progress, now)
             }
             Progress::Same | Progress::Partial => {

@@ -47,7 +47,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     }
     if let Some(count) = stalled_changes(case.history) {
         return Some(format!(
-            "none of {count} changes succeeded after the first fault had ended; the logs of the \
+            "none of {count} changes succeeded after one of the faults had ended; the logs of the \
              database may say why"
         ));
     }
@@ -73,17 +73,22 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         .then(|| format!("only {answered} of {all} operations succeeded after the first fault"))
 }
 
-/// Returns the number of changes after the first fault if none succeeded, although many were tried
+/// Returns the number of changes after some fault if none succeeded, although many were tried
 /// between faults. The final phase does not notice this, because it only reads.
 fn stalled_changes(history: &History) -> Option<usize> {
     let faults = share::certain_faults(history);
-    let healed = faults.iter().map(|fault| fault.end).min()?;
+    let successes = || history.ops().filter(|op| op.outcome == EventType::Ok);
+    let changed = successes().filter(|op| is_change(op)).map(|op| op.invoke.time().0).max();
+    let healed = faults.iter().map(|fault| fault.end).filter(|end| Some(*end) > changed).min()?;
     let later = || history.ops().filter(|op| op.invoke.time().0 >= healed && is_change(op));
-    if later().any(|op| op.outcome == EventType::Ok) {
-        return None;
-    }
+    // A database that has recovered before may only be slow, so its time runs once it serves reads.
+    let since = if faults.iter().any(|fault| fault.end < healed) {
+        successes().map(|op| op.invoke.time().0).find(|time| *time >= healed)?
+    } else {
+        healed
+    };
     let fair: Vec<_> = later().filter(|op| !share::began_in(&faults, op)).collect();
-    let is_long = fair.last()?.invoke.time().0 - healed >= STALL_MIN;
+    let is_long = fair.last()?.invoke.time().0 >= since + STALL_MIN;
     (is_long && fair.len() >= SUCCESSES_MIN).then(|| later().count())
 }
 
@@ -114,9 +119,8 @@ pub(super) fn invisible_changes(history: &History) -> Option<String> {
 
 /// Checks whether an operation of a workload asks for a change.
 fn is_change(op: &OpView<'_>) -> bool {
-    let names =
-        ["write", "transfer", "add", "broadcast", "enqueue", "send", "put", "acquire", "generate"];
-    has_writes(op) || names.contains(&op.f().as_str())
+    let names = "acquire add append broadcast enqueue generate inc place put send transfer write";
+    has_writes(op) || names.split(' ').any(|name| name == op.f().as_str())
 }
 
 /// Returns the values that an operation read before it changed anything.
@@ -171,6 +175,17 @@ mod tests {
         for (last, stalled) in [("ok", None), ("fail", Some(21))] {
             let failures = vec![add("fail"); 20].concat();
             let events = [add("ok"), done("kill"), done("start"), failures, add(last)];
+            assert_eq!(stalled_changes(&history(&events)), stalled);
+        }
+    }
+
+    #[test]
+    fn after_later_faults_changes_must_succeed_once_reads_do() {
+        let restart = || [done("kill"), done("start")].concat();
+        for (read, stalled) in [("fail", None), ("ok", Some(20))] {
+            let (add, read) =
+                (|outcome| op("add", "1", Some(outcome)), op("read", "null", Some(read)));
+            let events = [restart(), add("ok"), restart(), read, vec![add("fail"); 20].concat()];
             assert_eq!(stalled_changes(&history(&events)), stalled);
         }
     }

@@ -6,7 +6,7 @@ use super::{feeds, ops, parts, text};
 use crate::plan::nemesis::windows::Window;
 use maud::{Markup, html};
 use quorate_checkers::checker;
-use quorate_checkers::history::{History, OpView, Process};
+use quorate_checkers::history::{EventType, History, OpView, Process};
 use quorate_checkers::invariants::feed::Feed;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
@@ -261,8 +261,11 @@ fn polls<'a>(history: &'a History, send: &OpView<'a>, lost: LostMessage<'a>) -> 
     let mut readings = Vec::new();
     for op in history.ops() {
         // A reader that is assigned an offset has not read what lies before it.
-        if op.f().as_str() == "assign" && op.input().as_map().is_some() {
-            reached.remove(&op.process());
+        let assigns = op.f().as_str() == "assign" && op.outcome != EventType::Fail;
+        let starts = op.input().as_map().filter(|_| assigns).unwrap_or_default().iter();
+        for (_, from) in starts.filter(|(log, from)| text::plain(log) == name && !from.is_null()) {
+            let from = from.as_int().filter(|it| *it >= 0).unwrap_or(i64::MAX);
+            reached.insert(op.process(), from - 1);
         }
         let Some(result) = result(&op) else { continue };
         let (mut span, mut has_it) = (None, false);

@@ -88,6 +88,10 @@ impl Injector {
                         let no_leader = self.status_source.no_leader();
                         let skipped = || FaultOutcome::Skipped(no_leader.into());
                         let outcome = action.apply(&mut self).await.unwrap_or_else(skipped);
+                        // The run may end as soon as it has the outcome.
+                        while let Ok(exit) = exits.try_recv() {
+                            self.report(exit);
+                        }
                         let _ = self.events.send(WorldEvent::Injected(outcome));
                     }
                     Some(Command::Stop(done)) => {
@@ -98,12 +102,14 @@ impl Injector {
                     }
                     None => return,
                 },
-                Some(UnexpectedExit { node, reason }) = exits.recv() => {
-                    self.cluster.handle_exit(node);
-                    let _ = self.events.send(WorldEvent::NodeDied { node, reason });
-                }
+                Some(exit) = exits.recv() => self.report(exit),
             }
         }
+    }
+
+    fn report(&self, UnexpectedExit { node, reason }: UnexpectedExit) {
+        self.cluster.handle_exit(node);
+        let _ = self.events.send(WorldEvent::NodeDied { node, reason });
     }
 
     fn remote(&mut self) -> Option<&mut Faults> {

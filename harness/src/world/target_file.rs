@@ -268,7 +268,10 @@ struct FirstOperation {
 
 impl FirstOperation {
     fn of(deployment: &Deployment, node: NodeId) -> FirstOperation {
-        let limit = if deployment.file().is_running() { FIRST_MAX_RUNNING } else { FIRST_MAX };
+        let file = deployment.file();
+        let usual = if file.is_running() { FIRST_MAX_RUNNING } else { FIRST_MAX };
+        // A slow server may open its port long before it serves.
+        let limit = if file.is_slow() { file.ready_timeout } else { usual };
         FirstOperation { node, limit, begun: Instant::now() }
     }
 

@@ -354,8 +354,8 @@ fn known_databases_bring_their_clients() {
 fn a_crash_during_a_restart_is_reported() {
     let bench = Bench::new();
     let file = format!(
-        "client = {PARROT:?}\nstart = 'mkdir {{data}}/lock; sleep 86400'\n\
-         workload_options = {{ write = 0, cas = 0 }}"
+        "client = {PARROT:?}\nstart = 'mkdir {{data}}/lock; touch {{data}}/up; sleep 86400'\n\
+         ready = 'rm {{data}}/up'\nworkload_options = {{ write = 0, cas = 0 }}"
     );
     std::fs::write(bench.folder.path().join("s.toml"), file).unwrap();
     let ran = bench.quorate(&["run", "s.toml", "-t", "1", "--nemesis", "kill", "--seed", "4"]);

@@ -18,16 +18,23 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// and 504 after they had passed the request on, and 408 if the server was too slow.
 const REFUSED: [u16; 9] = [400, 401, 403, 404, 405, 413, 415, 422, 429];
 
-/// Creates an HTTP client that sends each request once, directly to its server.
+/// Creates an HTTP client that sends each request once, unless it is redirected.
 pub fn http_client() -> reqwest::Result<reqwest::Client> {
     reqwest::Client::builder()
         .no_proxy()
         .http1_only()
         .tcp_nodelay(true)
         .connect_timeout(CONNECT_TIMEOUT)
-        .redirect(reqwest::redirect::Policy::none())
+        .redirect(reqwest::redirect::Policy::custom(redirect))
         .retry(reqwest::retry::never())
         .build()
+}
+
+/// Follows 307 and 308, which say that only another server can carry out the request.
+fn redirect(attempt: reqwest::redirect::Attempt<'_>) -> reqwest::redirect::Action {
+    let is_new = attempt.previous().len() < 5 && !attempt.previous().contains(attempt.url());
+    let is_followed = is_new && matches!(attempt.status().as_u16(), 307 | 308);
+    if is_followed { attempt.follow() } else { attempt.stop() }
 }
 
 impl Client {
@@ -93,9 +100,9 @@ impl Client {
             },
             StatusCode::BAD_REQUEST => Event::Answered(error(text()).into()),
             _ if REFUSED.contains(&status.as_u16()) => {
-                Event::Refused(format!("{status}: {}", text()))
+                Event::Refused(format!("POST /{api} got {status}: {}", text()))
             }
-            _ => Event::Lost(format!("{status}: {}", text())),
+            _ => Event::Lost(format!("POST /{api} got {status} instead of 200: {}", text())),
         }
     }
 }

@@ -129,7 +129,20 @@ async fn the_outcome_is_unknown_after_an_invalid_response() {
 }
 
 #[tokio::test]
-async fn a_redirect_is_not_followed() {
+async fn only_redirects_of_the_whole_request_are_followed() {
+    let (leader, _) = server(&[Reaction::Respond(DONE)]).await;
+    for (status, is_followed) in [(307, true), (308, true), (303, false)] {
+        let away = format!(
+            "HTTP/1.1 {status} Away\r\nLocation: http://{leader}/kv\r\nContent-Length: 0\r\n\r\n"
+        );
+        let (follower, _) = server(vec![Reaction::Respond(away.leak())].leak()).await;
+        let outcome = client(Some(follower), once()).call(N1, write()).await;
+        assert!(if is_followed { outcome == done() } else { unknown(&outcome) }, "{outcome:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_circular_redirect_is_not_followed() {
     const AWAY: &str = "HTTP/1.1 307 Away\r\nLocation: /kv\r\nContent-Length: 0\r\n\r\n";
     check(&[Reaction::Respond(AWAY)], unknown).await;
 }

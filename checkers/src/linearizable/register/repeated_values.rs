@@ -27,6 +27,7 @@ use crate::linearizable::search::search;
 use crate::model::Register;
 use crate::verdict::Anomaly;
 use serde_json::json;
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 /// Checks a register that zones could not decide as a whole.
@@ -145,11 +146,12 @@ fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> KeyR
 fn without_easy_refusals<'a>(register: &RegisterCalls<'a>) -> RegisterCalls<'a> {
     let calls = &register.calls;
     let shows = |call: &&RegisterCall| call.complete != OPEN && leaves(call.action).is_some();
+    let showing = LazyCell::new(|| Vec::from_iter(calls.iter().filter(shows)));
     let is_easy = |call: &RegisterCall| {
         let Action::Refused(old) = call.action else { return false };
-        let later = &calls[calls.partition_point(|other| other.invoke <= call.invoke)..];
+        let later = &showing[showing.partition_point(|other| other.invoke <= call.invoke)..];
         let within = later.iter().take_while(|other| other.invoke < call.complete);
-        within.filter(shows).take(WITNESSES_MAX).any(|other| {
+        within.take(WITNESSES_MAX).any(|other| {
             // A compare-and-set shows two values.
             let mut values = observes(other.action).into_iter().chain(installs(other.action));
             other.complete < call.complete && values.any(|value| value != old)

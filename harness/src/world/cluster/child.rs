@@ -97,6 +97,10 @@ impl Child {
     /// Reports its exit, even if that has already happened.
     pub(super) fn report_exit(&mut self, exits: UnboundedSender<UnexpectedExit>) {
         let (node, end) = (self.node, self.end());
+        if let Some(reason) = self.ended.borrow().clone() {
+            let _ = exits.send(UnexpectedExit { node, reason });
+            return;
+        }
         self.reporter.spawn(async move {
             // If the cluster is gone, nobody receives this, and nobody needs to.
             let _ = exits.send(UnexpectedExit { node, reason: end.await });

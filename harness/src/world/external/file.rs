@@ -163,6 +163,11 @@ impl TargetFile {
         }
     }
 
+    /// Returns whether the file gives its nodes more time to become ready than usual.
+    pub fn is_slow(&self) -> bool {
+        self.ready_timeout > READY_TIMEOUT
+    }
+
     /// Checks that the file has the commands for this many nodes.
     pub fn check_nodes(&self, nodes: u16) -> Result<(), String> {
         if let Some(node) = (1..=nodes).find(|node| self.commands(*node).client.is_none()) {

@@ -152,7 +152,11 @@ impl Nodes {
         let ok = format!("{what}_ok");
         let why = match reply {
             Ok(reply) if reply.get("type").and_then(Value::as_str) == Some(&ok) => return Ok(()),
-            Ok(reply) => format!("the answer is {reply}"),
+            Ok(reply) => {
+                // After a restart, the error alone would not change the verdict.
+                self.network.not_started(node, &format!("it answered `{what}` with {reply}"));
+                format!("the answer is {reply}")
+            }
             Err(RpcError::Refused(why) | RpcError::Unknown(why)) => {
                 format!("{why}; {}", logs::log_excerpt(&node_folder(&self.folder, node)))
             }

@@ -194,6 +194,12 @@ impl SimulatedNetwork {
         }
     }
 
+    /// Records that a node refused to start, which ends the run.
+    pub(super) fn not_started(&self, node: NodeId, why: &str) {
+        let (f, value) = (protocol::NOT_STARTED, protocol::value(&node.to_string(), why, None));
+        let _ = self.lock().options.events.send(WorldEvent::Noted { f, value });
+    }
+
     /// Closes the inbox of a node that is down. Unread messages are lost.
     pub(super) fn close(&self, node: NodeId) {
         let mut state = self.lock();

@@ -238,6 +238,8 @@ impl Deployment {
                 Err(ClusterError::Ended { ended, .. }) => {
                     return child.ended_early(incarnation, ended);
                 }
+                // An error would kill a node that is only slow.
+                _ if incarnation > 1 => {}
                 result => result?,
             },
             () = sleep(limit), if needs_limit => if incarnation == 1 {
