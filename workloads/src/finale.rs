@@ -5,7 +5,8 @@
 //! its operation until the answer is complete. A database may need time to elect a leader, to
 //! repair replicas or to redeliver messages. So an answer that lacks something is final only if
 //! nothing new comes for the whole *recovery time* of the run, during which the database answers.
-//! Tasks without an answer are given up when no task has made progress for that long.
+//! Tasks without an answer are given up when no task has made progress for that long, and one more
+//! attempt has failed.
 //! [`FinalPhase::unfinished`] reports them, and then the verdict is "unknown" instead of "lost".
 //!
 //! Any free thread can run a task, so a thread that the main phase has left hanging delays none.

@@ -245,10 +245,10 @@ fn an_unresponsive_node_does_not_block_the_final_reads() {
     let history = simulate(&mut finale, &setup, &mut store);
     let answered = of_kind(&history, "read", EventType::Ok).count();
     assert_eq!(answered, 2 * 4);
-    let last = history.last().expect("there are reads").time;
-    // Up to a second passes between two attempts.
-    let next = last.0 + 1_000 * MS;
-    assert!(next >= RECOVERY.as_nanos() as u64, "the node is given up at {last:?}");
+    // An earlier attempt would not show that the node has failed to recover in time.
+    let progress = of_kind(&history, "read", EventType::Ok).last().unwrap().time;
+    let last = of_kind(&history, "read", EventType::Invoke).last().unwrap().time;
+    assert!(last.0 - progress.0 >= RECOVERY.as_nanos() as u64, "the last try begins at {last:?}");
     let unfinished = finale.unfinished().expect("a node did not answer");
     assert!(unfinished.contains("2 of its 10 requests"), "{unfinished}");
 }

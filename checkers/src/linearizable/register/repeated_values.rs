@@ -146,7 +146,7 @@ fn by_search(context: &mut KeyContext<'_, '_>, part: &RegisterCalls<'_>) -> KeyR
 fn without_easy_refusals<'a>(register: &RegisterCalls<'a>) -> RegisterCalls<'a> {
     let calls = &register.calls;
     let shows = |call: &&RegisterCall| call.complete != OPEN && leaves(call.action).is_some();
-    let showing = LazyCell::new(|| Vec::from_iter(calls.iter().filter(shows)));
+    let showing = LazyCell::new(|| calls.iter().filter(shows).collect::<Vec<_>>());
     let is_easy = |call: &RegisterCall| {
         let Action::Refused(old) = call.action else { return false };
         let later = &showing[showing.partition_point(|other| other.invoke <= call.invoke)..];
