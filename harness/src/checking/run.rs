@@ -12,8 +12,10 @@ use quorate_checkers::{final_phase, recovery};
 const ANSWERED_MIN: f64 = 0.01;
 /// With fewer reads or changes than this, all reads may find the same by chance.
 const SUCCESSES_MIN: usize = 20;
-/// For fewer nanoseconds than this, all changes may fail because of an election.
-const STALL_MIN: u64 = 5_000_000_000;
+/// For fewer nanoseconds than this, all changes may fail because of a failover.
+const STALL_MIN: u64 = 10_000_000_000;
+/// An election may need this many nanoseconds without a fault.
+const CALM_MIN: u64 = 5_000_000_000;
 
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {
@@ -81,14 +83,17 @@ fn stalled_changes(history: &History) -> Option<usize> {
     let changed = successes().filter(|op| is_change(op)).map(|op| op.invoke.time().0).max();
     let healed = faults.iter().map(|fault| fault.end).filter(|end| Some(*end) > changed).min()?;
     let later = || history.ops().filter(|op| op.invoke.time().0 >= healed && is_change(op));
-    // A database that has recovered before may only be slow, so its time runs once it serves reads.
-    let since = if faults.iter().any(|fault| fault.end < healed) {
-        successes().map(|op| op.invoke.time().0).find(|time| *time >= healed)?
-    } else {
-        healed
-    };
     let fair: Vec<_> = later().filter(|op| !share::began_in(&faults, op)).collect();
-    let is_long = fair.last()?.invoke.time().0 >= since + STALL_MIN;
+    let last = fair.last()?.invoke.time().0;
+    // A database that has recovered before may only be slow. It must have served a read, and then
+    // have had some time without a fault.
+    let is_calm = |from: u64| {
+        (healed..=last.saturating_sub(CALM_MIN)).contains(&from)
+            && faults.iter().all(|fault| fault.end <= from || fault.begin >= from + CALM_MIN)
+    };
+    let is_first = faults.iter().all(|fault| fault.end >= healed);
+    let is_long = last - healed >= STALL_MIN
+        && (is_first || successes().any(|op| is_calm(op.invoke.time().0)));
     (is_long && fair.len() >= SUCCESSES_MIN).then(|| later().count())
 }
 

@@ -328,7 +328,7 @@ fn missing_recovery_is_a_separate_failure() {
     };
     assert_eq!(carry_out(&plan(60), Detail::Digest).unwrap().failure(), None, "it recovers");
 
-    let hasty = plan(8);
+    let hasty = plan(5);
     let trial = carry_out(&hasty, Detail::Digest).unwrap();
     let failure = trial.failure().unwrap();
     assert_eq!(failure.reason, "unavailable-after-heal");

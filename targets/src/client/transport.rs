@@ -26,14 +26,16 @@ pub fn http_client() -> reqwest::Result<reqwest::Client> {
         .tcp_nodelay(true)
         .connect_timeout(CONNECT_TIMEOUT)
         .redirect(reqwest::redirect::Policy::custom(redirect))
+        .referer(false)
         .retry(reqwest::retry::never())
         .build()
 }
 
 /// Follows 307 and 308, which say that only another server can carry out the request.
 fn redirect(attempt: reqwest::redirect::Attempt<'_>) -> reqwest::redirect::Action {
-    let is_new = attempt.previous().len() < 5 && !attempt.previous().contains(attempt.url());
-    let is_followed = is_new && matches!(attempt.status().as_u16(), 307 | 308);
+    // At a second redirect, reqwest may send the password to the other server.
+    let is_first = matches!(attempt.previous(), [first] if first != attempt.url());
+    let is_followed = is_first && matches!(attempt.status().as_u16(), 307 | 308);
     if is_followed { attempt.follow() } else { attempt.stop() }
 }
 

@@ -2,6 +2,7 @@
 //! store text, and URL options.
 
 use super::run_keys::RunKeys;
+use crate::secret;
 use futures_util::future::BoxFuture;
 use quorate_targets::api::{Outcome, Request, Response};
 use quorate_targets::node::Status;
@@ -79,8 +80,10 @@ impl From<CallError> for String {
 impl From<CallError> for Outcome {
     fn from(error: CallError) -> Outcome {
         match error {
-            CallError::Refused(why) | CallError::Permanent(why) => Outcome::Refused(why),
-            CallError::Unknown(why) => Outcome::Unknown(why),
+            CallError::Refused(why) | CallError::Permanent(why) => {
+                Outcome::Refused(secret::mask(&why))
+            }
+            CallError::Unknown(why) => Outcome::Unknown(secret::mask(&why)),
         }
     }
 }
