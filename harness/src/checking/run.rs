@@ -92,7 +92,10 @@ fn stalled_changes(history: &History) -> Option<usize> {
             && faults.iter().all(|fault| fault.end <= from || fault.begin >= from + CALM_MIN)
     };
     let is_first = faults.iter().all(|fault| fault.end >= healed);
-    let is_long = last - healed >= STALL_MIN
+    // Changes that time out may take effect, and only wait for a replica that is slow to return.
+    let is_refused =
+        2 * fair.iter().filter(|op| op.outcome == EventType::Fail).count() > fair.len();
+    let is_long = last - healed >= if is_refused { STALL_MIN } else { 3 * STALL_MIN }
         && (is_first || successes().any(|op| is_calm(op.invoke.time().0)));
     (is_long && fair.len() >= SUCCESSES_MIN).then(|| later().count())
 }
