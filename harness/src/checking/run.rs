@@ -15,7 +15,7 @@ const SUCCESSES_MIN: usize = 20;
 /// For fewer nanoseconds than this, all changes may fail because of a failover.
 const STALL_MIN: u64 = 10_000_000_000;
 /// An election may need this many nanoseconds without a fault.
-const CALM_MIN: u64 = 5_000_000_000;
+const ELECTION: u64 = 5_000_000_000;
 
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {
@@ -87,16 +87,16 @@ fn stalled_changes(history: &History) -> Option<usize> {
     let last = fair.last()?.invoke.time().0;
     // A database that has recovered before may only be slow. It must have served a read, and then
     // have had some time without a fault.
-    let is_calm = |from: u64| {
-        (healed..=last.saturating_sub(CALM_MIN)).contains(&from)
-            && faults.iter().all(|fault| fault.end <= from || fault.begin >= from + CALM_MIN)
+    let has_time = |from: u64| {
+        (healed..=last.saturating_sub(ELECTION)).contains(&from)
+            && faults.iter().all(|fault| fault.end <= from || fault.begin >= from + ELECTION)
     };
     let is_first = faults.iter().all(|fault| fault.end >= healed);
     // Changes that time out may take effect, and only wait for a replica that is slow to return.
     let is_refused =
         2 * fair.iter().filter(|op| op.outcome == EventType::Fail).count() > fair.len();
     let is_long = last - healed >= if is_refused { STALL_MIN } else { 3 * STALL_MIN }
-        && (is_first || successes().any(|op| is_calm(op.invoke.time().0)));
+        && (is_first || successes().any(|op| has_time(op.invoke.time().0)));
     (is_long && fair.len() >= SUCCESSES_MIN).then(|| later().count())
 }
 
