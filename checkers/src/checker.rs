@@ -251,7 +251,8 @@ fn is_claimed(checker: &Checker, case: &Case<'_>) -> bool {
     case.claims.guarantees.contains(&checker)
 }
 
-fn options<'a>(case: &Case<'a>) -> linearizable::Options<'a> {
+/// Returns the options of the searches for a case.
+pub fn options<'a>(case: &Case<'a>) -> linearizable::Options<'a> {
     linearizable::Options {
         threads: case.threads,
         stop: Some(case.stop),

@@ -194,7 +194,8 @@ impl Findings {
 
 /// Returns whether an operation may have changed a set or a counter, or has read it.
 pub(crate) fn changes_or_shows(op: &OpView<'_>) -> bool {
-    matches!(op.verb(), "add" | "remove") || op.verb() == "read" && op.output().is_some()
+    matches!(op.verb(), "add" | "broadcast" | "remove")
+        || op.verb() == "read" && op.output().is_some()
 }
 
 /// Formats the time of an event, or its index if the times of its history are only an order.

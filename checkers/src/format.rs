@@ -189,9 +189,8 @@ pub fn read(
         parsed.history.set_initial(Value::Null);
         parsed
     };
-    let torn_tail = jsonl::Options { allow_torn_tail: options.allow_torn_tail };
     match format {
-        Format::Jsonl => return jsonl::read_with(input, origin, torn_tail),
+        Format::Jsonl => return jsonl::read_with(&mut input, origin, options.allow_torn_tail),
         Format::Dbcop => {
             return sessions::dbcop::read(input).map(whole).map_err(|(_, it)| it.at(origin, 1));
         }
@@ -215,8 +214,7 @@ pub fn read(
     let result = match format {
         Format::JepsenLog => log::read(text, options),
         Format::Intervals => intervals::read(text),
-        Format::ElleJson => maps::read_json(text, options),
-        _ => maps::read_edn(text, options),
+        _ => maps::read(text, format, options),
     };
     result.map_err(|(at, fault)| with_position(text, at, fault, origin))
 }

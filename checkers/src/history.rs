@@ -78,19 +78,21 @@ pub enum Process {
     Nemesis,
 }
 
-/// The type of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum EventType {
-    /// The operation begins.
-    Invoke,
-    /// The operation happened.
-    Ok,
-    /// The operation certainly did not happen.
-    Fail,
-    /// The operation may have happened or may still happen. Events of the nemesis also have this
-    /// type.
-    Info,
+crate::named_enum! {
+    /// The type of an event.
+    #[derive(Serialize)]
+    #[serde(rename_all = "lowercase")]
+    pub enum EventType {
+        /// The operation begins.
+        Invoke = "invoke",
+        /// The operation happened.
+        Ok = "ok",
+        /// The operation certainly did not happen.
+        Fail = "fail",
+        /// The operation may have happened or may still happen. Events of the nemesis also have
+        /// this type.
+        Info = "info",
+    }
 }
 
 /// One line of a history, as it is recorded or read. A [`History`] stores it in less space, and
@@ -145,28 +147,6 @@ impl fmt::Display for Process {
             Process::Client(number) => write!(f, "{number}"),
             Process::Nemesis => f.write_str("nemesis"),
         }
-    }
-}
-
-impl EventType {
-    /// All types, in the usual order.
-    pub const ALL: [EventType; 4] =
-        [EventType::Invoke, EventType::Ok, EventType::Fail, EventType::Info];
-
-    /// Returns the name in history files.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            EventType::Invoke => "invoke",
-            EventType::Ok => "ok",
-            EventType::Fail => "fail",
-            EventType::Info => "info",
-        }
-    }
-}
-
-impl fmt::Display for EventType {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
     }
 }
 

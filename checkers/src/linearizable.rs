@@ -153,9 +153,7 @@ fn run<M: Model<Input: Clone + Send, Output: Clone + Send>>(
             let own: Vec<_> = part.iter().map(|index| calls[*index].clone()).collect();
             let mut meter = Meter::new(options, &budget, bytes);
             let mut found = search::search(model, &own, &[], &mut meter, evidence);
-            if let Some(failure) = &mut found.failure {
-                failure.rename(part);
-            }
+            found.failure = found.failure.map(|it| it.map(|call| part[call], |state| state));
             found
         })
     };

@@ -249,8 +249,7 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     };
     let names = if names.is_empty() { "the cluster" } else { &names };
     let had_faults = history.nemesis().any(|event| !final_phase::is_phase(event));
-    let error = history.op_at(first.last).and_then(|op| op.complete?.error_detail()?.as_str());
-    let error = error.and_then(|error| error.trim().lines().next());
+    let error = history.op_at(first.last).and_then(|op| op.complete?.error_line());
     let error = error.map(|error| format!(" Its last error: {error:.200}")).unwrap_or_default();
     let explanation = format!(
         "{}, {names} did not answer. {} of the final requests failed, the first{} \

@@ -126,7 +126,9 @@ pub fn check(history: &History) -> CheckerReport {
     let unfinished = final_phase::unfinished(history);
     let mut findings = Findings::new("set").only(history, &["add", "broadcast", "remove", "read"]);
     findings.need_real_time(history);
-    findings.need_keys(&history.ops().filter(changes_or_shows), "add");
+    for adds in ["add", "broadcast"] {
+        findings.need_keys(&history.ops().filter(changes_or_shows), adds);
+    }
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
         let mut set = Set::new(history, &group, begin, &mut findings);
@@ -220,7 +222,7 @@ impl<'a> Set<'a> {
     fn number(&mut self, value: &'a Value) -> usize {
         let (next, elements) = (self.elements.len(), &mut self.elements);
         *self.numbers.entry(value).or_insert_with(|| {
-            elements.push(Element::new(value));
+            elements.push(Element { value, ..Element::default() });
             next
         })
     }

@@ -28,15 +28,6 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Counts the client operations.
-    pub fn of(history: &History) -> Counts {
-        let mut counts = Counts::default();
-        for op in history.ops() {
-            counts.add(op.outcome);
-        }
-        counts
-    }
-
     fn add(&mut self, outcome: EventType) {
         self.count += 1;
         match outcome {

@@ -13,7 +13,7 @@ mod json;
 mod list;
 mod number;
 
-pub(crate) use json::{is_json, write_json, write_string};
+pub(crate) use json::{is_json, write_json, write_list, write_string};
 pub use list::List;
 pub(crate) use list::{Packer, cache_slot, is_identical, slot, spread};
 pub(crate) use number::Number;
@@ -103,6 +103,12 @@ pub enum Value {
     Tagged(Box<(Name, Value)>),
 }
 
+impl Default for &Value {
+    fn default() -> Self {
+        &Value::Null
+    }
+}
+
 impl Value {
     /// Returns a string value.
     pub fn str(text: impl Into<SmolStr>) -> Value {
@@ -164,6 +170,11 @@ impl Value {
             Value::Set(items) => Some(items),
             _ => None,
         }
+    }
+
+    /// Checks whether the value is a list, a set or a map that contains nothing.
+    pub fn is_empty_collection(&self) -> bool {
+        matches!((self.as_items(), self.as_map()), (Some([]), _) | (_, Some([])))
     }
 
     /// Returns the pairs, if the value is a map.
@@ -229,73 +240,33 @@ impl Value {
     }
 }
 
-impl From<i64> for Value {
-    fn from(n: i64) -> Value {
-        Value::Int(n)
-    }
-}
-
-/// Implements the conversion from integer types. Numbers beyond `i64` become a [`Value::BigInt`].
-macro_rules! from_integers {
-    ($($kind:ty)*) => {$(
+/// Implements the conversions from these types.
+macro_rules! conversions {
+    ($($($kind:ty),+ => |$it:pat_param| $value:expr;)*) => {$($(
         impl From<$kind> for Value {
-            fn from(n: $kind) -> Value {
-                Value::integer(n.into())
+            fn from($it: $kind) -> Value {
+                $value
             }
         }
-    )*};
+    )+)*};
 }
 
-from_integers!(i8 i16 i32 u8 u16 u32 u64);
-
-impl From<usize> for Value {
-    fn from(n: usize) -> Value {
-        Value::from(n as u64)
-    }
-}
-
-/// Converts `()` to `null`.
-impl From<()> for Value {
-    fn from((): ()) -> Value {
-        Value::Null
-    }
+conversions! {
+    () => |()| Value::Null;
+    bool => |b| Value::Bool(b);
+    i64 => |n| Value::Int(n);
+    // Numbers beyond `i64` become a `BigInt`.
+    i8, i16, i32, u8, u16, u32, u64 => |n| Value::integer(n.into());
+    usize => |n| Value::from(n as u64);
+    // A float without a fraction becomes the equal integer, if that fits into 64 bits.
+    f64 => |n| number::exact_i64(n).map_or(Value::Float(n), Value::Int);
+    &str, &String, String => |text| Value::Str(text.into());
 }
 
 /// Converts `None` to `null`.
 impl<T: Into<Value>> From<Option<T>> for Value {
     fn from(value: Option<T>) -> Value {
         value.map_or(Value::Null, T::into)
-    }
-}
-
-/// Converts a float without a fraction to the equal integer, if that fits into 64 bits.
-impl From<f64> for Value {
-    fn from(n: f64) -> Value {
-        number::exact_i64(n).map_or(Value::Float(n), Value::Int)
-    }
-}
-
-impl From<&str> for Value {
-    fn from(text: &str) -> Value {
-        Value::Str(text.into())
-    }
-}
-
-impl From<&String> for Value {
-    fn from(text: &String) -> Value {
-        Value::Str(text.into())
-    }
-}
-
-impl From<String> for Value {
-    fn from(text: String) -> Value {
-        Value::Str(text.into())
-    }
-}
-
-impl From<bool> for Value {
-    fn from(b: bool) -> Value {
-        Value::Bool(b)
     }
 }
 

@@ -24,7 +24,7 @@ pub mod load;
 mod longest_prefix;
 mod minimize;
 mod model_options;
-mod run;
+pub(crate) mod run;
 pub mod share;
 mod simplest;
 mod spelling;
@@ -145,11 +145,9 @@ fn check_until(
         let siblings = guess::siblings(history, request, &verdict);
         let doubt = || doubts::doubt(history, &request.claims, &mut verdict, recheck);
         let undeclared = || {
-            let Claims { variant, clients, .. } = request.claims;
-            let options =
-                linearizable::Options { stop: Some(stop), variant, clients, ..Default::default() };
             request.source.as_ref()?;
-            doubts::undeclared(history, &request.claims.objects, &options)
+            let case = Case { history, claims: &request.claims, threads: 0, stop };
+            doubts::undeclared(history, &request.claims.objects, &checker::options(&case))
         };
         if let Some(why) = siblings.or_else(doubt).or_else(undeclared) {
             let why = if stop() {

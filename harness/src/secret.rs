@@ -183,7 +183,6 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
 fn passwords(text: &str) -> Vec<Range<usize>> {
     let urls = text.match_indices("://");
     let mut found: Vec<_> = urls.filter_map(|(at, _)| password_of_url(text, at + 3)).collect();
-    let ends = |c: char| c.is_whitespace() || "\"'`\\;&,".contains(c);
     let is_inner = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let mut at = 0;
     while let Some(begin) = text[at..].find(is_inner).map(|begin| at + begin) {
@@ -201,6 +200,9 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         if !is_assigned && (!is_argument || separator.is_empty()) {
             continue;
         }
+        // A comma separates options, but not the arguments and variables of a command.
+        let is_option = !is_argument && name.contains(char::is_lowercase);
+        let ends = |c: char| c.is_whitespace() || "\"'`\\;&".contains(c) || (is_option && c == ',');
         // A command may continue on the next line.
         let value = value.strip_prefix("\\\n").map_or(value, str::trim_start);
         // Quotes within a quoted command have backslashes.
@@ -254,6 +256,8 @@ mod tests {
                 "\"a --password=''\" \"b --password='x'\"",
                 "\"a --password=''\" \"b --password='*'\"",
             ),
+            ("PGPASSWORD=a,b db --password c,d -v", "PGPASSWORD=* db --password * -v"),
+            ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
             ("{\"password\": \"x\"}", "{\"password\": \"*\"}"),

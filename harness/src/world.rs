@@ -69,6 +69,11 @@ pub trait World {
         false
     }
 
+    /// Fails if the harness has lost its way to a node, so that its silence means nothing.
+    fn check_reach(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Shuts the world down. No part of it is running afterwards.
     fn stop(self: Box<Self>) -> Remains;
 }

@@ -48,7 +48,7 @@ impl Form {
             Form::List => "a list of whole numbers",
             Form::ListOrNull => "a list of whole numbers or null",
             Form::Map | Form::Balances => "an object with a whole number for each key",
-            Form::Messages => "[[revision,[[key,value,revision],...]],...]",
+            Form::Messages => "[[revision,[[key,number,revision],...]],...]",
             Form::Any => "any value",
         }
     }
@@ -66,7 +66,8 @@ impl Form {
             }
             (Form::Messages, Value::List(messages)) => {
                 let is_change = |change: &Value| {
-                    matches!(change.as_list(), Some([Value::Str(_), _, Value::Int(_)]))
+                    matches!(change.as_list(), Some([Value::Str(_), value, Value::Int(_)])
+                        if Form::NumberOrNull.fits(value))
                 };
                 all(messages, &|message| {
                     matches!(message.as_list(), Some([Value::Int(_), Value::List(changes)])
@@ -165,7 +166,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 30] = [
+    const ANSWERS: [Row; 31] = [
         ("g2", "insert", "1", "0", Err("must be `fail`")),
         ("g2", "insert", "0", "0", Ok("0")),
         ("queue", "enqueue", "1", "false", Err("must be `fail`")),
@@ -202,6 +203,7 @@ mod tests {
         ("lock", "acquire", "3", "0", Err("must be `fail`")),
         ("set", "remove", "3", "false", Ok("false")),
         ("watch", "watch", "3", "null", Err("[[revision,")),
+        ("watch", "watch", "3", r#"[[3,[["k","1",3]]]]"#, Err("[key,number,")),
     ];
 
     #[test]

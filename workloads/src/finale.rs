@@ -54,6 +54,12 @@ pub trait Task: Send {
     fn client(&self) -> Option<Process> {
         None
     }
+
+    /// Returns whether all clients take turns at this task, because only one of them may have what
+    /// is missing. No task of its stage may have a client of its own.
+    fn asks_all_clients(&self) -> bool {
+        false
+    }
 }
 
 /// The task that [`repeated`] returns.
@@ -79,6 +85,8 @@ struct OpenTask {
     quiet: Option<Nanos>,
     /// When its last attempt began.
     tried: Nanos,
+    /// If it asks all clients: when each thread last tried it, unless that brought news.
+    asked: BTreeMap<usize, Nanos>,
 }
 
 /// The generator of the final phase.
@@ -155,7 +163,8 @@ impl FinalPhase {
         self.progress = now;
         for task in stage {
             self.clients.extend(task.client().map(|client| (self.begun, client)));
-            self.open.insert(self.begun, OpenTask { task, quiet: None, tried: now });
+            let open = OpenTask { task, quiet: None, tried: now, asked: BTreeMap::new() };
+            self.open.insert(self.begun, open);
             self.due.insert((now, self.begun));
             self.begun += 1;
         }
@@ -224,9 +233,14 @@ impl Generator for FinalPhase {
                 return self.next(context, allowed);
             }
         }
-        if let Some((entry, thread)) = self.choose(context, allowed)
+        if let Some((entry, mut thread)) = self.choose(context, allowed)
             && let Some(open) = self.open.get_mut(&entry.1)
         {
+            if open.task.asks_all_clients() {
+                let rank = |other: &usize| (open.asked.get(other).copied(), *other != thread);
+                thread = allowed.iter().copied().min_by_key(rank).unwrap_or(thread);
+                open.asked.insert(thread, now);
+            }
             self.due.remove(&entry);
             self.turn.take(&[thread]);
             self.in_flight.insert(thread, entry.1);
@@ -248,6 +262,7 @@ impl Generator for FinalPhase {
         let (now, progress) = (event.time, open.task.update(event));
         if matches!(progress, Progress::New | Progress::Complete) {
             self.progress = now;
+            open.asked.remove(&thread);
         }
         open.quiet = open.quiet.filter(|_| matches!(progress, Progress::Same | Progress::Partial));
         let pause = match progress {

@@ -39,6 +39,7 @@ use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use stagger::Stagger;
+use std::ops::DerefMut;
 use std::time::Duration;
 use time_limit::TimeLimit;
 
@@ -136,7 +137,8 @@ pub(crate) fn key_name(key: &Value) -> String {
     key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 
-impl<G: Generator + ?Sized> Generator for Box<G> {
+/// Boxes of generators and references to them are generators, too.
+impl<P: DerefMut<Target: Generator> + Send> Generator for P {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         (**self).next(context, allowed)
     }

@@ -180,4 +180,9 @@ impl Task for Drain {
             _ => Progress::Failed,
         }
     }
+
+    /// A consumer may have fetched messages in advance, which nobody else gets while it lives.
+    fn asks_all_clients(&self) -> bool {
+        true
+    }
 }

@@ -12,6 +12,7 @@ use quorate_checkers::history::Events;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::Model;
 use quorate_checkers::transactions;
+use quorate_checkers::value::Value;
 use quorate_targets::api::{Outcome, Request, kv::Session};
 use quorate_targets::node::NodeId;
 
@@ -75,6 +76,20 @@ pub trait Workload: Send {
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {
         kv::decode(invocation, outcome)
     }
+}
+
+/// Checks whether an operation of a workload asks for a change. A `cas` does not count, because it
+/// may fail in a healthy database.
+pub fn is_change(f: &str, value: &Value) -> bool {
+    let names = "acquire add append broadcast enqueue generate inc place put send transfer write";
+    has_writes(value) || names.split(' ').any(|name| name == f)
+}
+
+/// Checks whether the value of an operation is a transaction with a step that writes.
+pub fn has_writes(value: &Value) -> bool {
+    let steps = value.as_list().unwrap_or_default().iter();
+    let mut names = steps.filter_map(|step| step.as_list()?.first()?.as_str());
+    names.any(|name| matches!(name, "w" | "append" | "insert"))
 }
 
 /// Creates a workload from its two phases. Everything else is the default of [`Workload`].

@@ -174,7 +174,7 @@ mod tests {
     fn lines(text: &str) -> Vec<String> {
         let history = read(text).unwrap().history;
         let line = |event: crate::history::EventView<'_>| {
-            format!("{} {} {} {}", event.process(), event.kind().as_str(), event.f(), event.value())
+            format!("{} {} {} {}", event.process(), event.kind().name(), event.f(), event.value())
         };
         history.events().iter().map(line).collect()
     }

@@ -4,7 +4,7 @@
 use super::edn::{self, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes, TUPLES};
 use super::json::{self, Problem};
-use super::{Options, syntax};
+use super::{Format, Options, syntax};
 use crate::history::{EventView, History, Names, ParsedHistory, Process, ReadErrorKind};
 use crate::value::{Value, write_json as write_json_value, write_string};
 use std::fmt::Write as _;
@@ -14,8 +14,7 @@ type ParseResult<T> = Result<T, (usize, ReadErrorKind)>;
 
 /// The state of reading a text.
 #[derive(Default)]
-struct Reading<'a> {
-    text: &'a str,
+struct Reading {
     drafts: Vec<Draft>,
     names: Names,
     notes: Notes,
@@ -25,36 +24,33 @@ struct Reading<'a> {
     begin: usize,
 }
 
-impl Reading<'_> {
+impl Reading {
     fn add(&mut self, value: Value) -> ParseResult<()> {
         let draft = jepsen_maps::draft(self.begin, value, &mut self.names, &mut self.notes);
         self.drafts.push(draft.map_err(|fault| (self.begin, fault))?);
         Ok(())
     }
+}
 
-    /// Builds the history from the maps read so far.
-    fn finish(self, result: ParseResult<()>, options: Options) -> ParseResult<ParsedHistory> {
-        // Whether the text ends inside a last line, in a file with one map per line.
-        let unended = !self.text.ends_with('\n') && !self.text[self.begin..].contains('\n');
-        let tail = unended && !self.listed;
-        match result {
-            Err((at, _)) if tail && at >= self.text.len() => {
-                return Err((at, ReadErrorKind::Torn { column: 0, field: None }));
-            }
-            other => other?,
+/// Reads maps in EDN or objects in JSON, one after the other or in vectors or lists.
+pub(super) fn read(text: &str, format: Format, options: Options) -> ParseResult<ParsedHistory> {
+    let mut reading = Reading::default();
+    let result = match format {
+        Format::ElleJson => json_maps(&mut json::Scanner::new(text), &mut reading),
+        _ => edn_maps(&mut edn::Scanner::new(text), &mut reading),
+    };
+    // Whether the text ends inside a last line, in a file with one map per line.
+    let tail = !reading.listed && !text.ends_with('\n') && !text[reading.begin..].contains('\n');
+    match result {
+        Err((at, _)) if tail && at >= text.len() => {
+            Err((at, ReadErrorKind::Torn { column: 0, field: None }))
         }
-        jepsen_maps::assemble(self.drafts, options, self.notes)
+        Err(error) => Err(error),
+        Ok(()) => jepsen_maps::assemble(reading.drafts, options, reading.notes),
     }
 }
 
-/// Reads maps in EDN, one after the other or in vectors or lists.
-pub(super) fn read_edn(text: &str, options: Options) -> ParseResult<ParsedHistory> {
-    let mut reading = Reading { text, ..Reading::default() };
-    let result = edn_maps(&mut edn::Scanner::new(text), &mut reading);
-    reading.finish(result, options)
-}
-
-fn edn_maps(scanner: &mut edn::Scanner<'_>, reading: &mut Reading<'_>) -> ParseResult<()> {
+fn edn_maps(scanner: &mut edn::Scanner<'_>, reading: &mut Reading) -> ParseResult<()> {
     let fault = |error: edn::EdnError| (error.at, syntax(error.problem));
     let mut close = None;
     loop {
@@ -77,14 +73,7 @@ fn edn_maps(scanner: &mut edn::Scanner<'_>, reading: &mut Reading<'_>) -> ParseR
     }
 }
 
-/// Reads objects in JSON, one after the other or in lists.
-pub(super) fn read_json(text: &str, options: Options) -> ParseResult<ParsedHistory> {
-    let mut reading = Reading { text, ..Reading::default() };
-    let result = json_maps(&mut json::Scanner::new(text), &mut reading);
-    reading.finish(result, options)
-}
-
-fn json_maps(scanner: &mut json::Scanner<'_>, reading: &mut Reading<'_>) -> ParseResult<()> {
+fn json_maps(scanner: &mut json::Scanner<'_>, reading: &mut Reading) -> ParseResult<()> {
     while scanner.peek().is_some() {
         reading.listed = scanner.eat(b'[');
         let mut has_more = !reading.listed || scanner.peek() != Some(b']');

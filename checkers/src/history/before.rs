@@ -141,7 +141,7 @@ impl History {
         }
         let History { assumes_refusals, may_be_cut, .. } = *self;
         *self = History { assumes_refusals, may_be_cut, ..self.with_events(events.into_iter()) };
-        if is_initial && self.declared(super::INITIAL).is_none() {
+        if is_initial {
             self.declare(super::INITIAL, Some(value));
             if !self.has_gaps() {
                 self.set_from_start();

@@ -80,6 +80,11 @@ impl<'a> EventView<'a> {
         self.error().map(|error| error.as_list().and_then(<[Value]>::last).unwrap_or(error))
     }
 
+    /// Returns the first line of the most detailed text of the error.
+    pub fn error_line(self) -> Option<&'a str> {
+        self.error_detail()?.as_str()?.trim().lines().next()
+    }
+
     /// Returns the node that received the operation.
     #[inline]
     pub fn node(self) -> Option<&'a str> {

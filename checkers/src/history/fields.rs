@@ -38,7 +38,7 @@ pub(crate) fn kind(value: &Value) -> Result<EventType, ReadErrorKind> {
 }
 
 pub(crate) fn kind_of(text: &str) -> Result<EventType, ReadErrorKind> {
-    let kind = EventType::ALL.into_iter().find(|kind| kind.as_str() == text);
+    let kind = EventType::ALL.into_iter().find(|kind| kind.name() == text);
     kind.ok_or_else(|| wrong("type", TYPE, &Value::str(text)))
 }
 

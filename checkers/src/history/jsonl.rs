@@ -30,14 +30,6 @@ pub const LINE_MAX: usize = 64 << 20;
 /// The size in bytes of a piece, which one thread reads and parses while it is in its cache.
 const PIECE: usize = 1 << 20;
 
-/// Options of the reader.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Options {
-    /// Whether to ignore a last line that was cut off in the middle, as by a run that was killed.
-    /// Without this option, such a line is an error.
-    pub allow_torn_tail: bool,
-}
-
 /// A history with notes about how it was read.
 #[derive(Clone, Debug, Default)]
 pub struct ParsedHistory {
@@ -66,19 +58,41 @@ pub fn event(line: &str) -> Option<Event> {
 /// assert_eq!(history.operations().len(), 1);
 /// # Ok::<(), quorate_checkers::history::ReadError>(())
 /// ```
-pub fn read(input: impl Read + Send, origin: &str) -> Result<History, ReadError> {
-    read_with(input, origin, Options::default()).map(|loaded| loaded.history)
+pub fn read(mut input: impl Read + Send, origin: &str) -> Result<History, ReadError> {
+    read_with(&mut input, origin, false).map(|loaded| loaded.history)
 }
 
-/// Reads a whole history with `options`.
-pub fn read_with(
-    mut input: impl Read + Send,
+/// Reads a whole history. Without `allow_torn_tail`, a last line that was cut off is an error.
+pub(crate) fn read_with(
+    input: &mut (dyn Read + Send),
     origin: &str,
-    options: Options,
+    allow_torn_tail: bool,
 ) -> Result<ParsedHistory, ReadError> {
-    let reader =
-        Reader { origin, options, line: 1, builder: Builder::default(), notes: Vec::new() };
-    reader.read(&mut input)
+    let (mut builder, mut notes, sizes) = (Builder::default(), Vec::new(), Sizes::default());
+    let mut next_line = 1_u64;
+    let parse = |piece: Result<Vec<u8>, ReadErrorKind>| piece.map(|it| parse_piece(&it, &sizes));
+    in_order::map(pieces(input), parse, |piece| -> Result<(), ReadError> {
+        let piece = piece.map_err(|fault| fault.at(origin, next_line))?;
+        let renumber = builder.tables().absorb(piece.tables);
+        next_line += piece.length;
+        for (mut entry, back) in piece.entries.into_iter().rev() {
+            if entry.index == ABSENT {
+                entry.index = builder.next_index();
+            }
+            let added = builder.push_entry(renumber(entry)).map_err(ReadErrorKind::History);
+            added.map_err(|fault| fault.at(origin, next_line - u64::from(back)))?;
+        }
+        match piece.fault {
+            // Only the last line of the input can be torn, because all others end with a newline.
+            Some(ReadErrorKind::Torn { .. }) if allow_torn_tail => {
+                notes.push(format!("the last line ({next_line}) is cut off and was omitted"));
+            }
+            Some(fault) => return Err(fault.at(origin, next_line)),
+            None => {}
+        }
+        Ok(())
+    })?;
+    Ok(ParsedHistory { history: builder.finish(), notes })
 }
 
 /// Reads the input in pieces of whole lines. Only the last line may lack its newline.
@@ -118,52 +132,6 @@ struct ParsedPiece {
     length: u64,
     /// The error that ended parsing early.
     fault: Option<ReadErrorKind>,
-}
-
-struct Reader<'a> {
-    origin: &'a str,
-    options: Options,
-    /// The number of the next line.
-    line: u64,
-    builder: Builder,
-    notes: Vec<String>,
-}
-
-impl Reader<'_> {
-    fn read(mut self, input: &mut (dyn Read + Send)) -> Result<ParsedHistory, ReadError> {
-        let sizes = Sizes::default();
-        let parse =
-            |piece: Result<Vec<u8>, ReadErrorKind>| piece.map(|it| parse_piece(&it, &sizes));
-        in_order::map(pieces(input), parse, |piece| self.take(piece))?;
-        Ok(ParsedHistory { history: self.builder.finish(), notes: self.notes })
-    }
-
-    fn take(&mut self, piece: Result<ParsedPiece, ReadErrorKind>) -> Result<(), ReadError> {
-        let piece = piece.map_err(|fault| fault.at(self.origin, self.line))?;
-        let renumber = self.builder.tables().absorb(piece.tables);
-        self.line += piece.length;
-        for (entry, back) in piece.entries.into_iter().rev() {
-            let added = self.add(renumber(entry));
-            added.map_err(|fault| fault.at(self.origin, self.line - u64::from(back)))?;
-        }
-        match piece.fault {
-            // Only the last line of the input can be torn, because all others end with a newline.
-            Some(ReadErrorKind::Torn { .. }) if self.options.allow_torn_tail => {
-                let note = format!("the last line ({}) is cut off and was omitted", self.line);
-                self.notes.push(note);
-            }
-            Some(fault) => return Err(fault.at(self.origin, self.line)),
-            None => {}
-        }
-        Ok(())
-    }
-
-    fn add(&mut self, mut entry: Entry) -> Result<(), ReadErrorKind> {
-        if entry.index == ABSENT {
-            entry.index = self.builder.next_index();
-        }
-        self.builder.push_entry(entry).map_err(ReadErrorKind::History)
-    }
 }
 
 /// Parses whole lines. The last one may lack its newline.

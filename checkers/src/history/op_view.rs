@@ -82,8 +82,9 @@ impl<'a> OpView<'a> {
     /// Returns the result if it makes sense only beside the argument, like that of `contains 1`.
     pub fn short_result(&self) -> Option<&'a Value> {
         let has_argument = !self.input().is_null() && self.verb() != "read";
-        let is_plain =
-            |it: &Value| !it.is_null() && it.as_items().is_none() && it.as_map().is_none();
+        // An add may return a map as its receipt.
+        let is_content = |it: &Value| it.as_map().is_some() && !ADDS.contains(&self.verb());
+        let is_plain = |it: &Value| !it.is_null() && it.as_items().is_none() && !is_content(it);
         self.output().filter(|result| has_argument && is_plain(result) && *result != self.input())
     }
 
@@ -91,8 +92,12 @@ impl<'a> OpView<'a> {
     /// completion lists, or else its argument.
     pub fn shown(&self) -> &'a Value {
         let steps = self.complete.map(EventView::value).filter(|it| it.as_list().is_some());
-        let steps = steps.filter(|_| matches!(self.input().as_list(), Some([])));
-        let is_read = self.verb() == "read" && self.input().as_list().is_none();
+        // A transaction of unknown outcome may have the results of its reads.
+        let length = |it: &Value| it.as_list().map(<[Value]>::len);
+        let asked = length(self.input());
+        let steps =
+            steps.filter(|it| asked == Some(0) || self.verb() == "txn" && asked == length(it));
+        let is_read = ASKS.contains(&self.verb()) && self.input().as_list().is_none();
         self.output().filter(|it| is_read || !it.is_null()).or(steps).unwrap_or(self.input())
     }
 

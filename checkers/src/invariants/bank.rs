@@ -49,8 +49,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let mut findings = Findings::new("bank").only(history, &["open", "transfer", "read"]);
     // If the total is known, an `open` with a key before all reads may be that of one account.
     let read = history.ops().find(|op| op.verb() == "read" && op.output().is_some());
-    let is_empty = |it: &Value| matches!(it.as_map(), Some([])) || matches!(it.as_list(), Some([]));
-    let read = read.filter(|read| !read.output().is_some_and(is_empty));
+    let read = read.filter(|read| !read.output().is_some_and(Value::is_empty_collection));
     let is_account = |op: &OpView<'_>| {
         rules.total.is_some()
             && op.verb() == "open"

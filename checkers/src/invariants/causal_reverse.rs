@@ -31,10 +31,28 @@ struct Table<'a> {
     begun: BTreeMap<&'a Value, Vec<OpIndex>>,
     /// The successful insertions, by the event at which they ended.
     ended: BTreeMap<OpIndex, OpView<'a>>,
+    /// For each row that was inserted and read, the read so far that ended first.
+    shown: BTreeMap<&'a Value, OpView<'a>>,
+}
+
+impl<'a> Table<'a> {
+    /// Notes the rows of the next read. Returns one that it lacks, with an earlier read of that.
+    fn note_read(
+        &mut self,
+        read: OpView<'a>,
+        rows: &BTreeSet<&'a Value>,
+    ) -> Option<(&'a Value, OpView<'a>)> {
+        for row in rows.iter().filter(|row| self.begun.contains_key(**row)) {
+            let first = self.shown.entry(row).or_insert(read);
+            *first = std::cmp::min_by_key(*first, read, OpView::end);
+        }
+        let mut shown = self.shown.iter().map(|(row, op)| (*row, *op));
+        shown.find(|(row, op)| op.precedes(&read) && !rows.contains(row))
+    }
 }
 
 /// Checks whether rows become visible in the order of their insertion. If reads `are_current`, each
-/// must also show the rows whose insertion had ended before it began.
+/// must also show the rows whose insertion had ended before it began, and those of earlier reads.
 pub fn check(history: &History, are_current: bool) -> CheckerReport {
     let mut findings = Findings::new("causal-reverse").only(history, &["write", "insert", "read"]);
     for changes in ["write", "insert"] {
@@ -66,30 +84,31 @@ pub fn check(history: &History, are_current: bool) -> CheckerReport {
         }
         let added = rows.difference(&initial);
         let last = last_insertion(has_known_start, table, read, added, &mut findings);
-        let Some(missed) = table.ended.values().find(|op| !rows.contains(op.input())) else {
-            continue;
-        };
-        let Some(last) = last.filter(|last| missed.precedes(last)) else {
-            stale.extend((are_current && missed.precedes(&read)).then_some([*missed, read]));
+        let missed = table.ended.values().copied().find(|op| !rows.contains(op.input()));
+        if are_current {
+            let inserted = missed.filter(|op| op.precedes(&read)).map(|op| (op.input(), op));
+            stale.extend(inserted.or(table.note_read(read, &rows)).map(|missed| (missed, read)));
+        }
+        let Some((missed, last)) = missed.zip(last).filter(|(op, last)| op.precedes(last)) else {
             continue;
         };
         has_reverse = true;
-        findings.add("causal-reverse", [*missed, last, read], || {
+        findings.add("causal-reverse", [missed, last, read], || {
             format!(
                 "{} saw row {} but not row {}, although {} began only after {} had completed.",
                 reader(&read),
                 last.input(),
                 missed.input(),
                 describe(&last),
-                describe(missed)
+                describe(&missed)
             )
         });
     }
     // They usually have the same cause as a reverse, and would outnumber it.
-    for [missed, read] in stale.into_iter().filter(|_| !has_reverse) {
+    for ((row, missed), read) in stale.into_iter().filter(|_| !has_reverse) {
         findings.add("stale-read", [missed, read], || {
-            let (who, row, insertion) = (reader(&read), missed.input(), describe(&missed));
-            format!("{who} lacks row {row}, although {insertion} had completed before.")
+            let (who, earlier) = (reader(&read), describe(&missed));
+            format!("{who} lacks row {row}, although {earlier} had completed before.")
         });
     }
     findings.report(reads, "no read succeeded")

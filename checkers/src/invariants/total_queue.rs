@@ -352,7 +352,7 @@ impl<'a> Queue<'a> {
 fn is_nothing(value: &Value) -> bool {
     matches!(value, Value::Null | Value::Int(..=0))
         || matches!(value.as_str(), Some("" | "empty" | "busy"))
-        || matches!((value.as_items(), value.as_map()), (Some([]), _) | (_, Some([])))
+        || value.is_empty_collection()
 }
 
 /// Returns the acknowledgements of the messages of one value that were never delivered; `None` for

@@ -33,10 +33,10 @@ pub fn staleness(history: &History, options: &Options<'_>) -> Staleness {
     let mut found = Staleness { stale: Vec::new(), fresh: 0, invalid: 0, undecided: 0, is_timed };
     for group in history.by_key().groups() {
         match of_key(history, &group, &stop) {
-            KeyStaleness::By(Nanos(0)) => found.fresh += 1,
-            KeyStaleness::By(delta) => found.stale.push((group.key.cloned(), delta)),
-            KeyStaleness::Invalid => found.invalid += 1,
-            KeyStaleness::Undecided => found.undecided += 1,
+            Some(KeyStaleness::By(Nanos(0))) => found.fresh += 1,
+            Some(KeyStaleness::By(delta)) => found.stale.push((group.key.cloned(), delta)),
+            Some(KeyStaleness::Invalid) => found.invalid += 1,
+            None => found.undecided += 1,
         }
     }
     found.stale.sort_by_key(|(_, delta)| std::cmp::Reverse(*delta));

@@ -5,6 +5,7 @@ use crate::linearizable::crashed_if_false;
 use crate::value::Value;
 
 /// An element with its changes and the reads that returned it.
+#[derive(Default)]
 pub(super) struct Element<'a> {
     pub(super) value: &'a Value,
     /// Whether the set contained it at first.
@@ -75,11 +76,6 @@ impl Changes {
 }
 
 impl<'a> Element<'a> {
-    pub(super) fn new(value: &'a Value) -> Element<'a> {
-        let (is_initial, adds, removes, known, first_read, read_by) = Default::default();
-        Element { value, is_initial, adds, removes, sure_remove: None, known, first_read, read_by }
-    }
-
     pub(super) fn added(&mut self, op: OpView<'a>) {
         self.adds.take(&op);
         if is_acknowledged(&op) {

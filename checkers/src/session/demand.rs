@@ -177,18 +177,12 @@ impl OutOfOrderRanges {
     }
 }
 
-/// The latest write and the latest read of a key in a session.
-#[derive(Clone, Copy, Default)]
-struct Latest {
-    wrote: Option<Step>,
-    read: Option<Step>,
-}
-
 /// Derives the demands from the steps of a single session.
 fn within(sessions: &Sessions<'_>, steps: &[Step], take: &mut impl FnMut(Demand)) {
-    let mut latest: FxMap<u32, Latest> = FxMap::default();
+    // The latest write and the latest read of each key.
+    let mut latest: FxMap<u32, [Option<Step>; 2]> = FxMap::default();
     for step in steps {
-        let known = latest.entry(sessions.key_of(step.version)).or_default();
+        let [wrote, read] = latest.entry(sessions.key_of(step.version)).or_default();
         let mut add = |earlier: Option<Step>, reason| {
             if let Some(earlier) = earlier {
                 let because = [Some(earlier.index), Some(step.index), None, None];
@@ -198,13 +192,13 @@ fn within(sessions: &Sessions<'_>, steps: &[Step], take: &mut impl FnMut(Demand)
             }
         };
         if step.writes {
-            add(known.wrote, Reason::OwnOrder);
-            add(known.read, Reason::ReadThenWrote);
-            known.wrote = Some(*step);
+            add(*wrote, Reason::OwnOrder);
+            add(*read, Reason::ReadThenWrote);
+            *wrote = Some(*step);
         } else {
-            add(known.wrote, Reason::OwnWrite);
-            add(known.read, Reason::ReadBefore);
-            known.read = Some(*step);
+            add(*wrote, Reason::OwnWrite);
+            add(*read, Reason::ReadBefore);
+            *read = Some(*step);
         }
     }
 }
@@ -243,7 +237,8 @@ fn timeline(sessions: &Sessions<'_>, steps: &[Step]) -> Timeline {
     timeline
 }
 
-/// Derives the demands from reads of other sessions' writes.
+/// Derives the demands from reads of other sessions' writes: the version of a read is no older than
+/// what the writers of previously read versions had written and read before those writes.
 fn across(
     sessions: &Sessions<'_>,
     options: &Options<'_>,
@@ -252,58 +247,37 @@ fn across(
     let timelines: Vec<Timeline> =
         sessions.steps().iter().map(|steps| timeline(sessions, steps)).collect();
     for steps in sessions.steps() {
-        let mut reader = Reader { sessions, timelines: &timelines, seen: BTreeMap::new() };
-        for step in steps.iter().filter(|step| !step.writes) {
+        // For each writing session, the position of its latest write that was read, and that read.
+        // A later read of an older write does not change this.
+        let mut seen: BTreeMap<u32, (u32, OpIndex)> = BTreeMap::new();
+        for read in steps.iter().filter(|step| !step.writes) {
             if options.is_stopped() {
                 return Err(Unknown::Stopped);
             }
-            reader.demand(step, take);
-            reader.sees(step);
-        }
-    }
-    Ok(())
-}
-
-/// The writes of all sessions that one session has read so far.
-struct Reader<'a, 'h> {
-    sessions: &'a Sessions<'h>,
-    timelines: &'a [Timeline],
-    /// For each writing session, the position of its latest write that was read, and that read. A
-    /// later read of an older write does not change this.
-    seen: BTreeMap<u32, (u32, OpIndex)>,
-}
-
-impl Reader<'_, '_> {
-    fn sees(&mut self, read: &Step) {
-        let Some((session, place)) = self.sessions.written(read.version) else { return };
-        let known = self.seen.entry(session).or_insert((place, read.index));
-        if place > known.0 {
-            *known = (place, read.index);
-        }
-    }
-
-    /// Adds the demands of a read: its version is no older than what the writers of previously
-    /// read versions had written and read before those writes.
-    fn demand(&self, read: &Step, take: &mut impl FnMut(Demand)) {
-        let key = self.sessions.key_of(read.version);
-        for (session, (place, through)) in &self.seen {
-            let Some(places) = self.timelines[*session as usize].get(&key) else { continue };
-            let steps = &self.sessions.steps()[*session as usize];
-            let carrier = steps[*place as usize].index;
-            for (places, reason) in
-                [(&places.wrote, Reason::WriterWrote), (&places.read, Reason::WriterRead)]
-            {
-                let before = places.partition_point(|earlier| earlier < place);
-                let Some(earlier) = before.checked_sub(1) else { continue };
-                let earlier = steps[places[earlier] as usize];
-                let because =
-                    [Some(earlier.index), Some(carrier), Some(*through), Some(read.index)];
-                let had_read = reason == Reason::WriterRead;
-                let older = if had_read { earlier.horizon } else { earlier.version };
-                take(Demand { older, newer: read.version, reason, causes: because });
+            let key = sessions.key_of(read.version);
+            for (session, (place, through)) in &seen {
+                let Some(places) = timelines[*session as usize].get(&key) else { continue };
+                let writer = &sessions.steps()[*session as usize];
+                let carrier = writer[*place as usize].index;
+                for (places, reason) in
+                    [(&places.wrote, Reason::WriterWrote), (&places.read, Reason::WriterRead)]
+                {
+                    let before = places.partition_point(|earlier| earlier < place);
+                    let Some(earlier) = before.checked_sub(1) else { continue };
+                    let earlier = writer[places[earlier] as usize];
+                    let causes = [earlier.index, carrier, *through, read.index].map(Some);
+                    let older = if earlier.writes { earlier.version } else { earlier.horizon };
+                    take(Demand { older, newer: read.version, reason, causes });
+                }
+            }
+            let Some((session, place)) = sessions.written(read.version) else { continue };
+            let known = seen.entry(session).or_insert((place, read.index));
+            if place > known.0 {
+                *known = (place, read.index);
             }
         }
     }
+    Ok(())
 }
 
 /// Removes the horizons from a cycle. The demand that leads to a horizon and the one that leaves

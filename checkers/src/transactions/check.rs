@@ -6,7 +6,7 @@ use super::graph::Edges;
 use super::kind::{AnomalyKind, KindSet};
 use super::options::{IfOrderUnknown, MixedWorkloads, Options, Workload};
 use super::registers::ReadsFrom;
-use super::report::{Inference, STEPS_OTHERS, UnknownOrder, add_boundary, conclude};
+use super::report::{Inference, STEPS_OTHERS, add_boundary, conclude};
 use super::scratch::Scratch;
 use super::shape::{initial_is_list, not_a_transaction, table_of};
 use super::stop::{LATE, Stop};
@@ -396,7 +396,6 @@ pub(super) fn infer<T>(
     stop: &Stop<'_>,
     then: impl FnOnce(&Inference<'_>, Edges) -> T,
 ) -> T {
-    use UnknownOrder::{Nothing, Reads, Writes};
     let nothing = Edges::between(0);
     match workload {
         Workload::Append => {
@@ -407,7 +406,7 @@ pub(super) fn infer<T>(
                 committed: &lists.committed,
                 findings: &lists.findings,
                 explain: &|a, b, why| list_append::explain(table, &lists, a, b, why, stop),
-                unknown_order: if lists.has_unknown_order { Writes } else { Nothing },
+                has_unknown_order: lists.has_unknown_order,
                 facts: &|| facts.get_or_init(|| list_append::facts(table, &lists)),
             };
             then(&inference, edges)
@@ -420,7 +419,7 @@ pub(super) fn infer<T>(
                 committed: &registers.committed,
                 findings: &registers.findings,
                 explain: &|a, b, why| rw_register::explain(table, &registers, a, b, why, stop),
-                unknown_order: Nothing,
+                has_unknown_order: true,
                 facts: &|| facts.get_or_init(|| ReadsFrom::new(table).facts(&registers.assumed)),
             };
             then(&inference, edges)
@@ -432,7 +431,7 @@ pub(super) fn infer<T>(
                 committed: &rows.committed,
                 findings: &rows.findings,
                 explain: &|a, b, why| closed_predicate::explain(table, &rows, a, b, why),
-                unknown_order: Reads,
+                has_unknown_order: true,
                 facts: &|| &rows.facts,
             };
             then(&inference, edges)

@@ -39,24 +39,14 @@ const PARTLY_DETECTED: [AnomalyKind; 8] = {
     [WriteSkew, GCursor, GMonotonic, GUpdate, GMsr, GSIa, GSIb, GSI]
 };
 
-/// The facts that reads do not show.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum UnknownOrder {
-    /// None, or none that are examined here.
-    Nothing,
-    /// The order of some writes.
-    Writes,
-    /// The order of some writes, and the versions that some reads saw.
-    Reads,
-}
-
 /// Everything that was inferred from the keys of a history.
 pub(super) struct Inference<'a> {
     pub(super) committed: &'a Committed,
     pub(super) findings: &'a Findings,
     /// Finds the evidence for a dependency.
     pub(super) explain: &'a dyn Fn(u32, u32, DependencyKind) -> Option<Reason>,
-    pub(super) unknown_order: UnknownOrder,
+    /// Whether the reads leave the order of some writes open.
+    pub(super) has_unknown_order: bool,
     /// Returns what is known about versions. Called only if something is open.
     pub(super) facts: &'a dyn Fn() -> &'a VersionFacts,
 }
@@ -232,22 +222,16 @@ impl Report<'_, '_> {
     /// Decides models by the anomalies found. If a search for the order of versions follows, the
     /// absence of anomalies proves little yet.
     fn verdicts(&self, requested: &[Model], undecided: bool) -> ModelVerdicts {
-        let unknown_order = match (self.workload, self.options.if_order_unknown) {
-            (Workload::Register, IfOrderUnknown::Search) => UnknownOrder::Reads,
-            _ => self.inference.unknown_order,
-        };
+        let is_searched = self.options.if_order_unknown == IfOrderUnknown::Search;
         let certain = |model: Model| {
             !undecided
                 && (self.options.everything
                     || requested.iter().any(|requested| requested.implies(model)))
-                && match unknown_order {
-                    UnknownOrder::Nothing => true,
-                    UnknownOrder::Writes => !needs_order(model),
+                && match self.workload {
+                    Workload::Append => !(self.inference.has_unknown_order && needs_order(model)),
                     // Any order of the known dependencies satisfies models without others.
-                    UnknownOrder::Reads => {
-                        self.workload == Workload::Register
-                            && Model::StrongReadCommitted.implies(model)
-                    }
+                    Workload::Register => !is_searched || Model::StrongReadCommitted.implies(model),
+                    Workload::ClosedPredicate => false,
                 }
                 && !self.lacks_real_time(model.forbids())
         };
@@ -412,10 +396,10 @@ impl Report<'_, '_> {
     /// Returns the reason why an anomaly of a `possible` kind may exist although none was found.
     fn hidden_anomaly(&self, possible: KindSet) -> Option<String> {
         let misses = AnomalyKind::GSingleItem.implies();
-        let cycles = match (self.workload, self.inference.unknown_order) {
-            (Workload::Append, UnknownOrder::Nothing) => KindSet::EMPTY,
+        let cycles = match self.workload {
+            Workload::Append if !self.inference.has_unknown_order => KindSet::EMPTY,
             // Unread appends can always be ordered so that they add no cycle without an `rw` edge.
-            (Workload::Append, _) => misses,
+            Workload::Append => misses,
             _ => misses.or(AnomalyKind::G0.implies()),
         };
         let has_no_rule =

@@ -167,15 +167,6 @@ impl Goal {
     pub(super) fn weaker(self) -> impl Iterator<Item = Goal> {
         Goal::ALL.into_iter().filter(move |goal| goal.split() == self.split() && *goal <= self)
     }
-
-    /// Returns the same goal with the order of sessions, if it does not include it already.
-    fn with_sessions(self) -> Option<Goal> {
-        match self {
-            Goal::SnapshotIsolation => Some(Goal::SessionSnapshotIsolation),
-            Goal::Serializable => Some(Goal::SessionSerializable),
-            _ => None,
-        }
-    }
 }
 
 /// Returns the suffix in the name of a cycle, or `None` if `kind` is not a cycle.
@@ -195,7 +186,7 @@ pub fn check_with_effort(
     goal: Goal,
     options: &Options<'_>,
 ) -> (Conclusion, Effort) {
-    let found = |anomalies| Conclusion { anomalies, undecided: None };
+    let found = Conclusion::of;
     let anomalies = without_choices(registers, goal, options);
     if !anomalies.is_empty() {
         return (found(anomalies), Effort::default());
@@ -203,7 +194,7 @@ pub fn check_with_effort(
     let strict = LazyCell::new(|| strict_order(registers, goal, options));
     let strict = || *strict;
     // An order that respects sessions satisfies the goal too, and is quicker to find.
-    let stronger = goal.with_sessions().unwrap_or(goal);
+    let stronger = Goal::ALL.into_iter().find(|it| *it >= goal && it.sessions()).unwrap_or(goal);
     let (mut decided, mut effort) = decide_in_stages(registers, stronger, options, strict);
     let parts = |model| Parts { registers, model, options, checked: 0 };
     // If there is no such order, the smallest part without one usually shows that sessions were

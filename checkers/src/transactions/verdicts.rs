@@ -15,7 +15,7 @@ use super::registers::ReadsFrom;
 use super::serial;
 use super::stop::Stop;
 use super::table::Table;
-use super::version_order::{Answer, VersionOrderSearch};
+use super::version_order::VersionOrderSearch;
 use super::weak::{self, Level};
 use crate::models::{Family, Model, deduce};
 use crate::verdict::{Anomaly, Valid};
@@ -71,17 +71,14 @@ impl ModelVerdicts {
             if self.of(model) != Valid::Unknown || self.open.contains_key(&model) {
                 continue;
             }
-            match possible.holds(model) {
-                Some(Answer::Yes) if whole => self.note(model, Valid::True, Model::implies),
-                Some(Answer::No(anomaly)) => {
-                    self.note(model, Valid::False, Model::implies);
-                    against.push((model, *anomaly));
-                }
-                Some(Answer::Open(why)) => {
-                    self.open.insert(model, why);
-                }
-                Some(Answer::Yes) | None => {}
+            let Some(found) = possible.holds(model) else { continue };
+            let valid = found.valid();
+            if let Some(why) = found.undecided {
+                self.open.insert(model, why);
+            } else if whole || valid == Valid::False {
+                self.note(model, valid, Model::implies);
             }
+            against.extend(found.anomalies.into_iter().map(|anomaly| (model, anomaly)));
         }
         against
     }

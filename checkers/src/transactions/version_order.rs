@@ -27,8 +27,8 @@ pub(super) use rule::needs_order;
 use super::solver::Solution;
 use super::stop::Stop;
 use super::table::Table;
+use super::weak::Conclusion;
 use crate::models::Model;
-use crate::verdict::Anomaly;
 use facts::order_of_time;
 use rule::{Interpretations, Rule, rules};
 use search::search;
@@ -45,21 +45,12 @@ pub(super) struct VersionOrderSearch<'a> {
     pub(super) stop: &'a Stop<'a>,
 }
 
-/// The answer to whether a model holds.
-pub(super) enum Answer {
-    Yes,
-    /// The model does not hold, with the anomaly that proves it.
-    No(Box<Anomaly>),
-    /// The model could not be decided, with the reason.
-    Open(String),
-}
-
 impl VersionOrderSearch<'_> {
     /// Decides whether a model holds; returns `None` if the model has no rule.
     ///
     /// If a definition has two possible readings, the history must satisfy the stricter one for a
     /// yes, and violate the weaker one for a no.
-    pub(super) fn holds(&self, model: Model) -> Option<Answer> {
+    pub(super) fn holds(&self, model: Model) -> Option<Conclusion> {
         let Interpretations { strong, weak, doubt } = rules(model)?;
         let time = order_of_time(self.table, strong.kept);
         let facts = if strong.is_serial() {
@@ -67,14 +58,13 @@ impl VersionOrderSearch<'_> {
         } else {
             self.snapshots.get_or_init(|| self.facts.with_snapshots(self.table))
         };
-        let search_order =
-            |rule: Rule, inserts: bool| search(facts, &time, rule, inserts, self.steps, self.stop);
-        let gave_up = || Answer::Open(format!("The search for a {model} order gave up."));
-        let no = |proof: &[_]| Answer::No(Box::new(explain::impossible(self.table, model, proof)));
+        let search_order = |rule: Rule| search(facts, &time, rule, self.steps, self.stop);
+        let gave_up = || Conclusion::unknown(format!("The search for a {model} order gave up."));
+        let no = |proof: &[_]| Conclusion::of(vec![explain::impossible(self.table, model, proof)]);
         let inserts = self.facts.inserted_over || self.facts.has(ObservationKind::Insert);
         if !self.facts.inserted_over {
-            match search_order(strong, true) {
-                Solution::Possible => return Some(Answer::Yes),
+            match search_order(strong) {
+                Solution::Possible => return Some(Conclusion::default()),
                 Solution::Open => return Some(gave_up()),
                 Solution::Impossible(proof) if !inserts && strong == weak => {
                     return Some(no(&proof));
@@ -82,12 +72,13 @@ impl VersionOrderSearch<'_> {
                 Solution::Impossible(_) => {}
             }
         }
-        Some(match search_order(weak, false) {
+        Some(match search_order(Rule { inserts: false, ..weak }) {
             Solution::Possible => {
                 let inserts = inserts.then_some("an insertion may replace an existing row");
                 let doubts: Vec<&str> = inserts.into_iter().chain(doubt).collect();
                 let doubts = doubts.join(", or on whether ");
-                Answer::Open(format!("Whether the history is {model} depends on whether {doubts}."))
+                let why = format!("Whether the history is {model} depends on whether {doubts}.");
+                Conclusion::unknown(why)
             }
             Solution::Open => gave_up(),
             Solution::Impossible(proof) => no(&proof),

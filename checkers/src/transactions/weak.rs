@@ -85,6 +85,10 @@ pub struct Conclusion {
 }
 
 impl Conclusion {
+    pub(super) fn of(anomalies: Vec<Anomaly>) -> Conclusion {
+        Conclusion { anomalies, undecided: None }
+    }
+
     pub(crate) fn unknown(why: impl Into<String>) -> Conclusion {
         Conclusion { anomalies: Vec::new(), undecided: Some(why.into()) }
     }
@@ -125,7 +129,7 @@ pub(super) fn check_until(
         }));
     }
     match registers.ambiguous() {
-        _ if !anomalies.is_empty() => Conclusion { anomalies, undecided: None },
+        _ if !anomalies.is_empty() => Conclusion::of(anomalies),
         _ if stop.has_stopped() => Conclusion::out_of_time(),
         0 => Conclusion::default(),
         _ => Conclusion::unknown("a read returns a value that several transactions wrote"),

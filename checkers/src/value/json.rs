@@ -91,6 +91,7 @@ pub(crate) fn is_json(value: &Value) -> bool {
 
 /// Writes `value` as JSON on one line.
 pub(crate) fn write_json(out: &mut impl fmt::Write, value: &Value) -> fmt::Result {
+    const LIST: [&str; 3] = ["[", ",", "]"];
     match value {
         Value::Null => out.write_str("null"),
         Value::Bool(true) => out.write_str("true"),
@@ -103,38 +104,35 @@ pub(crate) fn write_json(out: &mut impl fmt::Write, value: &Value) -> fmt::Resul
         Value::Ratio(text) => write_string(out, text),
         Value::Keyword(name) | Value::Symbol(name) => write_string(out, name),
         Value::Char(c) => write_string(out, c.encode_utf8(&mut [0; 4])),
-        Value::List(items) => write_list(out, items.iter(), write_json),
-        Value::Set(items) => write_list(out, sorted(items).into_iter(), write_json),
+        Value::List(items) => write_list(out, LIST, items.iter(), write_json),
+        Value::Set(items) => write_list(out, LIST, sorted(items), write_json),
         Value::Map(pairs) => match key_texts(pairs) {
-            Some(keys) => {
-                out.write_char('{')?;
-                for (at, (key, (_, value))) in keys.zip(pairs).enumerate() {
-                    out.write_str(if at > 0 { "," } else { "" })?;
-                    write_string(out, &key)?;
-                    out.write_char(':')?;
-                    write_json(out, value)?;
-                }
-                out.write_char('}')
-            }
-            None => write_list(out, sorted(pairs).into_iter(), |out, (key, value)| {
-                write_list(out, [key, value].into_iter(), write_json)
+            Some(keys) => write_list(out, ["{", ",", "}"], keys.zip(pairs), |out, (key, pair)| {
+                write_string(out, &key)?;
+                out.write_char(':')?;
+                write_json(out, &pair.1)
+            }),
+            None => write_list(out, LIST, sorted(pairs), |out, (key, value)| {
+                write_list(out, LIST, [key, value], write_json)
             }),
         },
         Value::Tagged(tagged) => write_json(out, &tagged.1),
     }
 }
 
-fn write_list<W: fmt::Write, T>(
+/// Writes the items of a collection in brackets.
+pub(crate) fn write_list<W: fmt::Write, T>(
     out: &mut W,
-    items: impl Iterator<Item = T>,
+    [open, separator, close]: [&str; 3],
+    items: impl IntoIterator<Item = T>,
     write: impl Fn(&mut W, T) -> fmt::Result,
 ) -> fmt::Result {
-    out.write_char('[')?;
-    for (at, item) in items.enumerate() {
-        out.write_str(if at > 0 { "," } else { "" })?;
+    out.write_str(open)?;
+    for (at, item) in items.into_iter().enumerate() {
+        out.write_str(if at > 0 { separator } else { "" })?;
         write(out, item)?;
     }
-    out.write_char(']')
+    out.write_str(close)
 }
 
 /// Writes `text` in quotes, with the escapes that JSON requires.

@@ -6,6 +6,7 @@
 use super::claims::{claims_at, has_levels, promised, transactions_of, with_run};
 use super::guess::{
     expect_transactions, for_objects, guess, guess_objects, guess_transactions, operation_names,
+    own_checker,
 };
 use super::{ModelOptions, Request, models};
 use crate::plan::Plan;
@@ -21,6 +22,7 @@ use quorate_checkers::transactions::{
 };
 use quorate_targets::names::UnknownName;
 use quorate_workloads::registry::{self, Entry};
+use quorate_workloads::workload::Check;
 use std::collections::BTreeSet;
 
 impl Request {
@@ -76,22 +78,15 @@ fn for_workload(
     requested: &ModelOptions,
 ) -> Result<Claims> {
     let is_empty = history.operations().is_empty();
-    let expect_free = |takes_models: bool| {
-        let why = format!(
-            "--workload {name} has a fixed check; remove --model and --anomaly, or choose a \
-             workload with transactions"
-        );
-        if requested.names_anything() && !is_empty && !takes_models {
-            Err(usage_error(why))
-        } else {
-            Ok(())
-        }
-    };
+    let has_models = requested.names_anything() && !is_empty;
     let entry = match (registry::find(name), name.parse::<ModelKind>()) {
-        (Err(_), Ok(object)) => return expect_free(false).map(|()| for_objects(vec![object])),
+        (Err(_), Ok(_)) if has_models => return Err(unfit_models(name, &[])),
+        (Err(_), Ok(object)) => return Ok(for_objects(vec![object])),
         (entry, _) => entry.map_err(usage_error_from)?,
     };
-    expect_free(takes(entry, requested))?;
+    if has_models && !takes(entry, requested) {
+        return Err(unfit_models(name, entry.checks));
+    }
     let has_transactions = transactions_of(entry).is_some() && !is_empty;
     if has_transactions {
         expect_transactions(history)?;
@@ -109,6 +104,21 @@ fn for_workload(
         claims.guarantees.clear();
     }
     Ok(claims)
+}
+
+/// Returns the error for models or anomalies that a workload with these checks does not take.
+fn unfit_models(name: &str, checks: &[Check]) -> anyhow::Error {
+    usage_error(match checks {
+        [Check::At(levels, _), ..] => format!(
+            "--workload {name} takes no --anomaly, and only models of transactions that imply {}; \
+             for these, `linearizable` is called `strict-serializable`",
+            levels.iter().map(|level| level.name()).collect::<Vec<_>>().join(" or ")
+        ),
+        _ => format!(
+            "--workload {name} has a fixed check; remove either --workload, or --model and \
+             --anomaly"
+        ),
+    })
 }
 
 /// Checks whether the checks of a workload depend on the named models and anomalies.
@@ -179,6 +189,9 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
         None if is_transactional(history) && linearizable::guess(history).is_empty() => Err(
             usage_error("for these transactions, `linearizable` is called `strict-serializable`"),
         ),
+        None if own_checker(history) == Some(&CAUSAL_REVERSE) => Err(usage_error(
+            "for reads of rows, use --workload causal-reverse --model strict-serializable",
+        )),
         None => guess_objects(history),
     }
 }

@@ -38,17 +38,10 @@ struct Shared {
     /// Whether an event was dropped. All later ones are dropped too, because a gap could look like
     /// a violation.
     is_behind: bool,
-    status: LiveStatus,
-}
-
-#[derive(Debug, Default)]
-enum LiveStatus {
-    #[default]
-    Linearizable,
-    /// Some keys are undecided; the others are linearizable so far.
-    Undecided,
-    /// This key is not linearizable, whatever follows.
-    Violated(Option<Value>),
+    /// Whether some keys are undecided.
+    has_undecided: bool,
+    /// The words for a key that is not linearizable, whatever follows.
+    violation: Option<String>,
 }
 
 impl LiveCheck {
@@ -64,25 +57,24 @@ impl LiveCheck {
     pub fn push(&self, event: &Event) {
         let mut shared = locked(&self.0);
         shared.is_behind |= shared.waiting.len() >= EVENTS_MAX;
-        if !shared.is_behind && !matches!(shared.status, LiveStatus::Violated(_)) {
+        if !shared.is_behind && shared.violation.is_none() {
             shared.waiting.push(event.clone());
         }
     }
 
     /// Checks whether a violation was found so far.
     pub fn is_violated(&self) -> bool {
-        matches!(locked(&self.0).status, LiveStatus::Violated(_))
+        locked(&self.0).violation.is_some()
     }
 
     /// Describes the state of the check in a few words.
     pub fn describe(&self) -> String {
         let shared = locked(&self.0);
-        match &shared.status {
-            LiveStatus::Violated(Some(key)) => format!("VIOLATION on key {key}"),
-            LiveStatus::Violated(None) => "VIOLATION".into(),
-            _ if shared.is_behind => "too fast to check before the end".into(),
-            LiveStatus::Linearizable => "linearizable so far".into(),
-            LiveStatus::Undecided => "no violation so far".into(),
+        match &shared.violation {
+            Some(words) => words.clone(),
+            None if shared.is_behind => "too fast to check before the end".into(),
+            None if shared.has_undecided => "no violation so far".into(),
+            None => "linearizable so far".into(),
         }
     }
 }
@@ -108,15 +100,14 @@ fn follow(kind: ModelKind, shared: &Weak<Mutex<Shared>>) {
             record(event, &mut keys);
         }
         let began = Instant::now();
-        if let Some(name) =
-            keys.iter_mut().find_map(|(name, key)| key.is_violated(kind).then_some(name))
-        {
-            locked(&shared).status = LiveStatus::Violated(name.clone());
-            return;
+        for (name, key) in &mut keys {
+            if key.is_violated(kind) {
+                let place = name.as_ref().map_or_else(String::new, |it| format!(" on key {it}"));
+                locked(&shared).violation = Some(format!("VIOLATION{place}"));
+                return;
+            }
         }
-        if keys.values().any(|key| key.undecided) {
-            locked(&shared).status = LiveStatus::Undecided;
-        }
+        locked(&shared).has_undecided |= keys.values().any(|key| key.undecided);
         forget(&mut keys, EVENTS_MAX);
         pause = CHECK_EVERY.max(began.elapsed());
     }
@@ -159,12 +150,9 @@ impl Key {
             self.events.clear();
             return false;
         }
-        let Ok(history) = History::from_events(self.events.clone()) else {
-            self.undecided = true;
-            return false;
-        };
         let options = Options { steps: STEPS, threads: 1, ..Options::default() };
-        let valid = linearizable::check(&history, kind, &options).valid;
+        let valid = History::from_events(self.events.clone())
+            .map_or(Valid::Unknown, |history| linearizable::check(&history, kind, &options).valid);
         self.undecided = valid == Valid::Unknown;
         valid == Valid::False
     }

@@ -3,7 +3,7 @@
 use super::doubts::{Remaining, UNCAUSED, accesses, is_excerpt};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
-use quorate_checkers::checker::{BANK, Claims, ORDERS, TIMESTAMPS, WATCH};
+use quorate_checkers::checker::{self, BANK, Case, Claims, ORDERS, TIMESTAMPS, WATCH};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::transactions::request;
 use quorate_checkers::value::Value;
@@ -28,13 +28,8 @@ pub fn minimize(history: &History, request: &Request, verdict: &Verdict) -> Opti
     if let Some(smallest) = despite_first_reads(history, request, verdict, &stop) {
         return Some(smallest);
     }
-    let options = linearizable::Options {
-        threads: request.threads.unwrap_or(0),
-        variant: claims.variant,
-        clients: claims.clients,
-        stop: Some(&stop),
-        ..linearizable::Options::default()
-    };
+    let threads = request.threads.unwrap_or(0);
+    let options = checker::options(&Case { history, claims, threads, stop: &stop });
     let linearizable = claims.objects.first().and_then(|kind| {
         let certain = (!request.starts_empty).then(|| certain_reading(history));
         linearizable::minimize(certain.as_ref().unwrap_or(history), *kind, &options)

@@ -1,21 +1,18 @@
 //! Checks whether a run tested what it planned to test.
 
-use crate::checking::share::{self, during_and_after_faults, faults_end, is_answered};
+use crate::checking::share::{during_and_after_faults, faults_end, is_answered};
 use crate::plan::nemesis::windows;
 use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker};
-use quorate_checkers::history::{EventType, History, OpView};
+use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
 use quorate_checkers::{final_phase, recovery};
+use quorate_workloads::workload::{self, has_writes};
 
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
 const ANSWERED_MIN: f64 = 0.01;
 /// With fewer reads or changes than this, all reads may find the same by chance.
 const SUCCESSES_MIN: usize = 20;
-/// For fewer nanoseconds than this, all changes may fail because of a failover.
-const STALL_MIN: u64 = 10_000_000_000;
-/// An election may need this many nanoseconds without a fault.
-const ELECTION: u64 = 5_000_000_000;
 
 /// Reports "unknown" for runs that were interrupted or whose faults had no effect.
 pub(super) static RUN: Checker = Checker {
@@ -35,7 +32,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         return Some("the run was cut short: the final phase is missing".to_owned());
     }
     // Transactions that only read have the same name, so `stats` does not notice this.
-    let mut writers = case.history.ops().filter(has_writes).peekable();
+    let mut writers = case.history.ops().filter(|op| has_writes(op.input())).peekable();
     if writers.peek().is_some() && writers.all(|op| op.outcome != EventType::Ok) {
         return Some("no transaction that writes succeeded".to_owned());
     }
@@ -47,11 +44,8 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     if may_forget && let Some(why) = invisible_changes(case.history) {
         return Some(why);
     }
-    if let Some(count) = stalled_changes(case.history) {
-        return Some(format!(
-            "none of {count} changes succeeded after one of the faults had ended; the logs of the \
-             database may say why"
-        ));
+    if let Some(why) = stalled_changes(case.history) {
+        return Some(why);
     }
     if !needs_faults {
         return None;
@@ -75,29 +69,27 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         .then(|| format!("only {answered} of {all} operations succeeded after the first fault"))
 }
 
-/// Returns the number of changes after some fault if none succeeded, although many were tried
-/// between faults. The final phase does not notice this, because it only reads.
-fn stalled_changes(history: &History) -> Option<usize> {
-    let faults = share::certain_faults(history);
-    let successes = || history.ops().filter(|op| op.outcome == EventType::Ok);
-    let changed = successes().filter(|op| is_change(op)).map(|op| op.invoke.time().0).max();
-    let healed = faults.iter().map(|fault| fault.end).filter(|end| Some(*end) > changed).min()?;
-    let later = || history.ops().filter(|op| op.invoke.time().0 >= healed && is_change(op));
-    let fair: Vec<_> = later().filter(|op| !share::began_in(&faults, op)).collect();
-    let last = fair.last()?.invoke.time().0;
-    // A database that has recovered before may only be slow. It must have served a read, and then
-    // have had some time without a fault.
-    let has_time = |from: u64| {
-        (healed..=last.saturating_sub(ELECTION)).contains(&from)
-            && faults.iter().all(|fault| fault.end <= from || fault.begin >= from + ELECTION)
-    };
-    let is_first = faults.iter().all(|fault| fault.end >= healed);
-    // Changes that time out may take effect, and only wait for a replica that is slow to return.
-    let is_refused =
-        2 * fair.iter().filter(|op| op.outcome == EventType::Fail).count() > fair.len();
-    let is_long = last - healed >= if is_refused { STALL_MIN } else { 3 * STALL_MIN }
-        && (is_first || successes().any(|op| has_time(op.invoke.time().0)));
-    (is_long && fair.len() >= SUCCESSES_MIN).then(|| later().count())
+/// Returns what is wrong if no change succeeded in the load that followed the last healing. There
+/// is such load only if the changes before it had failed, too, and it lasts for the recovery time.
+pub(crate) fn stalled_changes(history: &History) -> Option<String> {
+    let healed = history.nemesis().rfind(|event| windows::outcome(*event).is_some())?;
+    let end = final_phase::begin(history)?;
+    let changes = || history.ops().filter(|op| op.invoke.index < end.index && is_change(op));
+    let last = changes().filter(|op| op.invoke.index > healed.index).last()?;
+    let successes = changes().filter(|op| op.outcome == EventType::Ok);
+    let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
+    if changed >= Some(healed.time()) {
+        return None;
+    }
+    let since = changed.map(|time| format!(" after {:.1} s", time.0 as f64 / 1e9));
+    let error = last.complete.and_then(EventView::error_line);
+    Some(format!(
+        "no change succeeded{}, although the load continued for {:.0} s without faults. To allow \
+         more time, raise --recovery{}",
+        since.unwrap_or_default(),
+        (last.invoke.time().0 - healed.time().0) as f64 / 1e9,
+        error.map(|error| format!(". The last error: {error:.200}")).unwrap_or_default()
+    ))
 }
 
 /// Returns what is wrong if all reads found the same, although many of them ran beside many
@@ -108,9 +100,7 @@ pub(super) fn invisible_changes(history: &History) -> Option<String> {
     for op in history.ops().filter(|op| op.outcome == EventType::Ok) {
         changes += usize::from(is_change(&op));
         for value in found(&op) {
-            let is_empty =
-                matches!((value.as_list(), value.as_map()), (Some([]), _) | (_, Some([])));
-            let value = if is_empty { &Value::Null } else { value };
+            let value = if value.is_empty_collection() { &Value::Null } else { value };
             if *first.get_or_insert(value) != value {
                 return None;
             }
@@ -125,10 +115,8 @@ pub(super) fn invisible_changes(history: &History) -> Option<String> {
     ))
 }
 
-/// Checks whether an operation of a workload asks for a change.
 fn is_change(op: &OpView<'_>) -> bool {
-    let names = "acquire add append broadcast enqueue generate inc place put send transfer write";
-    has_writes(op) || names.split(' ').any(|name| name == op.f().as_str())
+    workload::is_change(op.f(), op.input())
 }
 
 /// Returns the values that an operation read before it changed anything.
@@ -141,13 +129,6 @@ fn found<'a>(op: &OpView<'a>) -> Vec<&'a Value> {
         _ => None,
     };
     op.output().and_then(Value::as_list).unwrap_or_default().iter().map_while(read).collect()
-}
-
-/// Checks whether an operation is a transaction with a step that writes a value.
-fn has_writes(op: &OpView<'_>) -> bool {
-    let steps = op.input().as_list().unwrap_or_default().iter();
-    let mut names = steps.filter_map(|step| step.as_list()?.first()?.as_str());
-    names.any(|name| matches!(name, "w" | "append" | "insert"))
 }
 
 #[cfg(test)]
@@ -175,27 +156,6 @@ mod tests {
         let line = |(at, rest)| format!(r#"{{"time":{at}000000000,"process":{rest}}}"#);
         let lines: Vec<String> = (1..).zip(events.concat()).map(line).collect();
         jsonl::read(lines.join("\n").as_bytes(), "test").unwrap()
-    }
-
-    #[test]
-    fn a_change_must_succeed_after_the_first_fault() {
-        let add = |outcome| op("add", "1", Some(outcome));
-        for (last, stalled) in [("ok", None), ("fail", Some(21))] {
-            let failures = vec![add("fail"); 20].concat();
-            let events = [add("ok"), done("kill"), done("start"), failures, add(last)];
-            assert_eq!(stalled_changes(&history(&events)), stalled);
-        }
-    }
-
-    #[test]
-    fn after_later_faults_changes_must_succeed_once_reads_do() {
-        let restart = || [done("kill"), done("start")].concat();
-        for (read, stalled) in [("fail", None), ("ok", Some(20))] {
-            let (add, read) =
-                (|outcome| op("add", "1", Some(outcome)), op("read", "null", Some(read)));
-            let events = [restart(), add("ok"), restart(), read, vec![add("fail"); 20].concat()];
-            assert_eq!(stalled_changes(&history(&events)), stalled);
-        }
     }
 
     #[test]

@@ -21,7 +21,7 @@ use quorate_checkers::linearizable;
 use quorate_checkers::linearizable::{Deadlines, Variant};
 use quorate_checkers::models::Model;
 use quorate_checkers::value::Value;
-use quorate_checkers::verdict::{Valid, Verdict};
+use quorate_checkers::verdict::Verdict;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -190,7 +190,7 @@ fn draw(history: &History, request: &Request, verdict: &Verdict) -> Result<Strin
     let (history, claims) = (assumed.as_ref().unwrap_or(history), &request.claims);
     let keys = claims.transactions.as_ref().map(|it| it.keys).unwrap_or_default();
     let limits = Deadlines::certain(history, claims.variant, claims.clients);
-    dot::of_history(history, keys, limits.as_ref(), verdict.valid == Valid::False)
+    dot::of_history(history, keys, limits.as_ref(), verdict)
 }
 
 /// Keeps a value until the process ends. A step that is abandoned may still use it, and freeing

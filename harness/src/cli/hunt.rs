@@ -305,6 +305,10 @@ fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]
     };
     outln!("{word}  in {}, {seconds:.1} s", text::count(tally.runs as usize, "run"));
     outln!();
+    if tally.runs == 0 && incomplete.is_empty() {
+        outln!("  no run began; allow more with --for or --seeds");
+        return;
+    }
     outln!(
         "  {}, {}, {:.0} virtual seconds ({:.0}x real time)",
         text::count_plain(tally.operations as usize, "operation"),

@@ -73,7 +73,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
             return measure(args, &secret::hide(&target.file.client_with(&options)), None).await;
         }
         let server = Server::start(&target, &options).await?;
-        let table = measure(args, &server.url(), Some(target.file.ready_timeout)).await;
+        let table = measure(args, &server.url(), Some(target.file.ready_max())).await;
         server.stop().await?;
         table
     })?;

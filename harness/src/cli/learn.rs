@@ -41,8 +41,8 @@ pub struct Args {
     #[arg(long)]
     hint: bool,
     /// Run it again with these faults (`quorate list faults`), or `none`
-    #[arg(long, value_name = "F,F")]
-    nemesis: Option<String>,
+    #[arg(long, value_name = "F,F", value_delimiter = ',')]
+    nemesis: Option<Vec<String>>,
     /// Run it again with this seed
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
@@ -108,7 +108,8 @@ fn run(
     let mut sim = sim::Args::try_parse_from(own)
         .with_context(|| format!("the exercise {} cannot be run", exercise.name))?;
     if let Some(options) = options {
-        sim.change(options.nemesis.as_deref(), options.seed);
+        sim.options.nemesis = options.nemesis.clone().or(sim.options.nemesis.take());
+        sim.options.seed = options.seed.or(sim.options.seed);
     }
     let run = sim.run()?;
     errln!("simulating the cluster");
@@ -174,10 +175,8 @@ fn list(args: &Args, progress: &mut Progress) -> Result<ExitCode> {
             (false, 0) => String::new(),
             (false, _) => "started".to_owned(),
         };
-        outln!(
-            "{}",
-            format!("  {number:2}  {:22} {:8} {state}", exercise.name, exercise.level).trim_end()
-        );
+        let line = format!("  {number:2}  {:22} {:8} {state}", exercise.name, exercise.level);
+        outln!("{}", line.trim_end());
     }
     outln!("\nTo start: quorate learn {}", all[0].name);
     Ok(ExitCode::SUCCESS)

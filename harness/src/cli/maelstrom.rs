@@ -12,7 +12,7 @@ use crate::plan::maelstrom::{LatencyDist, Topology, defaults};
 use crate::terminal::output::write_folder;
 use crate::usage::usage_error;
 use anyhow::Result;
-use clap::Subcommand;
+use clap::{Arg, ArgAction, Subcommand};
 use quorate_checkers::verdict::Valid;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -61,6 +61,7 @@ struct Unsupported {
 #[derive(clap::Parser, Clone, Debug)]
 #[command(
     args_override_self = true,
+    args = jepsen_options(),
     after_help = "Examples:\n  quorate maelstrom test -w echo --bin ./echo.py --node-count 1 --time-limit 10\n  quorate maelstrom test -w unique-ids --bin ./ids --rate 1000 --availability total --nemesis partition\n  quorate maelstrom test -w broadcast --bin ./broadcast --node-count 25 --rate 100 --latency 100\n  quorate maelstrom test -w lin-kv --bin ./raft.py --concurrency 4n --nemesis partition,kill -- --verbose"
 )]
 #[expect(clippy::struct_field_names, reason = "each field is a flag, whose name is Maelstrom's")]
@@ -147,28 +148,14 @@ struct Test {
     log_net_recv: bool,
     #[command(flatten)]
     output: Output,
-    #[command(flatten)]
-    _jepsen_options: JepsenOptions,
 }
 
-/// Options of Jepsen that Maelstrom accepts. They are accepted here too, but have no effect.
-#[derive(clap::Args, Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
-struct JepsenOptions {
-    #[arg(long, hide = true)]
-    no_ssh: bool,
-    #[arg(long, hide = true)]
-    leave_db_running: bool,
-    #[arg(long, hide = true)]
-    logging_json: bool,
-    #[arg(long, hide = true)]
-    strict_host_key_checking: bool,
-    #[arg(long, hide = true)]
-    username: Option<String>,
-    #[arg(long, hide = true)]
-    password: Option<String>,
-    #[arg(long, hide = true)]
-    ssh_private_key: Option<String>,
+/// Returns the options of Jepsen that Maelstrom accepts. They have no effect here.
+fn jepsen_options() -> impl Iterator<Item = Arg> {
+    let option = |name: &'static str| Arg::new(name).long(name).hide(true);
+    let flags = ["no-ssh", "leave-db-running", "logging-json", "strict-host-key-checking"];
+    let flags = flags.map(|name| option(name).action(ArgAction::SetTrue));
+    flags.into_iter().chain(["username", "password", "ssh-private-key"].map(option))
 }
 
 fn availability(text: &str) -> Result<f64, String> {

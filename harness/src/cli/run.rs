@@ -179,8 +179,8 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         if let Some(folder) = &args.keep {
             output::create_folder(folder)?;
         }
-        if let Some(limit) = repeat::Limit::of(args)? {
-            return repeat::main(args, limit, results);
+        if repeat::is_requested(args)? {
+            return repeat::main(args, results);
         }
         let done = args.options.output.run_and_print(args.resolve(&args.options)?)?;
         results.add(&done.plan.name(), &done.plan, &done);

@@ -55,7 +55,7 @@ pub struct Args {
 pub fn main(args: &Args) -> Result<ExitCode> {
     if let Some(kind) = args.kind.as_deref() {
         let why = format!("--type {kind:?} is not valid: use invoke, ok, fail or info");
-        ensure!(EventType::ALL.iter().any(|it| it.as_str() == kind), usage_error(why));
+        ensure!(EventType::ALL.iter().any(|it| it.name() == kind), usage_error(why));
     }
     if let Some(process) = args.process.as_deref().filter(|process| *process != "nemesis") {
         let why = format!("--process {process:?} is neither a number nor `nemesis`");
@@ -108,7 +108,7 @@ fn pick<'a>(args: &Args, history: &'a History) -> Result<Vec<EventView<'a>>> {
         .filter(|event| args.key.is_none() || key(history, *event).map(text::plain) == args.key)
         .filter(|event| args.process.as_ref().is_none_or(|p| event.process().to_string() == *p))
         .filter(|event| args.f.as_ref().is_none_or(|f| event.f().as_str() == f))
-        .filter(|event| args.kind.as_ref().is_none_or(|kind| event.kind().as_str() == kind))
+        .filter(|event| args.kind.as_ref().is_none_or(|kind| event.kind().name() == kind))
         .collect())
 }
 

@@ -40,17 +40,10 @@ pub struct Args {
     #[arg(long)]
     clients_only: bool,
     #[command(flatten)]
-    options: RunOptions,
+    pub(super) options: RunOptions,
 }
 
 impl Args {
-    /// Replaces the faults or the seed, if given.
-    pub(super) fn change(&mut self, nemesis: Option<&str>, seed: Option<u64>) {
-        let names = nemesis.map(|names| names.split(',').map(str::to_owned).collect());
-        self.options.nemesis = names.or(self.options.nemesis.take());
-        self.options.seed = seed.or(self.options.seed);
-    }
-
     /// Returns the run for the arguments.
     pub(super) fn run(&self) -> Result<Run> {
         if let Some(path) = &self.plan {

@@ -14,6 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// The pause between two attempts to connect.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// The minimum time that a server gets for its first answer.
+const CONNECT_TIME: Duration = Duration::from_secs(10);
 /// The time limit for dropping the schema.
 const CLOSE_MAX: Duration = Duration::from_secs(10);
 
@@ -74,7 +76,9 @@ impl Database {
         let (schema, is_postgres) = (random_name(), url.scheme().starts_with("postgres"));
         let began = Instant::now();
         let own = loop {
-            match Session::connect(url, &schema).await {
+            let limit = ready_timeout.max(CONNECT_TIME);
+            let answer = timeout(limit, Session::connect(url, &schema)).await.ok();
+            match answer.with_context(|| format!("cannot connect: no answer within {limit:?}"))? {
                 Err(stop) if !stop.is_permanent && began.elapsed() < ready_timeout => {
                     sleep(RETRY_INTERVAL).await;
                 }

@@ -212,7 +212,7 @@ fn row(history: &History, op: &OpView<'_>) -> Markup {
             td.code { (ops::label(op)) }
             td.code { (op.key().map_or_else(String::new, |key| text::label(&text::plain(key)))) }
             td { (op.invoke.node().map_or_else(String::new, text::label)) }
-            td { i class={ "swatch " (op.outcome.as_str()) } {} (op.outcome.as_str()) }
+            td { i class={ "swatch " (op.outcome.name()) } {} (op.outcome.name()) }
             td { (ops::moment(history, ops::start(op))) }
             td { (took) }
         }

@@ -261,7 +261,7 @@ fn lanes(scene: &Scene<'_>, top: f64) -> Markup {
                 a href={ "#op=" (op.invoke.index) } aria-label={ "operation " (op.invoke.index) ": " (label) } {
                     title { (label) }
                     text.label x=(n(x)) y=(n(y + 11.0)) { (label) }
-                    rect class={ "bar " (op.outcome.as_str()) } x=(n(x)) y=(n(y + 15.0)) width=(n(to - x)) height=(n(BAR)) rx="2" {}
+                    rect class={ "bar " (op.outcome.name()) } x=(n(x)) y=(n(y + 15.0)) width=(n(to - x)) height=(n(BAR)) rx="2" {}
                 }
             }
         }

@@ -4,7 +4,7 @@
 //! The data is the [`Cycle`] in the checker's evidence.
 
 use super::axis::{head, n};
-use super::text;
+use super::{ops, text};
 use maud::{Markup, html};
 use quorate_checkers::evidence::{Cycle, Step};
 use quorate_checkers::history::{History, OpIndex, OpView};
@@ -141,7 +141,7 @@ fn lines(op: &OpView<'_>, roles: &[StepRole<'_>]) -> Vec<Line> {
     let Some(mops) = value.as_list().filter(|mops| mops.iter().any(is_step)) else {
         // A single read or write.
         let key = op.key().map(|key| format!("key {}", short_key(key, LINE_CHARACTERS - 4)));
-        let call = text::cut(&text::visible(&format!("{} {value}", op.f())), LINE_CHARACTERS);
+        let call = text::cut(&ops::label(op), LINE_CHARACTERS);
         let lines = key.into_iter().chain([call]);
         return lines.map(|text| Line { text, is_relevant: true }).collect();
     };

@@ -10,6 +10,7 @@ use quorate_checkers::linearizable::{Deadlines, NoOrder, Precedence};
 use quorate_checkers::transactions::{
     Dependency, DependencyKind, KeyRules, dependencies, is_transactional,
 };
+use quorate_checkers::verdict::{Valid, Verdict};
 use std::fmt::Write;
 
 /// The maximum length of a text in characters.
@@ -24,14 +25,15 @@ pub fn of_history(
     history: &History,
     keys: KeyRules,
     deadlines: Option<&Deadlines>,
-    is_invalid: bool,
+    verdict: &Verdict,
 ) -> Result<String> {
     // Weak models allow some cycles, and others may be in doubt.
-    let red = if is_invalid { ", color=red, fontcolor=red" } else { "" };
+    let red = if verdict.valid == Valid::False { ", color=red, fontcolor=red" } else { "" };
     let mut out = HEAD.to_owned();
     if is_transactional(history) {
         let graph = dependencies(history, keys).map_err(usage_error_from)?;
-        transactions(&mut out, history, &graph, red);
+        let anomaly = verdict.anomalies.first().map_or("", |it| it.kind.as_str());
+        transactions(&mut out, history, &graph, anomaly, red);
     } else {
         let partition = history.by_key();
         for (number, group) in partition.groups().enumerate() {
@@ -56,8 +58,14 @@ pub fn of_history(
 }
 
 /// Adds the transactions that depend on each other. Process order and real-time order are drawn
-/// only if a cycle needs them.
-fn transactions(out: &mut String, history: &History, graph: &Graph<Dependency>, red: &str) {
+/// only if a cycle needs them, such as that of the reported `anomaly`.
+fn transactions(
+    out: &mut String,
+    history: &History,
+    graph: &Graph<Dependency>,
+    anomaly: &str,
+    red: &str,
+) {
     // A cycle of dependencies alone is the strongest evidence. If there is none, edges of process
     // order are added, or else those of real time. A graph has a cycle if it has fewer strongly
     // connected components than nodes.
@@ -69,8 +77,10 @@ fn transactions(out: &mut String, history: &History, graph: &Graph<Dependency>, 
         let pairs: Vec<(u32, u32)> = counted.map(|(from, arc)| (*from, arc.target())).collect();
         (order, components(&Graph::new(graph.nodes(), &pairs)))
     };
-    let orders = [None, Some(DependencyKind::Process), Some(DependencyKind::Realtime)];
-    let cyclic = orders.into_iter().map(by).find(|(_, found)| found.count < graph.nodes());
+    let orders = [DependencyKind::Process, DependencyKind::Realtime];
+    let needed = orders.into_iter().find(|order| anomaly.ends_with(order.name()));
+    let orders = std::iter::once(needed).chain(orders.map(Some));
+    let cyclic = orders.map(by).find(|(_, found)| found.count < graph.nodes());
     let mut drawn = vec![false; graph.nodes()];
     for (from, arc) in &edges {
         let to = arc.target();

@@ -64,7 +64,7 @@ fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
             @for outcome in [EventType::Ok, EventType::Fail, EventType::Info] {
                 @let n = of(outcome);
                 div {
-                    dt { i class={ "swatch " (outcome.as_str()) } {} (outcome.as_str()) }
+                    dt { i class={ "swatch " (outcome.name()) } {} (outcome.name()) }
                     dd { (text::thousands(n as u64)) small { (share(n)) } }
                 }
             }

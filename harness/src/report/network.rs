@@ -17,14 +17,11 @@ const PAIRS_MAX: usize = 28;
 /// The maximum number of pieces for a link. If there are more, intervals are merged.
 const PIECES_MAX: usize = 120;
 
-/// The state of a link in a period.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
-    Open,
-    /// Faults dropped some of the messages.
-    Lossy,
-    Cut,
-}
+/// The state of a link in a period: its CSS class, its name, and its meaning for the legend.
+type State = [&'static str; 3];
+const OPEN: State = ["served", "connected", "messages arrived"];
+const LOSSY: State = ["info", "disturbed", "some were dropped"];
+const CUT: State = ["unserved", "cut", "all were dropped"];
 
 /// A period in which a link was in one state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,11 +37,7 @@ struct Piece {
 pub(super) fn figure(links: &[LinkTraffic], windows: &[Window], end: u64) -> Markup {
     let pairs = pairs(links);
     let frame = Frame { top: 4.0, height: pairs.len() as f64 * LANE, begin: 0, end };
-    let key = [
-        ("served", "messages arrived"),
-        ("info", "some were dropped"),
-        ("unserved", "all were dropped"),
-    ];
+    let key = [OPEN, LOSSY, CUT].map(|[class, _, meaning]| (class, meaning));
     html! {
         @if !pairs.is_empty() {
             figure {
@@ -93,11 +86,7 @@ fn lane(frame: &Frame, y: f64, links: &[LinkTraffic], first: &str, second: &str)
 }
 
 fn bar(frame: &Frame, y: f64, link: &LinkTraffic, piece: &Piece) -> Markup {
-    let (class, words) = match piece.state {
-        State::Open => ("served", "connected"),
-        State::Lossy => ("info", "disturbed"),
-        State::Cut => ("unserved", "cut"),
-    };
+    let [class, words, _] = piece.state;
     html! {
         rect class=(class) x=(percent(frame.x(piece.begin))) y=(n(y)) height="4"
             width=(percent(frame.width(piece.begin, piece.end))) {
@@ -117,9 +106,9 @@ fn pieces(link: &LinkTraffic, end: u64) -> Vec<Piece> {
         let begin = at as u64 * link.span;
         let state = match (arrived, stopped) {
             (0, 0) => continue,
-            (_, 0) => State::Open,
-            (0, _) => State::Cut,
-            _ => State::Lossy,
+            (_, 0) => OPEN,
+            (0, _) => CUT,
+            _ => LOSSY,
         };
         let stopped = u64::from(*stopped);
         match pieces.last_mut() {
@@ -207,10 +196,10 @@ mod tests {
         assert_eq!(
             pieces(&link, 95),
             [
-                piece(State::Open, 10, 40, 0),
-                piece(State::Cut, 40, 70, 5),
-                piece(State::Lossy, 70, 80, 1),
-                piece(State::Open, 80, 95, 0),
+                piece(OPEN, 10, 40, 0),
+                piece(CUT, 40, 70, 5),
+                piece(LOSSY, 70, 80, 1),
+                piece(OPEN, 80, 95, 0),
             ]
         );
     }

@@ -165,7 +165,7 @@ fn operation(
 ) -> Markup {
     let index = placed.op.invoke.index.0;
     let wrong = if blamed == Some(index) { " wrong" } else { "" };
-    let class = format!("bar {}{wrong}", placed.op.outcome.as_str());
+    let class = format!("bar {}{wrong}", placed.op.outcome.name());
     let (label_x, anchor) =
         if placed.is_right_aligned { (placed.to, "end") } else { (placed.x, "start") };
     let label_y = bar - 4.0 - placed.level as f64 * LABEL;

@@ -16,6 +16,7 @@ mod tests;
 
 use crate::checking::stopped;
 use crate::plan::duration;
+use crate::plan::nemesis::windows::{FaultEvent, fault_event};
 use crate::plan::nemesis::{Action, FaultOutcome, Scheduled};
 use crate::plan::script::Script;
 use crate::run::Run;
@@ -26,12 +27,13 @@ use crate::world::{Answer, State, World, WorldEvent};
 use anyhow::{Result, bail, ensure};
 use clients::Clients;
 use quorate_checkers::final_phase::{FINAL_PHASE, INTERRUPTED, MAIN_PHASE, NODE_DIED, RUN_ENDED};
-use quorate_checkers::history::{Event, Nanos};
+use quorate_checkers::history::{Event, EventType, Nanos};
 use quorate_checkers::protocol::NOT_STARTED;
 use quorate_checkers::value::Value;
 use quorate_targets::api::Outcome;
 use quorate_workloads::generator::stagger::gap_at_rate;
 use quorate_workloads::generator::{Combine, Context, Generator, Next, after};
+use quorate_workloads::workload::is_change;
 use std::time::Duration;
 
 /// The longest wait of the loop, and the interval at which the observer is called.
@@ -42,6 +44,16 @@ const FINAL_PHASE_MAX: u32 = 10;
 
 /// A function that watches a run, for example to show its progress.
 type Observer<'a> = &'a mut dyn FnMut(&State<'_>, &Recorder) -> Result<()>;
+
+/// What has happened since a change last succeeded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SinceChange {
+    Nothing,
+    /// A fault was healed.
+    Healing,
+    /// A fault was healed, and then a change was tried.
+    Attempt,
+}
 
 /// The state of the interpreter, which lasts over the phases of a run.
 pub struct Interpreter<'a> {
@@ -54,6 +66,7 @@ pub struct Interpreter<'a> {
     injecting: Option<(&'static str, Nanos)>,
     /// How much later than planned the remaining faults come.
     delay: Duration,
+    since_change: SinceChange,
     /// The user wants the run to end.
     interrupted: bool,
     /// The world cannot continue, so there is nothing to wait for.
@@ -72,6 +85,7 @@ impl<'a> Interpreter<'a> {
             observer: None,
             injecting: None,
             delay: Duration::ZERO,
+            since_change: SinceChange::Nothing,
             interrupted: false,
             stopped: false,
             last_tick: Nanos(0),
@@ -116,27 +130,51 @@ impl<'a> Interpreter<'a> {
     /// Runs the load with the faults, then heals all faults and waits until the nodes are ready.
     fn main_phase(&mut self) -> Result<()> {
         let plan = &self.run.plan;
-        let mut load = match &plan.script {
-            Some(script) => script.generator(plan.time_limit).boxed(),
-            None if plan.has_no_load() => Script::default().generator(plan.time_limit).boxed(),
-            None => {
-                let paced = self.run.workload.main().stagger(gap_at_rate(plan.rate), plan.seed);
-                let branch = plan.branch.map(|branch| (Nanos(branch.at_ns), branch.seed));
-                paced.reseeded(branch).time_limit(plan.time_limit).boxed()
-            }
+        let (schedule, length) = (plan.schedule.clone(), plan.time_limit);
+        let is_generated = plan.script.is_none() && !plan.has_no_load();
+        let mut load = if is_generated {
+            let paced = self.run.workload.main().stagger(gap_at_rate(plan.rate), plan.seed);
+            paced.reseeded(plan.branch.map(|branch| (Nanos(branch.at_ns), branch.seed))).boxed()
+        } else {
+            plan.script.as_ref().unwrap_or(&Script::default()).generator(length).boxed()
         };
-        let (load, schedule) = (load.as_mut(), plan.schedule.clone());
+        let load = load.as_mut();
         self.note(MAIN_PHASE, Value::Null)?;
-        self.interpret(load, &schedule, Duration::MAX)?;
+        // A script ends by itself.
+        let length = if is_generated { length } else { Duration::MAX };
+        self.interpret(&mut load.time_limit(length), &schedule, Duration::MAX)?;
         self.wait(load, Duration::MAX, |this| this.injecting.is_none())?;
         for kind in self.run.plan.faults() {
             self.inject(&Action::End(kind))?;
             self.wait(load, Duration::MAX, |this| this.injecting.is_none())?;
         }
         self.world.end_disturbances();
+        // A simulation must be repeatable from a script, which ends at the time limit.
+        if is_generated && !self.run.plan.is_simulated() {
+            self.await_change(load)?;
+        }
         self.drain(load)?;
+        self.await_nodes(load)
+    }
+
+    fn await_nodes(&mut self, load: &mut dyn Generator) -> Result<()> {
         let limit = self.run.plan.limits.startup;
         self.wait(load, limit, |this| this.interrupted || this.world.state().is_ready)
+    }
+
+    /// If all changes since the end of some fault have failed, continues the load until one
+    /// succeeds or the recovery time is over. The final phase only reads, so it cannot distinguish
+    /// a slow failover from a database that will never accept a change again.
+    fn await_change(&mut self, load: &mut dyn Generator) -> Result<()> {
+        let is_stalled = |this: &Self| this.since_change == SinceChange::Attempt && !this.is_over();
+        if is_stalled(self) {
+            self.await_nodes(load)?;
+        }
+        let deadline = after(self.world.now(), self.run.plan.limits.recovery);
+        while is_stalled(self) && self.world.now() < deadline {
+            self.interpret(load, &[], TICK)?;
+        }
+        Ok(())
     }
 
     /// Runs the final phase. If it reaches its maximum length, some requests may have been sent
@@ -151,6 +189,9 @@ impl<'a> Interpreter<'a> {
         self.drain(&mut finale)?;
         if self.is_over() || !finale.is_over() {
             return Ok(());
+        }
+        if let Err(error) = self.world.check_reach() {
+            return self.note(INTERRUPTED, Value::str(error.to_string()));
         }
         self.note(RUN_ENDED, finale.unfinished().map_or(Value::Null, Value::str))
     }
@@ -291,6 +332,11 @@ impl<'a> Interpreter<'a> {
         if !self.run.plan.is_simulated() {
             self.delay += Duration::from_nanos(now.0 - begin.0);
         }
+        if self.since_change == SinceChange::Nothing
+            && matches!(fault_event(f), FaultEvent::Ends(_))
+        {
+            self.since_change = SinceChange::Healing;
+        }
         let (word, value, why) = match outcome {
             FaultOutcome::Installed(value) => ("installed", Value::from(value), None),
             FaultOutcome::Skipped(why) => ("skipped", Value::Null, Some(why)),
@@ -305,6 +351,12 @@ impl<'a> Interpreter<'a> {
     fn record(&mut self, generator: &mut dyn Generator, thread: usize, event: Event) -> Result<()> {
         let time = self.world.now();
         let event = self.recorder.record(Event { time, ..event })?;
+        self.since_change = match (self.since_change, event.kind) {
+            (SinceChange::Nothing, _) => SinceChange::Nothing,
+            (_, EventType::Ok) if is_change(&event.f, &event.value) => SinceChange::Nothing,
+            (_, EventType::Invoke) if is_change(&event.f, &event.value) => SinceChange::Attempt,
+            (unchanged, _) => unchanged,
+        };
         generator.update(&Context { time, threads: &self.clients.threads }, thread, &event);
         Ok(())
     }

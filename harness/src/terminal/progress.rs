@@ -16,46 +16,40 @@ const SPINNER_INTERVAL: Duration = Duration::from_millis(120);
 
 /// Shows the progress of a run or a hunt.
 pub struct Progress {
-    shown: ProgressOutput,
+    /// The line that is rewritten. It is hidden if there is none.
+    bar: ProgressBar,
+    /// When the next line is due, if lines are printed instead.
+    next_line: Option<Instant>,
     began: Instant,
     last: (Instant, u64),
     rate: f64,
-}
-
-enum ProgressOutput {
-    Nothing,
-    Lines { next: Instant },
-    Bar(ProgressBar),
 }
 
 impl Progress {
     /// Creates the output, which stays silent if `quiet`.
     pub fn new(quiet: bool) -> Progress {
         let now = Instant::now();
-        let shown = if quiet {
-            ProgressOutput::Nothing
-        } else if out::can_rewrite_lines() {
-            ProgressOutput::Bar(ProgressBar::new_spinner())
-        } else {
-            ProgressOutput::Lines { next: now + LINE_INTERVAL }
-        };
-        Progress { shown, began: now, last: (now, 0), rate: 0.0 }
+        let has_bar = !quiet && out::can_rewrite_lines();
+        let bar = if has_bar { ProgressBar::new_spinner() } else { ProgressBar::hidden() };
+        let next_line = (!quiet && !has_bar).then_some(now + LINE_INTERVAL);
+        Progress { bar, next_line, began: now, last: (now, 0), rate: 0.0 }
     }
 
     /// Prints a permanent line.
     pub fn print_line(&self, text: &str) {
-        match &self.shown {
-            ProgressOutput::Nothing => {}
-            ProgressOutput::Lines { .. } => errln!("{text}"),
-            ProgressOutput::Bar(bar) => bar.println(text::visible(text)),
+        match self.next_line {
+            Some(_) => errln!("{text}"),
+            None => self.bar.println(text::visible(text)),
         }
     }
 
     /// Shows what the program is waiting for, until the next update.
     pub fn show_waiting(&self, text: &str) {
-        let ProgressOutput::Bar(bar) = &self.shown else { return self.print_line(text) };
-        bar.set_message(text::visible(text));
-        bar.enable_steady_tick(SPINNER_INTERVAL);
+        if self.bar.is_hidden() {
+            return self.print_line(text);
+        }
+        self.bar.set_message(text::visible(text));
+        self.bar.enable_steady_tick(SPINNER_INTERVAL);
     }
 
     /// Shows the progress of a run. `extra` is added after the counts.
@@ -83,24 +77,17 @@ impl Progress {
     /// Shows a progress text.
     pub fn show(&mut self, text: &str) {
         let now = Instant::now();
-        match &mut self.shown {
-            ProgressOutput::Lines { next } if now >= *next => {
-                *next = now + LINE_INTERVAL;
-                errln!("{text}");
-            }
-            ProgressOutput::Nothing | ProgressOutput::Lines { .. } => {}
-            ProgressOutput::Bar(bar) => {
-                bar.disable_steady_tick();
-                bar.set_message(text::visible(text));
-                bar.tick();
-            }
+        if self.next_line.is_some_and(|next| now >= next) {
+            self.next_line = Some(now + LINE_INTERVAL);
+            errln!("{text}");
         }
+        self.bar.disable_steady_tick();
+        self.bar.set_message(text::visible(text));
+        self.bar.tick();
     }
 
     /// Removes the line that is rewritten.
     pub fn finish(&self) {
-        if let ProgressOutput::Bar(bar) = &self.shown {
-            bar.finish_and_clear();
-        }
+        self.bar.finish_and_clear();
     }
 }

@@ -16,7 +16,7 @@ use quorate_checkers::history::{History, OpIndex, Process};
 use quorate_checkers::models::{Boundary, Model};
 use quorate_checkers::orders::events::EventKind;
 use quorate_checkers::recovery::NODE_DIED;
-use quorate_checkers::stats::Counts;
+use quorate_checkers::stats;
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -125,7 +125,7 @@ fn print_counts(history: &History, style: Style) {
         }
         _ => String::new(),
     };
-    let counts = Counts::of(history);
+    let (counts, _) = stats::count(history);
     let share = |count: u64, name: &str| {
         format!("{count} {name} ({:.1} %)", 100.0 * count as f64 / total.max(1) as f64)
     };

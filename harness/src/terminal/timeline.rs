@@ -24,7 +24,8 @@ const LABEL_MAX: usize = 40;
 /// Draws the operations that `events` belong to, as lines of at most 76 columns. Returns no lines
 /// if there are no operations, or more than [`SHOWN_MAX`].
 pub fn draw(history: &History, events: &[OpIndex]) -> Vec<String> {
-    let Some(scene) = Scene::of(history, events) else { return Vec::new() };
+    let ops = history.ops_at(events);
+    let Some(scene) = Scene::of(history, &ops) else { return Vec::new() };
     let mut lines = vec![scene.ruler()];
     for (kind, cells) in scene.faults(history) {
         // A long name would move the fault to a later time.
@@ -34,13 +35,12 @@ pub fn draw(history: &History, events: &[OpIndex]) -> Vec<String> {
             lines.push(line(&kind, &cells));
         }
     }
-    for (process, bars) in &scene.lanes {
-        let mut rows: Vec<Vec<char>> = Vec::new();
-        for bar in bars {
-            let free = rows.iter().position(|row| bar.fits(row)).unwrap_or(rows.len());
-            rows.resize(rows.len().max(free + 1), vec![' '; TIME]);
-            bar.put(&mut rows[free]);
-        }
+    let mut lanes: BTreeMap<u64, Vec<Vec<char>>> = BTreeMap::new();
+    for op in &ops {
+        let Process::Client(process) = op.process() else { continue };
+        scene.add_bar(op, lanes.entry(process).or_default());
+    }
+    for (process, rows) in &lanes {
         for (at, row) in rows.iter().enumerate() {
             let name = if at == 0 { lane_name(*process) } else { String::new() };
             lines.push(line(&name, row));
@@ -71,23 +71,10 @@ struct Scene {
     to: u64,
     /// Whether all operations have the same key, which then is not shown.
     one_key: bool,
-    lanes: BTreeMap<u64, Vec<Bar>>,
-}
-
-/// The bar of an operation, in columns.
-struct Bar {
-    from: usize,
-    to: usize,
-    /// The character at the end of the bar.
-    end: char,
-    label: Vec<char>,
-    /// The first column of the label.
-    label_at: usize,
 }
 
 impl Scene {
-    fn of(history: &History, events: &[OpIndex]) -> Option<Scene> {
-        let ops = history.ops_at(events);
+    fn of(history: &History, ops: &[OpView<'_>]) -> Option<Scene> {
         if ops.len() > SHOWN_MAX {
             return None;
         }
@@ -96,16 +83,11 @@ impl Scene {
         let ends = ops.iter().map(|op| place(op.complete.unwrap_or(op.invoke), has_times));
         let to = ends.max()?.max(from.saturating_add(1));
         let one_key = ops.iter().all(|op| op.key() == ops[0].key());
-        let mut scene = Scene { has_times, from, to, one_key, lanes: BTreeMap::new() };
-        for op in &ops {
-            let Process::Client(process) = op.process() else { continue };
-            let bar = scene.bar(op);
-            scene.lanes.entry(process).or_default().push(bar);
-        }
-        Some(scene)
+        Some(Scene { has_times, from, to, one_key })
     }
 
-    fn bar(&self, op: &OpView<'_>) -> Bar {
+    /// Draws an operation in the first row that is free at its bar and its text, and next to them.
+    fn add_bar(&self, op: &OpView<'_>, rows: &mut Vec<Vec<char>>) {
         let known = op.complete.filter(|_| op.outcome != EventType::Info);
         let from = self.column(place(op.invoke, self.has_times));
         let to = known.map_or(TIME - 1, |end| self.column(place(end, self.has_times)));
@@ -125,7 +107,16 @@ impl Scene {
         let widest = places.iter().max_by_key(|(_, room)| *room);
         let (label_at, room) = *fits.or(widest).unwrap_or(&places[0]);
         shorten(&mut label, room);
-        Bar { from, to, end, label, label_at: label_at.min(TIME) }
+        let left = from.min(label_at).saturating_sub(GAP);
+        let right = ((to + 1).max(label_at + label.len()) + GAP).min(TIME);
+        let free = rows.iter().position(|row| row[left..right].iter().all(|cell| *cell == ' '));
+        let free = free.unwrap_or(rows.len());
+        rows.resize(rows.len().max(free + 1), vec![' '; TIME]);
+        let row = &mut rows[free];
+        row[from..=to].fill('-');
+        row[from] = '|';
+        row[to] = end;
+        row[label_at.min(TIME)..][..label.len()].copy_from_slice(&label);
     }
 
     fn column(&self, time: u64) -> usize {
@@ -155,22 +146,6 @@ impl Scene {
             cells.fill(if window.certain { '=' } else { '~' });
         }
         rows
-    }
-}
-
-impl Bar {
-    /// Checks whether the row is free at the columns of the bar with its text, and next to them.
-    fn fits(&self, row: &[char]) -> bool {
-        let label_end = (self.label_at + self.label.len()).saturating_sub(1);
-        let (from, to) = (self.from.min(self.label_at), self.to.max(label_end));
-        row[from.saturating_sub(GAP)..(to + 1 + GAP).min(TIME)].iter().all(|cell| *cell == ' ')
-    }
-
-    fn put(&self, row: &mut [char]) {
-        row[self.from..=self.to].fill('-');
-        row[self.from] = '|';
-        row[self.to] = self.end;
-        row[self.label_at..][..self.label.len()].copy_from_slice(&self.label);
     }
 }
 

@@ -242,6 +242,12 @@ impl World for Processes {
         matches!(&self.nodes, NodeKind::External(deployment) if deployment.has_stale_clients())
     }
 
+    fn check_reach(&self) -> anyhow::Result<()> {
+        let NodeKind::External(deployment) = &self.nodes else { return Ok(()) };
+        let Some(fleet) = deployment.fleet() else { return Ok(()) };
+        fleet.check_reach(|node| deployment.is_down(node))
+    }
+
     fn stop(mut self: Box<Self>) -> Remains {
         let links = self.links.as_deref();
         let messages = match &self.nodes {

@@ -11,7 +11,7 @@ use crate::world::cluster::{Cluster, ClusterError, Launch, UnexpectedExit, prefl
 use crate::world::external::client::{CommandClient, CommandError, with_log};
 use crate::world::external::deployment::Deployment;
 use crate::world::external::run_keys::RunKeys;
-use crate::world::external::{builtin, shell};
+use crate::world::external::{builtin, http, shell};
 use crate::world::injector::unproved;
 use crate::world::processes::{NodeKind, Processes, StartError};
 use crate::world::remote::{Faults, Fleet};
@@ -42,6 +42,9 @@ const FIRST_RETRY: Duration = Duration::from_millis(100);
 const DELETE_MAX: Duration = Duration::from_secs(10);
 /// How long the first client is watched for a second answer to its operation.
 const SECOND_ANSWER_MAX: Duration = Duration::from_millis(20);
+/// A follower that refuses all requests cannot be tested: it would never seem to recover.
+const FOLLOWER_HINT: &str = "\nEvery node must serve reads. If this one is a follower, let it pass \
+                             requests on, or redirect them with status 307.";
 
 /// Deletes the keys of a run from a database that was running before. Uses a new client, because
 /// those of the run no longer exist, and a new thread, because the caller may belong to a runtime.
@@ -226,8 +229,14 @@ impl ClientFactory {
                 if let Some(why) = client.permanent_error(node).await {
                     first_operation.retry((why, true)).await?;
                 }
-                while let Err(why) = client.first(node, self.probe.request.clone()).await {
-                    first_operation.retry((why, false)).await?;
+                let may_follow =
+                    nodes.len() > 1 && deployment.client(node).starts_with(http::SCHEME);
+                while let Err(mut why) = client.first(node, self.probe.request.clone()).await {
+                    let is_permanent = http::is_unauthorized(&why);
+                    if may_follow && !is_permanent {
+                        why.push_str(FOLLOWER_HINT);
+                    }
+                    first_operation.retry((why, is_permanent)).await?;
                 }
             }
             Client::Command(client) => {
@@ -241,7 +250,7 @@ impl ClientFactory {
     /// Waits until a restarted node serves the harmless operation, or is killed again.
     async fn await_service(self, deployment: Deployment, node: NodeId) {
         // Cannot fail: the clients of the run were created in the same way.
-        let Ok(mut client) = self.create(&deployment, &[node], 0) else { return };
+        let Ok(mut client) = self.create(&deployment, deployment.members(), 0) else { return };
         while deployment.is_starting(node) {
             let has_served = match &mut client {
                 Client::BuiltIn(client) => {
@@ -271,7 +280,7 @@ impl FirstOperation {
         let file = deployment.file();
         let usual = if file.is_running() { FIRST_MAX_RUNNING } else { FIRST_MAX };
         // A slow server may open its port long before it serves.
-        let limit = if file.is_slow() { file.ready_timeout } else { usual };
+        let limit = file.ready_timeout.unwrap_or_default().max(usual);
         FirstOperation { node, limit, begun: Instant::now() }
     }
 
@@ -316,7 +325,7 @@ async fn run_first_operation(
             Err(failure) => {
                 if matches!(failure, CommandError::Timeout(_)) {
                     // The next process gets more time to start.
-                    first_operation.limit = deployment.file().ready_timeout.max(FIRST_MAX);
+                    first_operation.limit = deployment.file().ready_max().max(FIRST_MAX);
                 }
                 let is_missing = matches!(failure, CommandError::Exited(_))
                     && shell::reports_missing(&with_log(deployment, ""));
@@ -338,7 +347,7 @@ fn failure_of(answer: &Answer) -> Option<String> {
         }
         Answer::Completion(done) => {
             let error = done.error.as_ref().map_or_else(String::new, Value::to_string);
-            Some(format!("`{}` {error}", done.kind.as_str()))
+            Some(format!("`{}` {error}", done.kind.name()))
         }
     }
 }

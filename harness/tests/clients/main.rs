@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod answers;
 mod cutter;
 mod processes;
 mod server;
@@ -132,7 +133,7 @@ impl Bench {
 fn result(done: &Completion) -> String {
     match done.kind {
         EventType::Ok => done.value.to_string(),
-        kind => kind.as_str().to_owned(),
+        kind => kind.name().to_owned(),
     }
 }
 

@@ -72,3 +72,12 @@ fn isolation_leaves_the_tables_of_the_user_alone_behind_a_pooler() {
     isolation.wait().unwrap();
     assert_eq!(run(&direct, "select * from test, other").unwrap(), [["7", "8"]]);
 }
+
+#[test]
+fn isolation_gives_up_if_the_server_never_answers() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("mysql://me@{}/test", silent.local_addr().unwrap());
+    let mut isolation = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let ran = isolation.args(["isolation", &url]).output().unwrap();
+    assert!(String::from_utf8_lossy(&ran.stderr).contains("no answer within"), "{ran:?}");
+}

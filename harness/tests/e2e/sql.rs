@@ -118,6 +118,8 @@ fn says_what_is_wrong(bench: &Bench, server: &Server, words: [&str; 3]) {
         let ran = run(bench, url, &[]);
         assert_eq!(ran.expect(254).stderr.matches(words).count(), 1, "{}", ran.stderr);
     }
+    let quoted = run(bench, &server.url("me", PASSWORD, PASSWORD), &["--quiet"]);
+    assert!(!quoted.expect(254).stderr.contains(PASSWORD), "{}", quoted.stderr);
     let level = run(bench, &shop, &["--target-opt", "isolation=chaos"]);
     assert!(
         level.expect(254).stderr.contains("unknown isolation level `chaos`"),
@@ -152,6 +154,16 @@ fn errors_with_mariadb_are_explained_and_leave_nothing_behind() {
     let other = server.url("me", PASSWORD, "shop").replace("mysql", "postgres");
     let ran = run(&bench, &other, &[]);
     assert!(ran.expect(254).stderr.contains("completed no operation within 5s"), "{}", ran.stderr);
+    // These errors have the same SQLSTATE as some conflicts, but say nothing about the level.
+    for (setting, words) in
+        [("sql_safe_updates = 1", "safe update"), ("innodb_lock_wait_timeout = 0", "Lock wait")]
+    {
+        let client = format!("mariadb --no-defaults -h 127.0.0.1 -P {} -u root", server.port);
+        let set = format!("{client} -e 'set global {setting}'");
+        assert!(shell(bench.folder.path(), &set).status().unwrap().success());
+        let ran = bench.quorate(&["isolation", &server.url("me", PASSWORD, "shop")]);
+        assert!(ran.expect(254).stderr.contains(words), "{}", ran.stderr);
+    }
 }
 
 /// The first host accepts connections but never answers, and the second only reads.

@@ -1,6 +1,7 @@
 //! The current addresses of the nodes.
 
 use crate::node::NodeId;
+use reqwest::Url;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -22,6 +23,11 @@ impl Server {
         Server { root: root.trim_end_matches('/').to_owned(), query }
     }
 
+    /// Returns whether a URL has the scheme, the host and the port of this server.
+    pub(super) fn serves(&self, url: &Url) -> bool {
+        Url::parse(&self.root).is_ok_and(|root| root.origin() == url.origin())
+    }
+
     /// Returns the URL of an API.
     pub(super) fn url(&self, api: &str) -> String {
         format!("{}/{api}{}", self.root, self.query)
@@ -39,6 +45,12 @@ impl AddressBook {
     /// Returns the address of `node`; `None` while it is down.
     pub fn get(&self, node: NodeId) -> Option<Arc<Server>> {
         self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned()
+    }
+
+    /// Returns the address of the node that serves a URL.
+    pub(super) fn find(&self, url: &Url) -> Option<Arc<Server>> {
+        let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
+        entries.values().find(|server| server.serves(url)).cloned()
     }
 
     /// Sets the address of `node`, or with `None` marks it as down.

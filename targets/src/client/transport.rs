@@ -90,7 +90,15 @@ impl Client {
         request: &A,
         error: impl FnOnce(String) -> B,
     ) -> Event {
-        let (status, body) = match exchange(self.http.post(server.url(api)).json(request)).await {
+        let mut sent = self.http.post(server.url(api)).json(request).send().await;
+        // A redirect loses the password. If it led to another node, the URL of that one has it.
+        let denied = sent.as_ref().ok().filter(|it| it.status() == StatusCode::UNAUTHORIZED);
+        let other =
+            denied.filter(|it| !server.serves(it.url())).and_then(|it| self.book.find(it.url()));
+        if let Some(other) = other {
+            sent = self.http.post(other.url(api)).json(request).send().await;
+        }
+        let (status, body) = match receive(sent).await {
             Ok(answer) => answer,
             Err(event) => return event,
         };
@@ -110,8 +118,8 @@ impl Client {
 }
 
 /// Returns the status and the body of the answer, or the reason why there is none.
-async fn exchange(request: reqwest::RequestBuilder) -> Result<(StatusCode, Vec<u8>), Event> {
-    let response = request.send().await.map_err(|error| {
+async fn receive(sent: reqwest::Result<reqwest::Response>) -> Result<(StatusCode, Vec<u8>), Event> {
+    let response = sent.map_err(|error| {
         // If no connection was established, nothing was sent.
         let is_unsent = error.is_connect() || error.is_builder();
         if is_unsent { Event::Refused(chain(&error)) } else { Event::Lost(chain(&error)) }

@@ -28,8 +28,6 @@ pub struct KeyBounds {
 /// A key in use.
 #[derive(Debug)]
 struct Slot<G> {
-    /// A unique number, which increases with each new key.
-    serial: u64,
     key: Value,
     generator: G,
     operations: u64,
@@ -50,9 +48,6 @@ pub struct Independent<G, F> {
     make: F,
     bounds: KeyBounds,
     slots: Vec<Slot<G>>,
-    serials: u64,
-    /// For each thread, the serial of the key that its current operation uses.
-    carried: Vec<Option<u64>>,
     /// The slot that the next operation comes from, chosen in advance.
     chosen: usize,
     rng: ChaCha8Rng,
@@ -66,33 +61,19 @@ where
     G: Generator,
     F: FnMut() -> (Value, G) + Send,
 {
-    Independent {
-        make,
-        bounds,
-        slots: Vec::new(),
-        serials: 0,
-        carried: Vec::new(),
-        chosen: 0,
-        rng: seed.stream("independent"),
-    }
+    Independent { make, bounds, slots: Vec::new(), chosen: 0, rng: seed.stream("independent") }
 }
 
 impl<G: Generator, F: FnMut() -> (Value, G) + Send> Independent<G, F> {
     fn fresh(&mut self) -> Slot<G> {
         let (key, generator) = (self.make)();
-        let serial = self.serials;
-        self.serials += 1;
-        Slot { serial, key, generator, operations: 0, crashes: 0 }
+        Slot { key, generator, operations: 0, crashes: 0 }
     }
 
     /// Counts an operation of a key, and chooses the slot of the next operation. Returns the key.
-    fn book(&mut self, index: usize, thread: usize) -> Value {
-        if self.carried.len() <= thread {
-            self.carried.resize(thread + 1, None);
-        }
+    fn book(&mut self, index: usize) -> Value {
         let slot = &mut self.slots[index];
         slot.operations += 1;
-        self.carried[thread] = Some(slot.serial);
         let key = slot.key.clone();
         if slot.is_spent(&self.bounds) {
             self.slots[index] = self.fresh();
@@ -113,7 +94,7 @@ impl<G: Generator, F: FnMut() -> (Value, G) + Send> Generator for Independent<G,
             let index = (self.chosen + step) % self.slots.len();
             match self.slots[index].generator.next(context, allowed) {
                 Next::Op { thread, mut invocation } => {
-                    invocation.key = Some(self.book(index, thread));
+                    invocation.key = Some(self.book(index));
                     return Next::Op { thread, invocation };
                 }
                 Next::Pending(time) => {
@@ -127,11 +108,8 @@ impl<G: Generator, F: FnMut() -> (Value, G) + Send> Generator for Independent<G,
     }
 
     fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event) {
-        let Some(Some(serial)) = self.carried.get(thread).copied() else { return };
-        if event.kind != EventType::Invoke {
-            self.carried[thread] = None;
-        }
-        let Some(index) = self.slots.iter().position(|slot| slot.serial == serial) else { return };
+        let has_key = |slot: &Slot<G>| event.key.as_ref() == Some(&slot.key);
+        let Some(index) = self.slots.iter().position(has_key) else { return };
         let slot = &mut self.slots[index];
         slot.generator.update(context, thread, event);
         if event.kind == EventType::Info {

@@ -75,6 +75,33 @@ fn queues_are_drained_until_every_message_has_come() {
     }
 }
 
+/// A queue whose only message was fetched in advance by this client, at the second node.
+struct Prefetched(Option<Process>);
+
+impl System for Prefetched {
+    fn latency(&mut self, _: Process, _: &Invocation) -> u64 {
+        1_000_000
+    }
+
+    fn complete(&mut self, client: Process, invocation: &Invocation) -> Completion {
+        let holder = self.0.take_if(|it| *it == client && invocation.node == Some(NodeId(2)));
+        let value = holder.map_or(invocation.value.clone(), |_| 7.into());
+        Completion { kind: EventType::Ok, value, error: None }
+    }
+}
+
+#[test]
+fn each_client_is_asked_for_a_missing_message() {
+    for holder in 0..8 {
+        let mut workload = construct("queue", &[], &[NodeId(1), NodeId(2), NodeId(3)]);
+        let (mut queue, setup) = (Prefetched(Some(Process::Client(holder))), Setup::clients(8));
+        let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
+        let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut queue);
+        simulate(&mut workload.finale(recorded(&main).events()), &setup, &mut queue);
+        assert_eq!(queue.0, None);
+    }
+}
+
 #[test]
 fn queues_get_enqueues_and_dequeues_in_the_given_ratio() {
     for (option, share) in

@@ -71,7 +71,8 @@ fn anything(seed: Seed, depth: u32) -> Box<dyn Generator> {
             let mut keys = 0;
             let fresh = move || {
                 keys += 1;
-                (keys.into(), anything(seed.fork(&keys.to_string()), depth - 1))
+                // An operation has only one key, so keys are not nested.
+                (keys.into(), anything(seed.fork(&keys.to_string()), 0).stagger(time, seed))
             };
             independent(bounds, seed, fresh).boxed()
         }

@@ -2,7 +2,7 @@
 
 use super::text::NAMED;
 use super::{is_name, is_symbol};
-use crate::value::{Value, write_string};
+use crate::value::{Value, write_list, write_string};
 use std::fmt;
 
 /// Writes `value` as EDN. Keywords and symbols whose names are invalid in EDN are written as
@@ -23,18 +23,11 @@ pub(crate) fn write_value(out: &mut impl fmt::Write, value: &Value) -> fmt::Resu
         Value::Symbol(name) if is_symbol(name) => out.write_str(name),
         Value::Symbol(name) => write_string(out, name),
         Value::Char(c) => write_char(out, *c),
-        Value::List(items) => write_items(out, "[", items, "]"),
-        Value::Set(items) => write_items(out, "#{", items, "}"),
-        Value::Map(pairs) => {
-            out.write_char('{')?;
-            for (at, (key, value)) in pairs.iter().enumerate() {
-                out.write_str(if at > 0 { ", " } else { "" })?;
-                write_value(out, key)?;
-                out.write_char(' ')?;
-                write_value(out, value)?;
-            }
-            out.write_char('}')
-        }
+        Value::List(items) => write_list(out, ["[", " ", "]"], items.iter(), write_value),
+        Value::Set(items) => write_list(out, ["#{", " ", "}"], items.iter(), write_value),
+        Value::Map(pairs) => write_list(out, ["{", ", ", "}"], pairs, |out, (key, value)| {
+            write_list(out, ["", " ", ""], [key, value], write_value)
+        }),
         Value::Tagged(tagged) => {
             if is_symbol(&tagged.0) && !tagged.0.starts_with('_') {
                 write!(out, "#{} ", tagged.0)?;
@@ -47,15 +40,6 @@ pub(crate) fn write_value(out: &mut impl fmt::Write, value: &Value) -> fmt::Resu
 /// Writes `:name`, or the name as a string if it is not valid in a keyword.
 pub(crate) fn write_keyword(out: &mut impl fmt::Write, name: &str) -> fmt::Result {
     if is_name(name) { write!(out, ":{name}") } else { write_string(out, name) }
-}
-
-fn write_items(out: &mut impl fmt::Write, open: &str, items: &[Value], close: &str) -> fmt::Result {
-    out.write_str(open)?;
-    for (at, item) in items.iter().enumerate() {
-        out.write_str(if at > 0 { " " } else { "" })?;
-        write_value(out, item)?;
-    }
-    out.write_str(close)
 }
 
 fn write_char(out: &mut impl fmt::Write, c: char) -> fmt::Result {

@@ -162,11 +162,11 @@ fn distinguishes_a_torn_tail_from_an_invalid_line() {
         let error = read(&bytes[..], "h.jsonl").unwrap_err();
         assert!(matches!(error.kind, ReadErrorKind::Torn { .. }), "{cut}: {error}");
         assert_eq!(error.line, 3);
-        let loaded = read_with(&bytes[..], "h", Options { allow_torn_tail: true }).unwrap();
+        let loaded = read_with(&mut &bytes[..], "h", true).unwrap();
         assert_eq!(loaded.history.events().len(), 1);
         assert_eq!(loaded.notes, ["the last line (3) is cut off and was omitted"]);
         bytes.push(b'\n');
-        let error = read_with(&bytes[..], "h", Options { allow_torn_tail: true }).unwrap_err();
+        let error = read_with(&mut &bytes[..], "h", true).unwrap_err();
         assert!(!matches!(error.kind, ReadErrorKind::Torn { .. }), "{cut}: {error}");
     }
     refuse(
@@ -174,7 +174,7 @@ fn distinguishes_a_torn_tail_from_an_invalid_line() {
         "h.jsonl:2: the last line is cut off at column 22, field `value`",
     );
     // Only the newline is missing, so the event is valid.
-    let loaded = read_with(HEAD.as_bytes(), "h", Options { allow_torn_tail: true }).unwrap();
+    let loaded = read_with(&mut HEAD.as_bytes(), "h", true).unwrap();
     assert_eq!((loaded.history.events().len(), loaded.notes.len()), (1, 0));
 }
 

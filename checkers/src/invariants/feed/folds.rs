@@ -110,11 +110,17 @@ fn check_consecutive_versions(feed: &Feed<'_>, known: i64, findings: &mut Findin
         let previous = entries[..before].last().map(|entry| entry[0].op);
         let append = feed.append(seen.event).map(|append| append.op);
         findings.add("version-gap", previous.into_iter().chain(append).chain([seen.op]), || {
+            let event = seen.event;
+            let expected = feed.append(event).and_then(|it| it.expected);
+            if let Some(expected) = expected.filter(|it| *it != version - 1) {
+                return format!(
+                    "Event {event} had to follow version {expected}, but has {version}."
+                );
+            }
             let name = if stream.is_null() { String::new() } else { format!(" {stream}") };
             format!(
-                "Before the position of event {}, the feed has {before} of the events of its \
-                 stream{name}, but its append or a poll implies version {version}.",
-                seen.event,
+                "Before the position of event {event}, the feed has {before} of the events of its \
+                 stream{name}, but its append or a poll implies version {version}."
             )
         });
     }
@@ -135,7 +141,9 @@ fn first_wrong_version<'a>(
             let most =
                 if seen.position <= known { (before + together.len()) as i64 } else { i64::MAX };
             let mut versions = [seen.version, append.version, required].into_iter().flatten();
-            if let Some(version) = versions.find(|it| *it <= before as i64 || *it > most) {
+            let wrong = versions.clone().find(|it| *it <= before as i64 || *it > most);
+            let is_unexpected = |it: &i64| required.is_some_and(|own| own != *it);
+            if let Some(version) = wrong.or_else(|| versions.find(is_unexpected)) {
                 return Some((*seen, version, before));
             }
         }

@@ -9,7 +9,6 @@ use crate::FxMap;
 use crate::final_phase;
 use crate::history::{EventType, OpView, Process};
 use crate::value::Value;
-use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of empty polls in a row after which a log counts as read to its end.
@@ -128,9 +127,6 @@ struct Consumers<'s, 'a> {
     highest: ByKey<i64>,
     /// Whether some clients are members of a group. Then others may continue where the group was.
     groups: bool,
-    /// Whether the history lacks its beginning, where clients may have subscribed. Finding out
-    /// takes a pass, so it waits until it is needed.
-    is_excerpt: OnceCell<bool>,
 }
 
 /// Follows every process through the history.
@@ -138,8 +134,7 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
     let of_step = vec![NO_READING; steps.polled.len()];
     let readings = Readings { all: Vec::new(), of_step, reached: BTreeMap::new() };
     let groups = steps.history.names().contains("subscribe");
-    let (highest, is_excerpt) = (ByKey::default(), OnceCell::new());
-    let mut consumers = Consumers { steps, offsets, readings, highest, groups, is_excerpt };
+    let mut consumers = Consumers { steps, offsets, readings, highest: ByKey::default(), groups };
     let mut clients: FxMap<Process, Client> = FxMap::default();
     let used: BTreeSet<u32> = steps.messages.iter().map(|message| message.key).collect();
     let mut txn = 0;
@@ -248,10 +243,6 @@ fn has_unclear_names(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> b
 }
 
 impl<'a> Consumers<'_, 'a> {
-    fn may_have_groups(&self) -> bool {
-        self.groups || *self.is_excerpt.get_or_init(|| self.steps.history.lacks_beginning())
-    }
-
     /// Ends the current readings of a process.
     fn end_readings(&mut self, client: &mut Client) {
         for (_, reading) in client.readings.drain() {
@@ -265,7 +256,8 @@ impl<'a> Consumers<'_, 'a> {
         // A reading that has not reached the end goes on if its position is kept.
         let mut open = client.readings.clone();
         self.end_readings(client);
-        open.retain(|_, it| !self.readings.all[*it as usize].ended && !self.may_have_groups());
+        let may_have_groups = self.groups || self.steps.is_excerpt;
+        open.retain(|_, it| !self.readings.all[*it as usize].ended && !may_have_groups);
         let to_beginning =
             op.complete.into_iter().chain([op.invoke]).any(|it| it.has_flag("seek-to-beginning?"));
         let by = op.position as u32;
@@ -394,7 +386,7 @@ impl<'a> Consumers<'_, 'a> {
         };
         let is_certain = last.by == op.position as u32
             || client.assigned.is_some_and(|assigned| assigned <= last.by);
-        if !is_certain && *self.is_excerpt.get_or_init(|| self.steps.history.lacks_beginning()) {
+        if !is_certain && self.steps.is_excerpt {
             findings.undecided(|| {
                 format!(
                     "client {process} skipped messages or polled them again, but it may have \

@@ -20,6 +20,7 @@ pub(super) struct Txn {
 
 /// A message, identified by its key and its value. A client that sends a value again, because it
 /// does not know the outcome, may create several messages; they are treated as one.
+#[derive(Default)]
 pub(super) struct Message<'a> {
     pub(super) key: u32,
     pub(super) value: &'a Value,
@@ -74,13 +75,15 @@ pub(super) struct Steps<'a> {
     pub(super) polled: Vec<Step>,
     /// Whether a poll crashed, or polls and assignments may precede an excerpt.
     pub(super) lacks_polls: bool,
+    /// Whether the history lacks its beginning, where clients may have subscribed.
+    pub(super) is_excerpt: bool,
     key_numbers: FxMap<Value, u32>,
     message_numbers: FxMap<(u32, &'a Value), u32>,
 }
 
 impl<'a> Steps<'a> {
     pub(super) fn of(history: &'a History, findings: &mut Findings) -> Steps<'a> {
-        let count = history.operations().len();
+        let (count, is_excerpt) = (history.operations().len(), history.lacks_beginning());
         let mut steps = Steps {
             history,
             keys: Vec::new(),
@@ -88,7 +91,8 @@ impl<'a> Steps<'a> {
             messages: Vec::new(),
             sent: Vec::new(),
             polled: Vec::new(),
-            lacks_polls: history.lacks_beginning(),
+            lacks_polls: is_excerpt,
+            is_excerpt,
             key_numbers: FxMap::default(),
             // Growing the table would fetch every value again.
             message_numbers: FxMap::with_capacity_and_hasher(count / 2, FxBuildHasher),
@@ -189,25 +193,10 @@ impl<'a> Steps<'a> {
     }
 
     fn message(&mut self, key: u32, value: &'a Value) -> u32 {
-        let new = self.messages.len() as u32;
-        let number = *self.message_numbers.entry((key, value)).or_insert(new);
-        if number == new {
-            self.messages.push(Message {
-                key,
-                value,
-                sender: None,
-                sends: 0,
-                is_initial: false,
-                refused: None,
-                offset: None,
-                placed_by: 0,
-                reader: None,
-                is_consumed: false,
-                first_polled: None,
-                last_polled: None,
-            });
-        }
-        number
+        *self.message_numbers.entry((key, value)).or_insert_with(|| {
+            self.messages.push(Message { key, value, ..Message::default() });
+            self.messages.len() as u32 - 1
+        })
     }
 
     /// Stores the steps of an operation. Returns `None` if they are malformed.

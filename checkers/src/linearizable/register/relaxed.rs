@@ -18,39 +18,29 @@ pub(in crate::linearizable) enum KeyStaleness {
     By(Nanos),
     /// The register is invalid for every Δ.
     Invalid,
-    /// Unknown, usually because values repeat or the object is not a register.
-    Undecided,
 }
 
-/// Returns the smallest Δ of one key.
+/// Returns the smallest Δ of one key; `None` if it is unknown, usually because values repeat.
 pub(in crate::linearizable) fn staleness(
     history: &History,
     group: &KeyGroup<'_>,
     stop: &dyn Fn() -> bool,
-) -> KeyStaleness {
-    let Ok(register) = RegisterCalls::of(group) else { return KeyStaleness::Undecided };
+) -> Option<KeyStaleness> {
+    let register = RegisterCalls::of(group).ok()?;
     let fits = |delta: u64| Some(by_zones(&relaxed(history, &register, delta))?.is_ok());
     // Events can have equal times, so only 1 ns more moves a read before all of them.
     let last = history.events().last().map_or(0, |event| event.time().0).saturating_add(1);
-    match (fits(0), fits(last)) {
-        (None, _) | (_, None) => return KeyStaleness::Undecided,
-        (Some(true), _) => return KeyStaleness::By(Nanos(0)),
-        (_, Some(false)) => return KeyStaleness::Invalid,
+    match (fits(0)?, fits(last)?) {
+        (true, _) => return Some(KeyStaleness::By(Nanos(0))),
+        (_, false) => return Some(KeyStaleness::Invalid),
         _ => {}
     }
     let (mut wrong, mut right) = (0, last);
-    while right - wrong > 1 {
-        if stop() {
-            return KeyStaleness::Undecided;
-        }
+    while right - wrong > 1 && !stop() {
         let middle = u64::midpoint(wrong, right);
-        match fits(middle) {
-            Some(true) => right = middle,
-            Some(false) => wrong = middle,
-            None => return KeyStaleness::Undecided,
-        }
+        if fits(middle)? { right = middle } else { wrong = middle }
     }
-    KeyStaleness::By(Nanos(right))
+    (right - wrong == 1).then_some(KeyStaleness::By(Nanos(right)))
 }
 
 /// Moves the start of every read earlier by `delta`. Doubles all positions, so that such a start

@@ -20,6 +20,7 @@
 use super::calls::{Action, OPEN, RegisterCall, RegisterCalls, ValueId};
 use super::versions::{installs, leaves, observes};
 use crate::FxMap;
+use std::collections::BTreeSet;
 
 /// A part of a history that can be decided on its own.
 pub(super) struct Segment {
@@ -35,9 +36,12 @@ pub(super) struct Segment {
 struct Stretch {
     /// The last completion.
     end: u32,
-    /// The call that makes the value at the end certain, if there is one.
-    pivot: Option<u32>,
+    /// The indices of its calls, none of which crashed.
+    members: Vec<u32>,
 }
+
+/// A crashed call, with its index and the value that it may install.
+type Crashed<'a> = (u32, &'a RegisterCall, ValueId);
 
 /// The maximum number of rounds in which the need for a crashed compare-and-set is passed on to
 /// the value that it expects.
@@ -46,33 +50,41 @@ const ROUNDS_MAX: usize = 32;
 /// Cuts a history into segments. Crashed calls that no other call needs are in none of them.
 pub(super) fn cut(register: &RegisterCalls<'_>) -> Vec<Segment> {
     let calls = &register.calls;
-    let crashed = useful(calls, register.values.len());
-    let stretches = stretches(calls, crashed.first().map(|index| calls[*index as usize].invoke));
-    let mut cuts: Vec<usize> = (0..stretches.len())
-        .filter(|at| at + 1 < stretches.len() && stretches[*at].pivot.is_some())
-        .collect();
+    let stretches = stretches(calls);
+    let crashed = (0u32..).zip(calls).filter(|(_, call)| call.complete == OPEN);
+    let crashed: Vec<Crashed<'_>> =
+        crashed.filter_map(|(index, call)| Some((index, call, installs(call.action)?))).collect();
     let first = Segment { start: super::INITIAL, pivot: None, calls: Vec::new() };
-    let Some(home) = crashed_homes(calls, &crashed, &stretches, &mut cuts) else {
+    let Some(needs) = Needs::new(calls, &crashed, &stretches) else {
         return vec![Segment { calls: (0..calls.len() as u32).collect(), ..first }];
     };
-    let mut segments = vec![first];
-    for cut in &cuts {
-        let pivot = stretches[*cut].pivot;
-        let start = pivot.and_then(|index| leaves(calls[index as usize].action));
-        let start = start.unwrap_or(super::INITIAL);
-        segments.push(Segment { start, pivot, calls: Vec::new() });
+    let first_useful = crashed.iter().find(|(.., new)| needs.last(*new).is_some());
+    // The first and the last stretch that may need each crashed call.
+    let spans = crashed.iter().filter_map(|(index, call, new)| {
+        let from = stretches.partition_point(|stretch| stretch.end < call.invoke);
+        Some((needs.span(*new, from)?, *index))
+    });
+    let mut spans = spans.collect::<BTreeSet<_>>().into_iter().peekable();
+    // There is no cut before `reach`, the last stretch that may need a crashed call so far.
+    let (mut segments, mut current, mut reach) = (Vec::new(), first, 0);
+    for (at, Stretch { end, members }) in stretches.iter().enumerate() {
+        current.calls.extend(members);
+        while let Some(((_, last), index)) = spans.next_if(|((first, _), _)| *first == at) {
+            current.calls.push(index);
+            reach = last.max(reach);
+        }
+        let has_crashed = first_useful.is_some_and(|(_, call, _)| call.invoke < *end);
+        if (reach..stretches.len() - 1).contains(&at)
+            && let Some(pivot) = pivot(calls, members, has_crashed)
+            && let Some(start) = leaves(calls[pivot as usize].action)
+        {
+            segments.push(current);
+            current = Segment { start, pivot: Some(pivot), calls: Vec::new() };
+        }
     }
-    let ends: Vec<u32> = cuts.iter().map(|cut| stretches[*cut].end).collect();
-    let mut homes = home.into_iter().peekable();
-    for (index, call) in (0u32..).zip(calls) {
-        let at = if call.complete != OPEN {
-            ends.partition_point(|end| *end < call.invoke)
-        } else if let Some((_, stretch)) = homes.next_if(|(crashed, _)| *crashed == index) {
-            cuts.partition_point(|cut| *cut < stretch)
-        } else {
-            continue;
-        };
-        segments[at].calls.push(index);
+    segments.push(current);
+    for segment in &mut segments {
+        segment.calls.sort_unstable();
     }
     segments
 }
@@ -82,38 +94,8 @@ fn refused(call: &RegisterCall) -> bool {
     matches!(call.action, Action::Refused(_))
 }
 
-/// Returns the crashed calls that another call may need, in order.
-fn useful(calls: &[RegisterCall], values: usize) -> Vec<u32> {
-    let any = calls.iter().any(refused);
-    let mut observed = vec![any; values];
-    for call in calls.iter().filter(|call| call.complete != OPEN) {
-        if let Some(value) = observes(call.action) {
-            observed[value as usize] = true;
-        }
-    }
-    let mut changed = true;
-    while changed {
-        changed = false;
-        // Usually the value that a compare-and-set expects was installed earlier, so the reverse
-        // order needs fewer rounds.
-        for call in calls.iter().rev().filter(|call| call.complete == OPEN) {
-            if let Action::Cas(old, new) = call.action
-                && observed[new as usize]
-            {
-                changed |= !std::mem::replace(&mut observed[old as usize], true);
-            }
-        }
-    }
-    let needed = |index: &u32| {
-        let call = &calls[*index as usize];
-        call.complete == OPEN && installs(call.action).is_some_and(|new| observed[new as usize])
-    };
-    (0..calls.len() as u32).filter(needed).collect()
-}
-
-/// Returns all stretches. `crashed_from` is the time at which the first useful crashed call
-/// began.
-fn stretches(calls: &[RegisterCall], crashed_from: Option<u32>) -> Vec<Stretch> {
+/// Returns all stretches.
+fn stretches(calls: &[RegisterCall]) -> Vec<Stretch> {
     let call = |index: &u32| &calls[*index as usize];
     let mut rest = (0..calls.len() as u32).filter(|index| call(index).complete != OPEN).peekable();
     let mut stretches = Vec::new();
@@ -123,8 +105,7 @@ fn stretches(calls: &[RegisterCall], crashed_from: Option<u32>) -> Vec<Stretch> 
             end = end.max(call(&index).complete);
             members.push(index);
         }
-        let crashed = crashed_from.is_some_and(|from| from < end);
-        stretches.push(Stretch { end, pivot: pivot(calls, &members, crashed) });
+        stretches.push(Stretch { end, members });
     }
     stretches
 }
@@ -153,38 +134,6 @@ fn pivot(calls: &[RegisterCall], members: &[u32], crashed: bool) -> Option<u32> 
     (!crashed || !members.iter().any(disturbs)).then_some(pivot)
 }
 
-/// Assigns each useful crashed call to a stretch, and removes the cuts that it reaches across.
-/// Returns `None` if this takes too many rounds.
-fn crashed_homes(
-    calls: &[RegisterCall],
-    crashed: &[u32],
-    stretches: &[Stretch],
-    cuts: &mut Vec<usize>,
-) -> Option<Vec<(u32, usize)>> {
-    let needs = Needs::new(calls, crashed, stretches)?;
-    let mut spans: Vec<(u32, usize, usize)> = Vec::new();
-    for index in crashed {
-        let call = &calls[*index as usize];
-        let from = stretches.partition_point(|stretch| stretch.end < call.invoke);
-        let Some(new) = installs(call.action) else { continue };
-        if let Some((first, last)) = needs.span(new, from) {
-            spans.push((*index, first, last));
-        }
-    }
-    // For each stretch, the number of crashed calls that may be needed both before and after its
-    // end: first the changes from one stretch to the next, then their sums.
-    let mut reached = vec![0i32; stretches.len() + 1];
-    for (_, first, last) in &spans {
-        reached[*first] += 1;
-        reached[*last] -= 1;
-    }
-    for at in 1..reached.len() {
-        reached[at] += reached[at - 1];
-    }
-    cuts.retain(|cut| reached[*cut] == 0);
-    Some(spans.into_iter().map(|(index, first, _)| (index, first)).collect())
-}
-
 /// The stretches in which a completed call may need a crashed one.
 #[derive(Default)]
 struct Needs {
@@ -198,7 +147,12 @@ struct Needs {
 }
 
 impl Needs {
-    fn new(calls: &[RegisterCall], crashed: &[u32], stretches: &[Stretch]) -> Option<Needs> {
+    /// Returns `None` if this takes too many rounds.
+    fn new(
+        calls: &[RegisterCall],
+        crashed: &[Crashed<'_>],
+        stretches: &[Stretch],
+    ) -> Option<Needs> {
         let (mut needs, mut at) = (Needs::default(), 0);
         for call in calls.iter().filter(|call| call.complete != OPEN) {
             at += usize::from(stretches[at].end < call.invoke);
@@ -210,8 +164,8 @@ impl Needs {
         }
         for _ in 0..ROUNDS_MAX {
             let mut changed = false;
-            for index in crashed {
-                let Action::Cas(old, new) = calls[*index as usize].action else { continue };
+            for (_, call, _) in crashed {
+                let Action::Cas(old, new) = call.action else { continue };
                 let Some(last) = needs.last(new) else { continue };
                 if needs.chained.get(&old).is_none_or(|known| *known < last) {
                     needs.chained.insert(old, last);

@@ -269,54 +269,35 @@ pub(super) fn leaves(action: Action) -> Option<ValueId> {
     installs(action).or(observes(action))
 }
 
-/// For the calls that certainly happened, sorted by end: the latest start of an installation, and
-/// the latest starts of reads of two different values, among this call and all before it.
-struct CertainCalls {
-    ends: Vec<u32>,
-    bounds: Vec<[Bound; 3]>,
-}
+/// The end of each call that certainly happened, in order, with the latest starts for two different
+/// values among this call and all before it. All installations count as the value [`NONE`].
+struct CertainCalls(Vec<(u32, [Bound; 2])>);
 
 impl CertainCalls {
     fn new(calls: &[RegisterCall]) -> CertainCalls {
-        let is_certain = |index: &u32| {
-            let call = &calls[*index as usize];
-            call.complete != OPEN && leaves(call.action).is_some()
-        };
-        let mut ended: Vec<u32> = (0..calls.len() as u32).filter(is_certain).collect();
-        ended.sort_unstable_by_key(|index| calls[*index as usize].complete);
-        let mut known = [NEVER; 3];
-        let bounds = ended.iter().map(|index| {
-            let call = &calls[*index as usize];
+        let mut ended: Vec<(u32, &RegisterCall)> = (0..).zip(calls).collect();
+        ended.retain(|(_, call)| call.complete != OPEN && leaves(call.action).is_some());
+        ended.sort_unstable_by_key(|(_, call)| call.complete);
+        let [mut first, mut second] = [NEVER; 2];
+        let bounds = ended.into_iter().map(|(index, call)| {
             let is_read = installs(call.action).is_none();
             let value = observes(call.action).filter(|_| is_read).unwrap_or(NONE);
-            let new = Bound { begin: call.invoke, call: *index, value };
-            let [installed, first, second] = &mut known;
-            if value == NONE {
-                *installed = later(*installed, new);
-            } else if value == first.value {
-                *first = later(*first, new);
-            } else if new.begin > first.begin {
-                (*first, *second) = (new, *first);
-            } else {
-                *second = later(*second, new);
+            let new = Bound { begin: call.invoke, call: index, value };
+            if new.begin > first.begin {
+                (first, second) = (new, if value == first.value { second } else { first });
+            } else if new.begin > second.begin && value != first.value {
+                second = new;
             }
-            known
+            (call.complete, [first, second])
         });
-        let bounds = bounds.collect();
-        let ends = ended.iter().map(|index| calls[*index as usize].complete).collect();
-        CertainCalls { ends, bounds }
+        CertainCalls(bounds.collect())
     }
 
     /// Among the calls that ended before `moment`, returns the latest start of one that installed
     /// a value, or that read another value than `value`.
     fn before(&self, moment: u32, value: ValueId) -> Bound {
-        let count = self.ends.partition_point(|end| *end < moment);
-        let Some(last) = count.checked_sub(1) else { return NEVER };
-        let [installed, first, second] = self.bounds[last];
-        later(installed, if first.value == value { second } else { first })
+        let ended = &self.0[..self.0.partition_point(|(end, _)| *end < moment)];
+        let Some(&(_, [first, second])) = ended.last() else { return NEVER };
+        if first.value == value { second } else { first }
     }
-}
-
-fn later(a: Bound, b: Bound) -> Bound {
-    if a.begin >= b.begin { a } else { b }
 }

@@ -21,35 +21,21 @@ pub struct Failure<S> {
     pub configurations: usize,
 }
 
-impl Failure<u32> {
-    /// Replaces the numbers of states by the states.
-    pub(super) fn with_states<S>(self, state: impl Fn(u32) -> S) -> Failure<S> {
-        let placed = |LinearizedCall { call, state: id }| LinearizedCall { call, state: state(id) };
-        let alternative = |Alternative { state: id, possible, impossible }| Alternative {
-            state: state(id),
-            possible,
-            impossible,
+impl<S> Failure<S> {
+    /// Replaces the index of each call, and each state.
+    pub(crate) fn map<T>(self, at: impl Fn(usize) -> usize, state: impl Fn(S) -> T) -> Failure<T> {
+        let placed =
+            |it: LinearizedCall<S>| LinearizedCall { call: at(it.call), state: state(it.state) };
+        let alternative = |it: Alternative<S>| Alternative {
+            state: state(it.state),
+            possible: it.possible.into_iter().map(&at).collect(),
+            impossible: it.impossible.into_iter().map(&at).collect(),
         };
         Failure {
-            call: self.call,
+            call: at(self.call),
             order: self.order.into_iter().map(placed).collect(),
             alternatives: self.alternatives.into_iter().map(alternative).collect(),
             configurations: self.configurations,
-        }
-    }
-}
-
-impl<S> Failure<S> {
-    /// Replaces the index of each call by the entry of `names` at that index.
-    pub(crate) fn rename(&mut self, names: &[usize]) {
-        self.call = names[self.call];
-        for placed in &mut self.order {
-            placed.call = names[placed.call];
-        }
-        for alternative in &mut self.alternatives {
-            for call in alternative.possible.iter_mut().chain(&mut alternative.impossible) {
-                *call = names[*call];
-            }
         }
     }
 }

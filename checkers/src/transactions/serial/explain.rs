@@ -41,20 +41,11 @@ pub(super) fn impossible(part: &ReadsFrom<'_>, model: Goal, options: &Options<'_
     let (shown, rest) = rows.split_at(rows.len().min(TRANSACTIONS_MAX));
     let mut transactions: Vec<String> = shown.iter().map(|node| part.describe(*node)).collect();
     transactions.extend((!rest.is_empty()).then(|| format!("and {} more", rest.len())));
-    let subject = match model {
-        Goal::SnapshotIsolation => "No order of snapshots and commits",
-        Goal::SessionSnapshotIsolation => {
-            "No order of snapshots and commits that keeps the order of each session"
-        }
-        Goal::StrongSnapshotIsolation => {
-            "No order of snapshots and commits that respects real time"
-        }
-        Goal::Serializable => "No serial order",
-        Goal::SessionSerializable => "No serial order that keeps the order of each session",
-        Goal::StrictSerializable => "No serial order that respects real time",
-    };
+    let order = if model.split() { "order of snapshots and commits" } else { "serial order" };
+    let kept = if model.sessions() { " that keeps the order of each session" } else { "" };
+    let kept = if model.real_time() { " that respects real time" } else { kept };
     let explanation = format!(
-        "{subject} explains what {} transactions read. {}. {}",
+        "No {order}{kept} explains what {} transactions read. {}. {}",
         rows.len(),
         transactions.join("; "),
         proof.text

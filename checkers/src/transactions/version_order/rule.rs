@@ -40,6 +40,8 @@ pub(super) struct Rule {
     pub(super) kept: Level,
     /// Whether cycles with more than one read-only transaction are allowed.
     pub(super) updates: bool,
+    /// Whether an insertion requires that the row was absent.
+    pub(super) inserts: bool,
 }
 
 const WRITES: Reasons = Reasons::NONE.with(DependencyKind::Ww);
@@ -84,6 +86,7 @@ pub(super) fn rules(model: Model) -> Option<Interpretations> {
         scope,
         kept,
         updates: false,
+        inserts: true,
     };
     let one = |rule: Rule| Some(Interpretations { strong: rule, weak: rule, doubt: None });
     match plain {

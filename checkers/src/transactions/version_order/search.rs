@@ -45,8 +45,6 @@ struct Search<'a> {
     facts: &'a VersionFacts,
     time: &'a [Arc],
     rule: Rule,
-    /// Whether an insertion requires that the row was absent.
-    inserts: bool,
     /// The key and the place of the versions that each transaction left.
     written: Grouped<(u32, u32)>,
     /// The questions in the order in which they were found, and how many the solver has answered.
@@ -64,25 +62,13 @@ pub(super) fn search(
     facts: &VersionFacts,
     time: &[Arc],
     rule: Rule,
-    inserts: bool,
     steps: u64,
     stop: &Stop<'_>,
 ) -> Solution<Vec<Vec<Arc>>> {
     let (questions, answered, known, cycles) = Default::default();
     let written = facts.written();
-    let mut search = Search {
-        facts,
-        time,
-        rule,
-        inserts,
-        written,
-        questions,
-        answered,
-        known,
-        cycles,
-        steps,
-        stop,
-    };
+    let mut search =
+        Search { facts, time, rule, written, questions, answered, known, cycles, steps, stop };
     let solution = Solver::default().solve(&mut search);
     solution.map(|proof| proof.iter().map(|at| search.cycles[*at as usize].clone()).collect())
 }
@@ -210,7 +196,7 @@ impl Search<'_> {
             }
         }
         for (at, observation) in (0..).zip(&facts.observations) {
-            if observation.kind == ObservationKind::Insert && !self.inserts {
+            if observation.kind == ObservationKind::Insert && !self.rule.inserts {
                 continue;
             }
             let (key, place) = self.seen(at);

@@ -130,6 +130,10 @@ fn feed_by_definition(history: &History) -> Valid {
         let count = |end| feed.iter().filter(|it| it.1 % 2 == placed % 2 && it.0 <= end).count();
         for version in versions.iter().filter(|it| it.1 == placed).map(|it| it.0 as usize) {
             is_violated |= version <= count(at - 1) || version > count(at) && is_known(at);
+            is_violated |= appends
+                .iter()
+                .filter_map(required)
+                .any(|it| it.1 == placed && it.0 as usize != version);
         }
     }
     for view in done(history, "view") {

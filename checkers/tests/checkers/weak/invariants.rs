@@ -137,6 +137,11 @@ fn causal_reverse() {
         });
         let is_stale = done(history, "write").iter().any(|op| {
             reads.iter().any(|read| op.precedes(read) && !rows(read).contains(op.input()))
+        }) || reads.iter().any(|op| {
+            let lacks = |read: &OpView<'_>| {
+                rows(op).iter().any(|row| inserted(row) && !rows(read).contains(row))
+            };
+            reads.iter().any(|read| op.precedes(read) && lacks(read))
         });
         let holds = holds && !(are_current && is_stale);
         verdict(holds, if known && explains_copies { reads.len() } else { 0 })

@@ -26,7 +26,7 @@ fn event(index: usize, line: &str) -> Event {
         );
     }
     let process = Process::Client(words[0].parse().unwrap());
-    let kind = EventType::ALL.into_iter().find(|kind| kind.as_str() == words[1]).unwrap();
+    let kind = EventType::ALL.into_iter().find(|kind| kind.name() == words[1]).unwrap();
     let value: serde_json::Value = serde_json::from_str(words[4]).unwrap();
     let node = words.get(5).map(|node| node.trim_start_matches('@'));
     make(index, process, kind, words[2], Some(Value::str(words[3])), value.into(), node)

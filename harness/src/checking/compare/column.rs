@@ -202,8 +202,11 @@ fn add_doubts(
     check: impl Fn(&History) -> Results,
 ) {
     let silent = || checking::missing_evidence(history).map(str::to_owned);
-    let forgetful = || checking::run::invisible_changes(history).filter(|_| is_intact_run(history));
-    if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(forgetful) {
+    let unchanged = || {
+        let run = Some(history).filter(|it| is_intact_run(it))?;
+        checking::run::invisible_changes(run).or_else(|| checking::run::stalled_changes(run))
+    };
+    if let Some(why) = final_phase::unfinished(history).or_else(silent).or_else(unchanged) {
         undecide(cells, models(cells, Valid::True), why);
     }
     if models(cells, Valid::False).is_empty() || is_intact_run(history) {

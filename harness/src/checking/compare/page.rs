@@ -77,11 +77,8 @@ fn headline(comparison: &Comparison) -> String {
         (true, true) => format!("Each {}, but they differ otherwise", words(first)),
         (true, false) => format!("No difference: each {}", words(first)),
         (false, _) => {
-            let each = comparison
-                .columns
-                .iter()
-                .map(|column| format!("{} {}", text::label(&column.name), words(column)));
-            each.collect::<Vec<_>>().join("; ")
+            let named = |it: &Column| format!("{} {}", text::label(&it.name), words(it));
+            comparison.columns.iter().map(named).collect::<Vec<_>>().join("; ")
         }
     }
 }
@@ -145,12 +142,6 @@ fn class(valid: Valid) -> &'static str {
     }
 }
 
-/// The position of a model's box.
-struct Place {
-    x: f64,
-    y: f64,
-}
-
 /// Draws the lattice of models, with a mark for each column.
 fn lattice(comparison: &Comparison) -> Markup {
     let models = &comparison.rows;
@@ -167,12 +158,12 @@ fn lattice(comparison: &Comparison) -> Markup {
         let own = sizes[*layer] as f64 * (side + GAP) - GAP;
         let before = depths[..at].iter().filter(|depth| *depth == layer).count();
         let x = (width - own) / 2.0 + before as f64 * (side + GAP);
-        Place { x, y: GAP + *layer as f64 * LAYER }
+        (x, GAP + *layer as f64 * LAYER)
     };
-    let places: Vec<Place> = depths.iter().enumerate().map(place).collect();
+    let places: Vec<(f64, f64)> = depths.iter().enumerate().map(place).collect();
     let lines = models.iter().zip(&places).flat_map(|(above, from)| {
         let below = models.iter().zip(&places);
-        below.filter(|(row, _)| above.weaker().contains(row)).map(move |(_, to)| (from, to))
+        below.filter(|(row, _)| above.weaker().contains(row)).map(move |(_, to)| (*from, *to))
     });
     let names: Vec<String> =
         comparison.columns.iter().map(|column| text::visible(&column.name)).collect();
@@ -189,12 +180,12 @@ fn lattice(comparison: &Comparison) -> Markup {
                 div.wide {
                     svg viewBox=(format!("0 0 {width:.0} {height:.0}")) width=(n(width))
                         height=(n(height)) role="img" aria-label="The models and their results" {
-                        @for (from, to) in lines {
-                            line x1=(n(from.x + side / 2.0)) y1=(n(from.y + BOX))
-                                x2=(n(to.x + side / 2.0)) y2=(n(to.y)) {}
+                        @for ((x1, y1), (x2, y2)) in lines {
+                            line x1=(n(x1 + side / 2.0)) y1=(n(y1 + BOX))
+                                x2=(n(x2 + side / 2.0)) y2=(n(y2)) {}
                         }
                         @for (model, place) in models.iter().zip(&places) {
-                            (model_box(comparison, *model, place, side))
+                            (model_box(comparison, *model, *place, side))
                         }
                     }
                 }
@@ -204,19 +195,16 @@ fn lattice(comparison: &Comparison) -> Markup {
 }
 
 /// Draws a model with its marks. The box has a colour if the columns agree.
-fn model_box(comparison: &Comparison, model: Model, place: &Place, side: f64) -> Markup {
-    let results: Vec<Option<Valid>> = comparison
-        .columns
-        .iter()
-        .map(|column| column.cells.get(&model).map(|cell| cell.valid))
-        .collect();
+fn model_box(comparison: &Comparison, model: Model, (x, y): (f64, f64), side: f64) -> Markup {
+    let result = |column: &Column| column.cells.get(&model).map(|cell| cell.valid);
+    let results: Vec<Option<Valid>> = comparison.columns.iter().map(result).collect();
     let agree = results.iter().all(|valid| *valid == results[0]);
     let name_of = |valid: Option<Valid>| valid.map_or("none", class);
     html! {
         g class=[agree.then(|| name_of(results[0]))] {
             title { (model.name()) ": " (model.about()) }
-            rect x=(n(place.x)) y=(n(place.y)) width=(n(side)) height=(n(BOX)) rx="4" {}
-            text x=(n(place.x + side / 2.0)) y=(n(place.y + 17.0)) text-anchor="middle" {
+            rect x=(n(x)) y=(n(y)) width=(n(side)) height=(n(BOX)) rx="4" {}
+            text x=(n(x + side / 2.0)) y=(n(y + 17.0)) text-anchor="middle" {
                 @for valid in &results { tspan class=(name_of(*valid)) { (mark(*valid)) } }
                 " " (model.name())
             }

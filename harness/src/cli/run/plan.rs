@@ -181,7 +181,7 @@ fn external(
         plan.workload_options.insert("cas".to_owned(), "0".to_owned());
     }
     plan.workload_options.retain(|name, _| entry.options.iter().any(|option| option.name == name));
-    plan.limits.startup = file.ready_timeout;
+    plan.limits.startup = file.ready_max();
     plan.limits.operation = args.operation_timeout.unwrap_or_default();
     plan.limits.drain += args.operation_timeout.unwrap_or(file.timeout);
     plan.limits.recovery = file.recovery.unwrap_or(plan.limits.recovery);

@@ -20,34 +20,13 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-/// How long to repeat a run.
-#[derive(Clone, Copy)]
-pub(super) enum Limit {
-    Runs(u32),
-    /// As many runs as end within this time, but at least one.
-    Time(Duration),
-}
-
-impl Limit {
-    /// Returns the limit that the user set.
-    pub(super) fn of(args: &Args) -> Result<Option<Limit>> {
-        match (args.repeat, args.time) {
-            (Some(0), _) => Err(usage_error("--repeat must be at least 1")),
-            (_, Some(Duration::ZERO)) => Err(usage_error("--for must be greater than 0")),
-            (None, None) if args.all => Err(usage_error("--all needs --repeat or --for")),
-            (_, Some(time)) => Ok(Some(Limit::Time(time))),
-            (Some(1) | None, None) => Ok(None),
-            (Some(runs), None) => Ok(Some(Limit::Runs(runs))),
-        }
-    }
-
-    fn allows_another(self, tally: &Tally) -> bool {
-        let done = tally.runs.len() as u32;
-        match self {
-            Limit::Runs(runs) => done < runs,
-            // The next run probably takes as long as the others on average.
-            Limit::Time(time) => tally.begun.elapsed() * (done + 1) <= time.saturating_mul(done),
-        }
+/// Checks whether the user asks for more than one run.
+pub(super) fn is_requested(args: &Args) -> Result<bool> {
+    match (args.repeat, args.time) {
+        (Some(0), _) => Err(usage_error("--repeat must be at least 1")),
+        (_, Some(Duration::ZERO)) => Err(usage_error("--for must be greater than 0")),
+        (None, None) if args.all => Err(usage_error("--all needs --repeat or --for")),
+        (runs, time) => Ok(time.is_some() || runs.is_some_and(|runs| runs > 1)),
     }
 }
 
@@ -153,22 +132,19 @@ fn failures(verdict: &Verdict) -> Vec<String> {
 }
 
 /// Repeats the run until the limit is reached or, without `--all`, a run is invalid.
-pub(super) fn main(args: &Args, limit: Limit, results: &mut ci::Results) -> Result<ExitCode> {
+pub(super) fn main(args: &Args, results: &mut ci::Results) -> Result<ExitCode> {
     let mut options = args.options.clone();
     let mut seed = options.seed.unwrap_or_else(random_seed);
     let mut tally = Tally::new();
-    loop {
+    let of = args.repeat.map_or_else(String::new, |runs| format!(" of {runs}"));
+    for run in 1..=args.repeat.unwrap_or(u32::MAX) {
         options.seed = Some(seed);
         let done = match options.output.run(args.resolve(&options)?) {
             // The earlier runs still count.
             Err(_) if interrupt::is_requested() => break,
             done => done?,
         };
-        let of = match limit {
-            Limit::Runs(runs) => format!(" of {runs}"),
-            Limit::Time(_) => String::new(),
-        };
-        let name = format!("run {}{of}, seed {seed}", tally.runs.len() + 1);
+        let name = format!("run {run}{of}, seed {seed}");
         if tally.add(&name, &done, options.output.format) {
             *results = ci::Results::default();
             results.add(&done.plan.name(), &done.plan, &done);
@@ -176,7 +152,9 @@ pub(super) fn main(args: &Args, limit: Limit, results: &mut ci::Results) -> Resu
         args.keep(&done)?;
         let is_over =
             (done.verdict.valid == Valid::False && !args.all) || interrupt::is_requested();
-        if is_over || !limit.allows_another(&tally) {
+        // The next run probably takes as long as the others on average.
+        let next_end = tally.begun.elapsed() / run * (run + 1);
+        if is_over || args.time.is_some_and(|time| next_end > time) {
             break;
         }
         seed = seed.wrapping_add(1);

@@ -29,10 +29,12 @@ impl World for Slow {
         self.now
     }
 
-    fn invoke(&mut self, thread: usize, _: Operation) {
+    fn invoke(&mut self, thread: usize, operation: Operation) {
         let (latency, is_answered) = (self.answer)(self.requests);
         self.requests += 1;
-        let outcome = if is_answered {
+        let outcome = if is_answered && operation.invocation.f.as_str() != "read" {
+            Outcome::Answered(Response::Kv(kv::Response::Done))
+        } else if is_answered {
             Outcome::Answered(Response::Kv(kv::Response::Value { value: 0.into() }))
         } else {
             Outcome::Refused("no leader".to_owned())
@@ -130,4 +132,27 @@ fn a_final_phase_that_is_too_short_blames_nobody() {
     let history = History::from_events(events).unwrap();
     assert!(final_phase::unfinished(&history).is_some());
     assert_ne!(recovery::check(&history).valid, Valid::False);
+}
+
+#[test]
+fn the_load_continues_until_a_change_succeeds() {
+    // The load has 10 operations per second for 10 seconds, and the last healing ends at 15.
+    let always: fn(usize) -> (u64, bool) = |_| (1, true);
+    for (answer, seconds, is_stalled) in [
+        (always, 15..16, false),
+        (|request| (1, !(20..300).contains(&request)), 30..40, false),
+        (|request| (1, request < 20), 45..46, true),
+    ] {
+        let events = record(answer, |interpreter| {
+            let plan = &mut interpreter.run.plan;
+            (plan.rate, plan.time_limit) = (10.0, Duration::from_secs(10));
+            plan.schedule = vec![Scheduled { at_ms: 0, action: Action::End(FaultKind::Kill) }];
+            interpreter.main_phase().unwrap();
+            interpreter.note(FINAL_PHASE, Value::Null).unwrap();
+        });
+        let end = events.last().unwrap().time.0 / SECOND;
+        assert!(seconds.contains(&end), "{end}");
+        let why = crate::checking::run::stalled_changes(&History::from_events(events).unwrap());
+        assert_eq!(why.is_some(), is_stalled, "{why:?}");
+    }
 }

@@ -80,7 +80,7 @@ impl Client {
         let url = self.urls.get(&node);
         let url = url.ok_or_else(|| CallError::Permanent(format!("unknown node {node}")))?;
         Ok(match self.scheme {
-            http::SCHEME => Box::new(http::Client::new(node, url, self.limit)?),
+            http::SCHEME => Box::new(http::Client::new(node, &self.urls, self.limit)?),
             etcd::SCHEME => Box::new(etcd::Client::new(url)?),
             schemes::NATS => Box::new(nats::Client::open(url, self.limit).await?),
             #[cfg(feature = "databases")]
@@ -125,7 +125,13 @@ impl Client {
             None => request,
         };
         let node = if sql::writes(&request) { self.writer(node) } else { node };
-        let answer = self.exchange(node, request).await;
+        let mut answer = self.exchange(node, request).await;
+        if let Ok(Response::Txn(
+            txn::Response::Aborted { reason } | txn::Response::Gone { reason },
+        )) = &mut answer
+        {
+            *reason = secret::mask(reason);
+        }
         self.pause = match answer {
             Err(CallError::Refused(_) | CallError::Permanent(_)) => Some(REFUSED_FOR),
             _ if locked(&self.idle).contains_key(&node) => None,
@@ -155,7 +161,7 @@ impl Client {
     /// or a missing database.
     pub async fn permanent_error(&self, node: NodeId) -> Option<String> {
         match self.connect(node, self.limit).await {
-            Err(CallError::Permanent(why)) => Some(why),
+            Err(error @ CallError::Permanent(_)) => Some(error.into()),
             // A server that does not answer may still be starting, or speak another protocol.
             _ => None,
         }

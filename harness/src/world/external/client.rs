@@ -269,7 +269,7 @@ impl CommandClient {
         {
             // Perhaps it was only slow to start, so the next one gets more time. But after several
             // outages, a client must not wait through the whole recovery time.
-            let most = self.deployment.file().ready_timeout.max(self.patience);
+            let most = self.deployment.file().ready_max().max(self.patience);
             self.patience = most.min(2 * self.patience);
         }
         let (answer, line) = answer?;

@@ -72,7 +72,9 @@ impl CallError {
 impl From<CallError> for String {
     fn from(error: CallError) -> String {
         match error {
-            CallError::Refused(why) | CallError::Unknown(why) | CallError::Permanent(why) => why,
+            CallError::Refused(why) | CallError::Unknown(why) | CallError::Permanent(why) => {
+                secret::mask(&why)
+            }
         }
     }
 }

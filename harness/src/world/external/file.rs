@@ -107,8 +107,8 @@ pub struct TargetFile {
     pub nemesis: Option<Vec<String>>,
     /// The minimum length of a fault.
     pub min: Duration,
-    /// The time in which nodes must become ready and `bootstrap` must succeed.
-    pub ready_timeout: Duration,
+    /// How long the database may take to start, if the file says so.
+    pub ready_timeout: Option<Duration>,
     /// How long the database may take to recover from faults, if the file says so.
     pub recovery: Option<Duration>,
     /// What a person must do if killed nodes cannot rejoin by themselves.
@@ -163,9 +163,9 @@ impl TargetFile {
         }
     }
 
-    /// Returns whether the file gives its nodes more time to become ready than usual.
-    pub fn is_slow(&self) -> bool {
-        self.ready_timeout > READY_TIMEOUT
+    /// Returns the time in which nodes must become ready and `bootstrap` must succeed.
+    pub fn ready_max(&self) -> Duration {
+        self.ready_timeout.unwrap_or(READY_TIMEOUT)
     }
 
     /// Checks that the file has the commands for this many nodes.
@@ -352,7 +352,6 @@ impl Source<'_> {
             folder: parent.unwrap_or(Path::new(".")).to_owned(),
             nodes: 1,
             timeout: TIMEOUT,
-            ready_timeout: READY_TIMEOUT,
             // Read first, because `promises` may use them.
             options: table.get("options").map_or(Ok(BTreeMap::new()), |it| self.options(it))?,
             ..TargetFile::default()
@@ -372,7 +371,7 @@ impl Source<'_> {
                 "cleanup" => file.cleanup = Some(self.command(name, value)?),
                 "install" => file.install = Some(self.command(name, value)?),
                 "timeout" => file.timeout = self.seconds(name, value)?,
-                "ready_timeout" => file.ready_timeout = self.seconds(name, value)?,
+                "ready_timeout" => file.ready_timeout = Some(self.seconds(name, value)?),
                 "recovery" => file.recovery = Some(self.seconds(name, value)?),
                 "manual_recovery" => file.manual_recovery = Some(self.command(name, value)?),
                 "workload_options" => file.workload_options = self.workload_options(value)?,

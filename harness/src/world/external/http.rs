@@ -11,20 +11,33 @@ use quorate_targets::caller::{Policy, error_of};
 use quorate_targets::client::{AddressBook, Client as Transport};
 use quorate_targets::node::{NodeId, Status};
 use reqwest::Url;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// The start of its URLs.
 pub const SCHEME: &str = "http://";
 
+/// Returns whether an error says that the password is wrong or missing.
+pub fn is_unauthorized(why: &str) -> bool {
+    why.contains(" got 401 Unauthorized:")
+}
+
 /// The client of one node.
 pub(super) struct Client(Transport, NodeId);
 
 impl Client {
-    /// Creates a client whose operations take at most `limit`.
-    pub(super) fn new(node: NodeId, url: &Url, limit: Duration) -> Result<Client, CallError> {
+    /// Creates a client whose operations take at most `limit`. It needs the URLs of all nodes,
+    /// because they may redirect requests to each other.
+    pub(super) fn new(
+        node: NodeId,
+        urls: &BTreeMap<NodeId, Url>,
+        limit: Duration,
+    ) -> Result<Client, CallError> {
         let book = AddressBook::default();
-        book.set_url(node, url.as_str());
+        for (node, url) in urls {
+            book.set_url(*node, url.as_str());
+        }
         let transport = Transport::new(book, Policy { is_external: true, ..Policy::once(limit) });
         Ok(Client(transport.map_err(|error| CallError::Permanent(error.to_string()))?, node))
     }

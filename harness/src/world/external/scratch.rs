@@ -111,7 +111,7 @@ impl Scratch {
     /// Creates an empty folder for a target file with a cleanup, whose output goes to `log`.
     pub(super) fn with_cleanup(file: &TargetFile, log: PathBuf) -> Result<Scratch> {
         let mut command = Command::new(super::shell::own_program()?);
-        let limit = file.ready_timeout.as_secs_f64().ceil().to_string();
+        let limit = file.ready_max().as_secs_f64().ceil().to_string();
         command.args(["scratch", "--limit", &limit]).current_dir(&file.folder);
         if file.starts_nodes() {
             command.arg("--unprivileged");

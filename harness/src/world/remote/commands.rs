@@ -36,6 +36,8 @@ pub(super) struct Container {
     pub start: String,
     pub pause: String,
     pub resume: String,
+    /// Fails if it may be running.
+    pub is_down: String,
 }
 
 /// The exit code of `watch` if the state of the container is unknown, as with `docker run`.

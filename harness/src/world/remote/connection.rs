@@ -17,8 +17,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// An agent that is silent for this long is lost. Clients cannot reach its node meanwhile, so this
-/// must be shorter than the time that a database gets to recover.
+/// An agent that is silent for this long is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// How long an agent may take to start. This includes the upload of its binary.
 const START_MAX: Duration = Duration::from_mins(5);

@@ -208,6 +208,22 @@ impl Fleet {
         }
     }
 
+    /// Checks that the tunnels still lead to the nodes, when all faults have ended.
+    pub fn check_reach(&self, has_crashed: impl Fn(NodeId) -> bool) -> Result<()> {
+        // This changes nothing now, but fails if an agent has fallen silent.
+        let agents = self.agents();
+        wait(try_join_all(agents.values().map(|agent| agent.ask(Request::Links(Vec::new())))))?;
+        for (node, own) in &self.nodes {
+            let Access { name, container: Some(container), .. } = &own.access else { continue };
+            if has_crashed(*node) || !agents.contains_key(node) {
+                // Docker gives it a new network, and leaves the agent in the old one.
+                let why = format!("{name} crashed and was restarted, but not by Quorate");
+                wait(engine(&container.is_down)).context(why)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Copies the files in `folder` that these commands name to the host of a node.
     pub fn copy(&self, node: NodeId, commands: &str, folder: &Path) -> Result<()> {
         wait(files::copy(&files::named(commands, folder)?, folder, &*self.agent(node)?))
@@ -267,7 +283,10 @@ impl Fleet {
             // The agent is still there if the node has crashed.
             self.detach(node).await;
             engine(&container.start).await?;
-            self.attach(node).await?;
+            // No agent can join a container that has ended at once. The watcher reports that crash.
+            if let Err(error) = self.attach(node).await {
+                engine(&container.is_down).await.map_err(|_| error)?;
+            }
         }
         let watcher = container.as_ref().map(|it| self.watch(node, it)).transpose()?;
         let released = Arc::new(Notify::new());

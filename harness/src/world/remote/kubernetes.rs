@@ -60,6 +60,7 @@ pub(super) fn access(namespace: &str, set: &str, ordinal: usize) -> Result<Acces
             "tries=0; until [ \"$({})\" = Running ]; do [ $((tries += 1)) != 240 ]; sleep 0.5; done",
             get("{.status.phase}")
         ),
+        is_down: "false".into(),
         // No plan pauses a pod: see `run::machine::obstacle`.
         ..Container::default()
     };

@@ -68,7 +68,9 @@ async fn listen(
                     true
                 });
             }
-            Some(Ok(false)) = connections.join_next() => return Ok(()),
+            Some(ended) = connections.join_next() => if matches!(ended, Ok(false)) {
+                return Ok(());
+            },
         }
     }
 }

@@ -91,7 +91,7 @@ impl Deployment {
         let node = self.0.members[0];
         let Some(template) = self.0.file.bootstrap.clone() else { return Ok(()) };
         // It may take long, but an attempt that hangs must leave time for another.
-        self.repeat(node, "bootstrap", &template, self.0.file.ready_timeout / 2).await
+        self.repeat(node, "bootstrap", &template, self.0.file.ready_max() / 2).await
     }
 
     /// Starts a process in the network of a node.
@@ -149,7 +149,7 @@ impl Deployment {
         template: &str,
         attempt_max: Duration,
     ) -> Result<(), ClusterError> {
-        let deadline = Instant::now() + self.0.file.ready_timeout;
+        let deadline = Instant::now() + self.0.file.ready_max();
         loop {
             let mut ended = match timeout(attempt_max, self.run(node, key, template)).await {
                 Ok(ended) => ended?,
@@ -217,8 +217,18 @@ impl Deployment {
         let child = self.spawn_node(node, incarnation).await?;
         let (deployment, end) = (self.clone(), child.end());
         let ready = tokio::spawn(async move {
+            let ready = async {
+                // After a restart, faults may keep a node from getting ready for any time.
+                while let Err(error) = deployment.ready(node).await {
+                    if incarnation == 1 {
+                        return Err(error);
+                    }
+                    sleep(RETRY_INTERVAL).await;
+                }
+                Ok(())
+            };
             tokio::select! {
-                ready = deployment.ready(node) => ready?,
+                ready = ready => ready?,
                 ended = end => {
                     return Err(ClusterError::Ended { node, ended: deployment.with_hint(ended) });
                 }
@@ -227,7 +237,7 @@ impl Deployment {
             Ok(())
         });
         let limit = match incarnation {
-            1 => self.0.file.ready_timeout,
+            1 => self.0.file.ready_max(),
             _ if is_awaited || self.0.members.len() == 1 => RESTART_AWAITED_MAX,
             _ => RESTART_MAX,
         };
@@ -238,8 +248,6 @@ impl Deployment {
                 Err(ClusterError::Ended { ended, .. }) => {
                     return child.ended_early(incarnation, ended);
                 }
-                // An error would kill a node that is only slow.
-                _ if incarnation > 1 => {}
                 result => result?,
             },
             () = sleep(limit), if needs_limit => if incarnation == 1 {

@@ -30,6 +30,8 @@ pub struct SqlError {
     pub message: String,
     /// The SQLSTATE, if the server returned one.
     pub(super) state: Option<String>,
+    /// The number of the error, if the server speaks the protocol of `MySQL`.
+    pub(super) number: Option<u16>,
     /// Whether the statement had no effect and never will.
     pub(super) is_refusal: bool,
     /// Whether every retry would fail the same way.
@@ -45,14 +47,17 @@ impl std::fmt::Display for SqlError {
 
 impl SqlError {
     /// Returns whether it may be due to a conflict with another transaction. Some conflicts of
-    /// `MySQL` and its relatives have only the general SQLSTATE.
+    /// `MySQL` and its relatives have only the general SQLSTATE, like many other errors. A lock
+    /// that was not available in time (1205) is none: the statement might have succeeded later.
     pub fn may_be_conflict(&self) -> bool {
-        matches!(self.state.as_deref(), Some("40000" | "40001" | "40P01" | "HY000"))
+        // The row has changed since it was read; a conflict in a group; three conflicts of TiDB.
+        matches!(self.number, Some(1020 | 3101 | 8002 | 8022 | 9007))
+            || matches!(self.state.as_deref(), Some("40000" | "40001" | "40P01"))
     }
 
     /// Creates the error of an operation that refuses to run, with no effect.
     pub(super) fn refused(message: impl Into<String>) -> SqlError {
-        SqlError { message: message.into(), state: None, is_refusal: true, is_permanent: false }
+        SqlError { is_refusal: true, ..SqlError::no_answer(message.into()) }
     }
 
     /// Creates the error of a URL that can never work.
@@ -62,7 +67,7 @@ impl SqlError {
 
     /// Creates the error of a connection that gives no answer, which leaves the outcome unknown.
     pub(super) fn no_answer(message: String) -> SqlError {
-        SqlError { message, state: None, is_refusal: false, is_permanent: false }
+        SqlError { message, state: None, number: None, is_refusal: false, is_permanent: false }
     }
 }
 

@@ -28,6 +28,7 @@ impl From<Error> for SqlError {
         SqlError {
             message: server_error.message.clone(),
             state: Some(server_error.state.clone()),
+            number: Some(server_error.code),
             is_refusal: refusals::MYSQL.contains(&server_error.code),
             is_permanent: PERMANENT.contains(&server_error.code),
         }

@@ -55,6 +55,7 @@ impl From<tokio_postgres::Error> for SqlError {
         SqlError {
             message: server_error.message().to_owned(),
             state: Some(state.to_owned()),
+            number: None,
             is_refusal: refusals::postgres(state),
             is_permanent: permanent.contains(server_error.code()),
         }
