@@ -24,7 +24,15 @@ def execute(f, tube, value):
         job = server.reserve(timeout=0)
     except greenstalk.TimedOutError:
         return {"type": "ok", "value": None}
-    server.delete(job)
+    except OSError as error:
+        # A reserved job returns to its tube when the connection ends.
+        while connections:
+            connections.popitem()[1].close()
+        return {"type": "fail", "error": str(error)}
+    try:
+        server.delete(job)
+    except (OSError, greenstalk.Error) as error:
+        return {"type": "info", "value": int(job.body), "error": repr(error)}
     return {"type": "ok", "value": int(job.body)}
 
 

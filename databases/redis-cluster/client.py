@@ -3,12 +3,16 @@
 import json
 import sys
 
+from redis import VERSION
 from redis.backoff import NoBackoff
 from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import ClusterDownError, RedisClusterException, RedisError
 from redis.retry import Retry
 
 CAS = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('SET', KEYS[1], ARGV[2]) end"
+
+if VERSION < (6,):
+    sys.exit("redis-py 6 or newer is needed: older versions repeat commands whose answer was lost")
 
 hosts = sys.argv[1].split(",")
 cluster = None
