@@ -72,7 +72,10 @@ impl Workload for Feed {
         let missing: BTreeMap<i64, Option<i64>> = acknowledged
             .filter_map(|end| Some((field(end.value(), "event")?, field(end.value(), "position"))))
             .collect();
-        let newest = missing.values().max().copied().flatten().unwrap_or(0);
+        // If writers do not learn their positions, only polls show them.
+        let seen = main.iter().flat_map(|end| polled(end.value()));
+        let seen = seen.filter(|(_, event)| missing.contains_key(event)).map(|(at, _)| at);
+        let newest = seen.chain(missing.values().flatten().copied()).max().unwrap_or(0);
         let view = |node: &NodeId| await_view(*node, newest);
         let read = |node: &NodeId| {
             Box::new(ReadAll { node: *node, after: 0, missing: missing.clone() }) as Box<dyn Task>

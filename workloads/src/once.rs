@@ -2,8 +2,9 @@
 //!
 //! Each request is sent one to four times, by different clients and so to different nodes. A copy
 //! follows at once, as after a double click, or when an earlier one has ended, as after a lost
-//! answer. An attempt that times out or fails is always repeated, up to that limit. The final phase
-//! counts the effects of each request.
+//! answer. An attempt that times out or fails is always repeated, up to that limit, but only when
+//! the service answers again. Some copies come much later, to find a service that forgets its keys.
+//! The final phase counts the effects of each request.
 //!
 //! | operation | key | argument | result |
 //! |---|---|---|---|
@@ -27,6 +28,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The maximum number of times that a request is sent.
 const ATTEMPTS_MAX: u8 = 4;
+/// One new request in this many is followed by a copy of one from the middle of the run so far.
+const LATE_ONE_IN: usize = 16;
 
 /// The once workload.
 #[derive(Debug)]
@@ -43,8 +46,8 @@ pub(crate) fn workload(seed: Seed, nodes: &[NodeId]) -> Box<dyn Workload> {
 impl Workload for Once {
     fn main(&mut self) -> Box<dyn Generator> {
         let (rng, turn) = (self.seed.stream("once"), RoundRobin::default());
-        Load { rng, turn, requests: Vec::new(), due: VecDeque::new(), open: BTreeMap::new() }
-            .boxed()
+        let (due, waiting) = (VecDeque::new(), VecDeque::new());
+        Load { rng, turn, requests: Vec::new(), due, waiting, open: BTreeMap::new() }.boxed()
     }
 
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
@@ -84,6 +87,8 @@ struct Load {
     requests: Vec<Attempts>,
     /// The requests to send next, as indices of `requests`.
     due: VecDeque<usize>,
+    /// Those that are due after the next success. An outage would use up all their attempts.
+    waiting: VecDeque<usize>,
     /// The request that each thread is sending.
     open: BTreeMap<usize, usize>,
 }
@@ -104,6 +109,11 @@ impl Generator for Load {
             let scheduled = self.rng.random_range(1..=planned);
             self.due.extend((1..scheduled).map(|_| request));
             self.requests.push(Attempts { scheduled, planned });
+            let old = &mut self.requests[request / 2];
+            if (request + 1).is_multiple_of(LATE_ONE_IN) && old.scheduled < ATTEMPTS_MAX {
+                old.scheduled += 1;
+                self.waiting.push_back(request / 2);
+            }
             request
         });
         self.open.insert(thread, request);
@@ -119,7 +129,10 @@ impl Generator for Load {
             let Attempts { scheduled, planned } = &mut self.requests[request];
             if *scheduled < if event.kind == EventType::Ok { *planned } else { ATTEMPTS_MAX } {
                 *scheduled += 1;
-                self.due.push_back(request);
+                self.waiting.push_back(request);
+            }
+            if event.kind == EventType::Ok {
+                self.due.append(&mut self.waiting);
             }
         }
     }

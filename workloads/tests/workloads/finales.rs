@@ -173,6 +173,18 @@ impl<F: FnMut(&Invocation) -> Option<Value>> System for Answers<F> {
     }
 }
 
+#[test]
+fn requests_are_repeated_across_an_outage() {
+    let mut sent = 0..;
+    let outage = |_: &Invocation| sent.next().filter(|n| !(200..220).contains(n)).map(Value::Int);
+    let setup = Setup { operations_max: 400, ..Setup::clients(1) };
+    let mut main = construct("once", &[], &[NodeId(1)]).main();
+    let mut ends = simulate(&mut main, &setup, &mut Answers(outage));
+    ends.retain(|event| event.kind != EventType::Invoke);
+    let is_repeated = |event: &Event| ends[220..].iter().any(|later| later.key == event.key);
+    assert!(ends[..150].iter().any(is_repeated) && ends[200..210].iter().any(is_repeated));
+}
+
 /// Returns the final phase of a workload with one client, after these operations have succeeded.
 fn finale_after(
     workload: &str,

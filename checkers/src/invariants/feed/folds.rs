@@ -36,13 +36,17 @@ pub(super) fn check(
     let is_final = |view: &&View<'_>| final_phase.is_some_and(|begin| begin < view.op.invoke.index);
     let views = || feed.views.iter().filter(is_final);
     // Each replica with a `final?` view must have all events, or else one of them. But a run waits
-    // only for the positions that appends returned.
+    // only for the positions that were known when its final phase began.
     let is_run = group.history().is_run();
     let due = final_replicas(group, "view", [final_phase, settled]).into_keys().map(Some);
     let due = due.filter(|_| final_phase.is_some());
     for place in due.chain(views().next().map(|_| None)) {
         let own = views().filter(|view| place.is_none_or(|it| it == replica(&view.op)));
-        let newest = feed.newest(|seen| place.is_some() || !seen.is_polled || !is_run).unwrap_or(0);
+        let newest = feed.newest(|seen| {
+            let is_early = seen.op.complete.map(|end| end.index) < final_phase;
+            place.is_some() || !seen.is_polled || is_early || !is_run
+        });
+        let newest = newest.unwrap_or(0);
         match own.map(|view| view.position).max() {
             None => findings.undecided(|| "a final read of the view got no answer".to_owned()),
             Some(reached) if reached < newest => {
