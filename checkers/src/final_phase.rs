@@ -18,6 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The nemesis event with which every run begins.
 pub const MAIN_PHASE: &str = "main-phase";
+/// The nemesis event of a run whose load continues after the faults, until a change succeeds.
+pub const LOAD_CONTINUED: &str = "load-continued";
 /// The nemesis event that marks the start of the final phase.
 pub const FINAL_PHASE: &str = "final-phase";
 /// The nemesis event of a run that was interrupted by a person or by the system. Its value is the
@@ -31,7 +33,7 @@ pub const RUN_ENDED: &str = "run-ended";
 
 /// Returns whether an event of the nemesis marks a phase of the run.
 pub(crate) fn is_phase(event: EventView<'_>) -> bool {
-    [MAIN_PHASE, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())
+    [MAIN_PHASE, LOAD_CONTINUED, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())
 }
 
 /// Returns how many orders are in progress, if that is the answer to a `drain`: `fail` with the

@@ -82,8 +82,9 @@ impl<'a> OpView<'a> {
     /// Returns the result if it makes sense only beside the argument, like that of `contains 1`.
     pub fn short_result(&self) -> Option<&'a Value> {
         let has_argument = !self.input().is_null() && self.verb() != "read";
-        // An add may return a map as its receipt.
-        let is_content = |it: &Value| it.as_map().is_some() && !ADDS.contains(&self.verb());
+        // An add may return a map as its receipt. Two maps are too long for a label.
+        let has_receipt = ADDS.contains(&self.verb()) && self.input().as_map().is_none();
+        let is_content = |it: &Value| it.as_map().is_some() && !has_receipt;
         let is_plain = |it: &Value| !it.is_null() && it.as_items().is_none() && !is_content(it);
         self.output().filter(|result| has_argument && is_plain(result) && *result != self.input())
     }

@@ -42,7 +42,8 @@ impl<'a> Table<'a> {
         read: OpView<'a>,
         rows: &BTreeSet<&'a Value>,
     ) -> Option<(&'a Value, OpView<'a>)> {
-        for row in rows.iter().filter(|row| self.begun.contains_key(**row)) {
+        let has_begun = |all: &Vec<OpIndex>| all.first().is_some_and(|at| Some(*at) < read.end());
+        for row in rows.iter().filter(|row| self.begun.get(**row).is_some_and(has_begun)) {
             let first = self.shown.entry(row).or_insert(read);
             *first = std::cmp::min_by_key(*first, read, OpView::end);
         }
@@ -107,8 +108,11 @@ pub fn check(history: &History, are_current: bool) -> CheckerReport {
     // They usually have the same cause as a reverse, and would outnumber it.
     for ((row, missed), read) in stale.into_iter().filter(|_| !has_reverse) {
         findings.add("stale-read", [missed, read], || {
-            let (who, earlier) = (reader(&read), describe(&missed));
-            format!("{who} lacks row {row}, although {earlier} had completed before.")
+            let earlier = match missed.verb() {
+                "read" => format!("client {} had read it", missed.process()),
+                _ => format!("{} had completed", describe(&missed)),
+            };
+            format!("{} lacks row {row}, although {earlier} before.", reader(&read))
         });
     }
     findings.report(reads, "no read succeeded")

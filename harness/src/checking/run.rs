@@ -72,10 +72,11 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 /// Returns what is wrong if no change succeeded in the load that followed the last healing. There
 /// is such load only if the changes before it had failed, too, and it lasts for the recovery time.
 pub(crate) fn stalled_changes(history: &History) -> Option<String> {
-    let healed = history.nemesis().rfind(|event| windows::outcome(*event).is_some())?;
+    let healed =
+        history.nemesis().find(|event| event.f().as_str() == final_phase::LOAD_CONTINUED)?;
     let end = final_phase::begin(history)?;
     let changes = || history.ops().filter(|op| op.invoke.index < end.index && is_change(op));
-    let last = changes().filter(|op| op.invoke.index > healed.index).last()?;
+    let last = changes().last()?;
     let successes = changes().filter(|op| op.outcome == EventType::Ok);
     let changed = successes.filter_map(|op| Some(op.complete?.time())).max();
     if changed >= Some(healed.time()) {
@@ -84,10 +85,9 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
     let since = changed.map(|time| format!(" after {:.1} s", time.0 as f64 / 1e9));
     let error = last.complete.and_then(EventView::error_line);
     Some(format!(
-        "no change succeeded{}, although the load continued for {:.0} s without faults. To allow \
-         more time, raise --recovery{}",
+        "no change succeeded{}, not even in {:.0} s without faults{}",
         since.unwrap_or_default(),
-        (last.invoke.time().0 - healed.time().0) as f64 / 1e9,
+        (end.time().0 - healed.time().0) as f64 / 1e9,
         error.map(|error| format!(". The last error: {error:.200}")).unwrap_or_default()
     ))
 }

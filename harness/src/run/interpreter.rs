@@ -26,7 +26,9 @@ use crate::world::processes::StartError;
 use crate::world::{Answer, State, World, WorldEvent};
 use anyhow::{Result, bail, ensure};
 use clients::Clients;
-use quorate_checkers::final_phase::{FINAL_PHASE, INTERRUPTED, MAIN_PHASE, NODE_DIED, RUN_ENDED};
+use quorate_checkers::final_phase::{
+    FINAL_PHASE, INTERRUPTED, LOAD_CONTINUED, MAIN_PHASE, NODE_DIED, RUN_ENDED,
+};
 use quorate_checkers::history::{Event, EventType, Nanos};
 use quorate_checkers::protocol::NOT_STARTED;
 use quorate_checkers::value::Value;
@@ -148,13 +150,20 @@ impl<'a> Interpreter<'a> {
             self.inject(&Action::End(kind))?;
             self.wait(load, Duration::MAX, |this| this.injecting.is_none())?;
         }
-        self.world.end_disturbances();
         // A simulation must be repeatable from a script, which ends at the time limit.
-        if is_generated && !self.run.plan.is_simulated() {
+        let continues = is_generated && !self.run.plan.is_simulated() && self.is_stalled();
+        if continues {
             self.await_change(load)?;
         }
+        // From now on clients are replaced, which would break the sessions of the load.
+        self.world.end_disturbances();
         self.drain(load)?;
-        self.await_nodes(load)
+        if continues { Ok(()) } else { self.await_nodes(load) }
+    }
+
+    /// Returns whether changes were tried since the end of some fault, and none has succeeded.
+    fn is_stalled(&self) -> bool {
+        self.since_change == SinceChange::Attempt && !self.is_over()
     }
 
     fn await_nodes(&mut self, load: &mut dyn Generator) -> Result<()> {
@@ -162,16 +171,14 @@ impl<'a> Interpreter<'a> {
         self.wait(load, limit, |this| this.interrupted || this.world.state().is_ready)
     }
 
-    /// If all changes since the end of some fault have failed, continues the load until one
-    /// succeeds or the recovery time is over. The final phase only reads, so it cannot distinguish
-    /// a slow failover from a database that will never accept a change again.
+    /// Waits for the nodes, and continues the load until a change succeeds or the recovery time is
+    /// over. The final phase only reads, so it cannot distinguish a slow failover from a database
+    /// that will never accept a change again.
     fn await_change(&mut self, load: &mut dyn Generator) -> Result<()> {
-        let is_stalled = |this: &Self| this.since_change == SinceChange::Attempt && !this.is_over();
-        if is_stalled(self) {
-            self.await_nodes(load)?;
-        }
+        self.note(LOAD_CONTINUED, Value::Null)?;
+        self.await_nodes(load)?;
         let deadline = after(self.world.now(), self.run.plan.limits.recovery);
-        while is_stalled(self) && self.world.now() < deadline {
+        while self.is_stalled() && self.world.now() < deadline {
             self.interpret(load, &[], TICK)?;
         }
         Ok(())

@@ -25,7 +25,9 @@ pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
             .map_or_else(String::new, |plan| format!(" of {} s", plan.time_limit.as_secs_f64()));
         let finale = at(recovery::FINAL_PHASE).map(|event| event.index);
         remarks.push(if finale.is_some_and(|finale| finale < event.index) {
-            "interrupted in the final phase".to_owned()
+            let why = event.value().as_str().and_then(|why| why.lines().next());
+            let why = why.map(|why| format!(": {why}")).unwrap_or_default();
+            format!("interrupted in the final phase{why}")
         } else {
             format!("interrupted after {seconds:.1} s{of}")
         });

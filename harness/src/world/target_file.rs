@@ -232,8 +232,10 @@ impl ClientFactory {
                 let may_follow =
                     nodes.len() > 1 && deployment.client(node).starts_with(http::SCHEME);
                 while let Err(mut why) = client.first(node, self.probe.request.clone()).await {
-                    let is_permanent = http::is_unauthorized(&why);
-                    if may_follow && !is_permanent {
+                    let is_denied = http::is_unauthorized(&why);
+                    // A user that `bootstrap` has created may not have reached the other nodes yet.
+                    let is_permanent = is_denied && node == nodes[0];
+                    if may_follow && !is_denied {
                         why.push_str(FOLLOWER_HINT);
                     }
                     first_operation.retry((why, is_permanent)).await?;

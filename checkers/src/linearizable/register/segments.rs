@@ -21,6 +21,7 @@ use super::calls::{Action, OPEN, RegisterCall, RegisterCalls, ValueId};
 use super::versions::{installs, leaves, observes};
 use crate::FxMap;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// A part of a history that can be decided on its own.
 pub(super) struct Segment {
@@ -36,8 +37,8 @@ pub(super) struct Segment {
 struct Stretch {
     /// The last completion.
     end: u32,
-    /// The indices of its calls, none of which crashed.
-    members: Vec<u32>,
+    /// The indices of its calls. Crashed calls in this range do not belong to it.
+    members: Range<u32>,
 }
 
 /// A crashed call, with its index and the value that it may install.
@@ -68,14 +69,16 @@ pub(super) fn cut(register: &RegisterCalls<'_>) -> Vec<Segment> {
     // There is no cut before `reach`, the last stretch that may need a crashed call so far.
     let (mut segments, mut current, mut reach) = (Vec::new(), first, 0);
     for (at, Stretch { end, members }) in stretches.iter().enumerate() {
-        current.calls.extend(members);
+        let members: Vec<u32> =
+            members.clone().filter(|it| calls[*it as usize].complete != OPEN).collect();
+        current.calls.extend(&members);
         while let Some(((_, last), index)) = spans.next_if(|((first, _), _)| *first == at) {
             current.calls.push(index);
             reach = last.max(reach);
         }
         let has_crashed = first_useful.is_some_and(|(_, call, _)| call.invoke < *end);
         if (reach..stretches.len() - 1).contains(&at)
-            && let Some(pivot) = pivot(calls, members, has_crashed)
+            && let Some(pivot) = pivot(calls, &members, has_crashed)
             && let Some(start) = leaves(calls[pivot as usize].action)
         {
             segments.push(current);
@@ -100,10 +103,10 @@ fn stretches(calls: &[RegisterCall]) -> Vec<Stretch> {
     let mut rest = (0..calls.len() as u32).filter(|index| call(index).complete != OPEN).peekable();
     let mut stretches = Vec::new();
     while let Some(first) = rest.next() {
-        let (mut members, mut end) = (vec![first], call(&first).complete);
+        let (mut members, mut end) = (first..first + 1, call(&first).complete);
         while let Some(index) = rest.next_if(|index| call(index).invoke < end) {
             end = end.max(call(&index).complete);
-            members.push(index);
+            members.end = index + 1;
         }
         stretches.push(Stretch { end, members });
     }

@@ -91,6 +91,6 @@ fn container(engine: &str, id: &str) -> Container {
         start: format!("{engine} start {id}"),
         pause: format!("{engine} pause {id}; {}", is("paused")),
         resume: format!("{engine} unpause {id}; {}", is("running")),
-        is_down: format!("! {}", is("running")),
+        is_down: format!("{} || {}", is("stopped"), is("exited")),
     }
 }
