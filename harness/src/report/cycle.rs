@@ -4,13 +4,13 @@
 //! The data is the [`Cycle`] in the checker's evidence.
 
 use super::axis::{head, n};
-use super::{ops, text};
+use super::ops::{self, LINE_CHARACTERS, StepRole, mop, short_key};
+use super::text;
 use maud::{Markup, html};
 use quorate_checkers::evidence::{Cycle, Step};
 use quorate_checkers::history::{History, OpIndex, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
-use serde_json::Value as Json;
 use std::f64::consts::TAU;
 
 /// The maximum number of transactions in a drawing; larger cycles are only described in words.
@@ -18,10 +18,6 @@ const DRAWN_MAX: usize = 12;
 /// The maximum number of micro-operations drawn for a transaction, not counting those that matter
 /// for the cycle.
 const LINES_MAX: usize = 7;
-/// The maximum length of a line in characters.
-const LINE_CHARACTERS: usize = 26;
-/// How many of them a key may take beside a long value.
-const KEY_CHARACTERS: usize = 14;
 
 /// The width of a drawing, and of one with only two boxes.
 const WIDTH: f64 = 960.0;
@@ -49,16 +45,6 @@ impl Member<'_> {
     fn height(&self) -> f64 {
         30.0 + self.lines.len() as f64 * LINE
     }
-}
-
-/// The role of a micro-operation in the cycle.
-pub(super) struct StepRole<'a> {
-    /// Its index in the transaction.
-    at: usize,
-    /// The element that it read, if the edge is due to that.
-    seen: Option<&'a Json>,
-    /// The element that it did not read, if the edge is due to that.
-    missing: Option<&'a Json>,
 }
 
 /// Renders the cycle; returns nothing if the anomaly has none.
@@ -157,53 +143,6 @@ fn lines(op: &OpView<'_>, roles: &[StepRole<'_>]) -> Vec<Line> {
     lines
 }
 
-/// Formats a micro-operation: `append x 3`, `r y [1,2]`, or `r y […,7,8] ✗9` for a read that did
-/// not see 9.
-pub(super) fn mop(value: &Value, role: Option<&StepRole<'_>>) -> String {
-    let Some([f, key, argument]) = value.as_list() else {
-        return text::cut(&text::visible(&value.to_string()), LINE_CHARACTERS);
-    };
-    let f = text::plain(f);
-    let room = LINE_CHARACTERS.saturating_sub(format!("{f}  {argument}").len());
-    let start = format!("{f} {} ", short_key(key, room.max(KEY_CHARACTERS)));
-    let missing = role.and_then(|role| role.missing).filter(|_| argument.as_list().is_some());
-    let end = missing.map_or_else(String::new, |missing| format!(" ✗{missing}"));
-    let room = LINE_CHARACTERS.saturating_sub(start.chars().count() + end.chars().count());
-    let shown = match argument.as_list() {
-        Some(elements) => elements_around(elements, role.and_then(|role| role.seen), room),
-        None => argument.to_string(),
-    };
-    text::cut(&text::visible(&(start + &shown + &end)), LINE_CHARACTERS)
-}
-
-/// Omits the middle of a key that is too long, because keys may differ only at either end.
-fn short_key(key: &Value, most: usize) -> String {
-    let mut key: Vec<char> = text::visible(&text::plain(key)).chars().collect();
-    if key.len() > most {
-        key.splice(most / 2..key.len() - (most - 1) / 2, ['…']);
-    }
-    key.into_iter().collect()
-}
-
-/// Formats a list. If it is too long, returns the element that matters (by default the last one)
-/// and as many elements before it as fit.
-fn elements_around(elements: &[Value], relevant: Option<&Json>, room: usize) -> String {
-    let words: Vec<String> = elements.iter().map(ToString::to_string).collect();
-    let whole = format!("[{}]", words.join(","));
-    let Some(last) = words.len().checked_sub(1).filter(|_| whole.chars().count() > room) else {
-        return whole;
-    };
-    let relevant = relevant.map(ToString::to_string);
-    let at = relevant.and_then(|relevant| words.iter().position(|word| *word == relevant));
-    let end = at.unwrap_or(last);
-    let after = if end < last { ",…]" } else { "]" };
-    let before = if end > 0 { "[…," } else { "[" };
-    let with = |from: usize| format!("{before}{}{after}", words[from..=end].join(","));
-    let fits = |from: &usize| with(*from).chars().count() <= room;
-    // The longest variant that fits, or else only the element.
-    with((end.saturating_sub(LINE_CHARACTERS).max(1)..=end).find(fits).unwrap_or(end))
-}
-
 /// Places the boxes on an ellipse, the first at the left; two boxes are side by side. Returns the
 /// total height.
 fn place(members: &mut [Member<'_>]) -> f64 {
@@ -298,26 +237,4 @@ fn edge_of_box(member: &Member<'_>, (x, y): (f64, f64)) -> (f64, f64) {
     let (half_x, half_y) = (BOX / 2.0 + 3.0, member.height() / 2.0 + 3.0);
     let share = (half_x / dx.abs().max(1e-6)).min(half_y / dy.abs().max(1e-6));
     (member.x + dx * share, member.y + dy * share)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_lists_show_the_relevant_elements() {
-        let list = |n: i64| Value::List((1..=n).map(Value::from).collect());
-        let read = |n| Value::List([Value::from("r"), Value::from("x"), list(n)].into());
-        let seen = |element: &Json| {
-            mop(&read(30), Some(&StepRole { at: 0, seen: Some(element), missing: None }))
-        };
-        assert_eq!(mop(&read(3), None), "r x [1,2,3]");
-        let long = Value::from_json(r#"["r","tenants/7/accounts/12",[1,2]]"#).unwrap();
-        assert_eq!(mop(&long, None), "r tenants/7…ounts/12 [1,2]");
-        assert_eq!(mop(&read(30), None), "r x […,25,26,27,28,29,30]");
-        assert_eq!(seen(&Json::from(12)), "r x […,6,7,8,9,10,11,12,…]");
-        let missing = Json::from(31);
-        let role = StepRole { at: 0, seen: None, missing: Some(&missing) };
-        assert_eq!(mop(&read(30), Some(&role)), "r x […,26,27,28,29,30] ✗31");
-    }
 }

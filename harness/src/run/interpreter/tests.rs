@@ -60,7 +60,9 @@ impl World for Slow {
         State { time: self.now, statuses, role_changes: &[], is_ready: true, sent: Value::Null }
     }
 
-    fn end_disturbances(&mut self) {}
+    fn end_disturbances(&mut self) {
+        self.answer = |_| panic!("clients may be replaced now, so the load must be over");
+    }
 
     fn stop(self: Box<Self>) -> Remains {
         Remains::default()
