@@ -18,9 +18,9 @@ use crate::node::RequestId;
 impl Simulation {
     pub(super) fn boot(&mut self, node: usize) -> Result<(), Stop> {
         let host = &mut self.hosts[node];
-        let journal = host.disk.boot().map_err(|error| error.to_string());
-        let records = journal.as_ref().map_or(0, |journal| journal.len() as u64);
-        if let Err(why) = journal.and_then(|all| self.nodes.boot(node, host.config.clone(), all)) {
+        let journal = host.disk.durable().to_vec();
+        let records = journal.len() as u64;
+        if let Err(why) = self.nodes.boot(node, host.config.clone(), journal) {
             host.state = ProcessState::Down;
             self.report_stop(node, why);
             return Ok(());

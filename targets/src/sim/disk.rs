@@ -4,17 +4,15 @@
 //! the writes that were made before it *began*. A rewrite is a single write: it becomes durable
 //! completely or not at all.
 //!
-//! Records have checksums, as in the real host's journal. At boot, a torn last record is cut off,
-//! and a damaged record in the middle is an error. A damaged last record cannot be distinguished
-//! from a torn one and is lost silently. After a failed sync, the contents of the disk are
-//! unknown, so the node has to stop (Rebello et al., "Can Applications Recover from fsync
-//! Failures?", USENIX ATC 2020). It also stops when the disk is full.
+//! A torn last record is cut off, as in the real host's journal. After a failed sync, the contents
+//! of the disk are unknown, so the node has to stop (Rebello et al., "Can Applications Recover from
+//! fsync Failures?", USENIX ATC 2020). It also stops when the disk is full.
 
 use super::time::{Delay, Nanos, Ppm, below};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// The unsynced writes that survive a power failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,14 +79,6 @@ pub enum DiskError {
     /// A sync has failed.
     #[error("the journal could not be synced")]
     SyncFailed,
-    /// A record in the middle is damaged.
-    #[error("journal record {record} of {records}: checksum mismatch")]
-    Corrupt {
-        /// The number of the record, from 1.
-        record: usize,
-        /// The total number of records.
-        records: usize,
-    },
 }
 
 #[derive(Debug)]
@@ -113,8 +103,6 @@ pub(super) struct Disk<R> {
     overdue: bool,
     /// The number of records once all writes are synced.
     records: u64,
-    /// Damaged records, by index in `durable`.
-    damaged: BTreeSet<usize>,
 }
 
 impl<R: Clone> Disk<R> {
@@ -129,7 +117,6 @@ impl<R: Clone> Disk<R> {
             syncing: None,
             overdue: false,
             records: 0,
-            damaged: BTreeSet::new(),
         }
     }
 
@@ -195,10 +182,7 @@ impl<R: Clone> Disk<R> {
         for _ in 0..writes {
             match self.unsynced.pop_front() {
                 Some(Write::Append(record)) => self.durable.push(record),
-                Some(Write::Replace(records)) => {
-                    self.durable = records;
-                    self.damaged.clear();
-                }
+                Some(Write::Replace(records)) => self.durable = records,
                 None => break,
             }
             self.synced += 1;
@@ -245,14 +229,13 @@ impl<R: Clone> Disk<R> {
         self.make_durable(below(choices, word));
     }
 
-    /// With probability 1/2, leaves half of the next write on disk, as a record with a wrong
-    /// checksum. Half of a rewrite is a file that was never renamed and is ignored.
+    /// With probability 1/2, leaves half of the next write on disk, which the next boot would
+    /// cut off. Half of a rewrite is a file that was never renamed and is ignored.
     fn tear_next_write(&mut self) {
         if self.rng.next_u64() & 1 == 0
             && let Some(Write::Append(_)) = self.unsynced.front()
         {
-            self.damaged.insert(self.durable.len());
-            self.make_durable(1);
+            self.unsynced.pop_front();
         }
     }
 
@@ -266,49 +249,15 @@ impl<R: Clone> Disk<R> {
         lost
     }
 
-    /// Returns the records for a booting node, without a damaged tail. Must not be called while the
-    /// node is running.
-    pub(super) fn boot(&mut self) -> Result<Vec<R>, DiskError> {
-        let records = self.durable.len();
-        if let Some(first) = self.damaged.first().copied() {
-            if first + 1 < records {
-                return Err(DiskError::Corrupt { record: first + 1, records });
-            }
-            self.durable.truncate(first);
-            self.damaged.clear();
-            self.records = self.durable.len() as u64;
-        }
-        Ok(self.durable.clone())
-    }
-
-    /// Flips a bit in a durable record: the `nth` from the end, or a random one. Returns the
-    /// number of the record, from 1, or `None` if there is no such record.
-    pub(super) fn flip(&mut self, nth: Option<usize>) -> Option<usize> {
-        let records = self.durable.len();
-        let word = self.rng.next_u64();
-        let drawn = below(records as u64, word) as usize;
-        let index = nth.map_or(Some(drawn), |nth| records.checked_sub(nth + 1))?;
-        (index < records).then(|| {
-            self.damaged.insert(index);
-            index + 1
-        })
-    }
-
-    /// Restores damaged records from a good copy.
-    pub(super) fn repair(&mut self) {
-        self.damaged.clear();
-    }
-
     /// Changes the behaviour of the disk. Returns whether a hanging sync ends now.
     pub(super) fn set_behaviour(&mut self, behaviour: DiskBehaviour) -> bool {
         self.behaviour = behaviour;
         !behaviour.stuck && std::mem::take(&mut self.overdue)
     }
 
-    /// Returns the durable records up to the first damaged one.
+    /// Returns the durable records.
     pub(super) fn durable(&self) -> &[R] {
-        let intact = self.damaged.first().copied().unwrap_or(self.durable.len());
-        &self.durable[..intact]
+        &self.durable
     }
 }
 

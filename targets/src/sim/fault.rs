@@ -71,20 +71,6 @@ pub enum Fault {
         /// The new behaviour.
         disk: DiskBehaviour,
     },
-    /// Flips a bit in a record on disk. The next boot fails, or drops the record if it is the last
-    /// one.
-    BitFlip {
-        /// The node.
-        node: NodeId,
-        /// The record, counted from the end (0 is the last); a random one if absent.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        from_end: Option<usize>,
-    },
-    /// Restores damaged records from a good copy.
-    Repair {
-        /// The node.
-        node: NodeId,
-    },
 }
 
 /// Whether a fault was applied.
@@ -108,9 +94,7 @@ impl Fault {
             | Fault::Pause { node }
             | Fault::Resume { node }
             | Fault::Clock { node, .. }
-            | Fault::Disk { node, .. }
-            | Fault::BitFlip { node, .. }
-            | Fault::Repair { node } => Some(*node),
+            | Fault::Disk { node, .. } => Some(*node),
         }
     }
 }

@@ -83,10 +83,6 @@ impl Simulation {
                     self.schedule(node, Nanos::ZERO, ProcessEvent::Synced);
                 }
             }
-            (Fault::BitFlip { from_end, .. }, _) => {
-                host.disk.flip(*from_end).ok_or("there is no such record")?;
-            }
-            (Fault::Repair { .. }, _) => host.disk.repair(),
             (Fault::Gate { .. } | Fault::OpenAll | Fault::Link { .. }, _) => {}
         }
         Ok(())

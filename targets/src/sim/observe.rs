@@ -38,7 +38,7 @@ impl<'a, N: Node> View<'a, N> {
         (1..).zip(self.nodes).filter_map(|(id, node)| Some((NodeId(id), node.as_ref()?)))
     }
 
-    /// Returns the durable records of a node's journal, up to the first damaged one.
+    /// Returns the durable records of a node's journal.
     pub fn journal(&self, id: NodeId) -> impl DoubleEndedIterator<Item = &'a N::Record> + Clone {
         let host = usize::from(id.0).checked_sub(1).and_then(|index| self.hosts.get(index));
         host.map_or(&[][..], |host| host.disk.durable())

@@ -174,7 +174,7 @@ impl Simulation {
         let disk = &mut self.hosts[node].disk;
         let lost = match error {
             DiskError::SyncFailed => disk.sync_failed(),
-            DiskError::Full | DiskError::TooSlow | DiskError::Corrupt { .. } => disk.on_crash(),
+            DiskError::Full | DiskError::TooSlow => disk.on_crash(),
         };
         self.die(node, lost);
         self.report_stop(node, error.to_string());

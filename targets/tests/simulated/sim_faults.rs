@@ -114,7 +114,6 @@ fn inapplicable_faults_are_skipped() {
         Fault::Gate { from: N1, to: N1, gate: Gate::Cut },
         Fault::Start { node: N1 },
         Fault::Resume { node: N1 },
-        Fault::BitFlip { node: N1, from_end: None },
     ] {
         assert!(matches!(world.inject(&fault), Injected::Skipped(_)), "{fault:?}");
     }
@@ -351,31 +350,6 @@ fn the_backlog_of_a_paused_node_is_limited() {
     }
     world.inject(&Fault::Resume { node: N1 });
     assert_eq!(run(&mut world, MS).len(), BACKLOG_MAX);
-}
-
-#[test]
-fn a_flipped_bit_prevents_the_boot_or_drops_the_last_record() {
-    for (from_end, comes_up) in [(1, false), (0, true)] {
-        let mut world = scenario(1);
-        for value in 1..=3 {
-            world.submit(N1, Request::Write(value));
-        }
-        run(&mut world, Nanos::from_millis(50));
-        world.inject(&Fault::BitFlip { node: N1, from_end: Some(from_end) });
-        world.inject(&Fault::Kill { node: N1 });
-        world.inject(&Fault::Start { node: N1 });
-        let out = run(&mut world, MS);
-        if comes_up {
-            assert_eq!(world.node(N1).unwrap().values, [1, 2]);
-            continue;
-        }
-        let why = "journal record 2 of 3: checksum mismatch".to_owned();
-        assert_eq!(out, [Output::Stopped { node: N1, why }]);
-        world.inject(&Fault::Repair { node: N1 });
-        world.inject(&Fault::Start { node: N1 });
-        run(&mut world, MS);
-        assert_eq!(world.node(N1).unwrap().values, [1, 2, 3]);
-    }
 }
 
 #[test]

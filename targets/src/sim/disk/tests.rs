@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::seed::Seed;
+use std::collections::BTreeSet;
 
 fn disk(survival: Survival) -> Disk<u32> {
     let behaviour = DiskBehaviour { survival, ..DiskBehaviour::healthy(Delay::NONE) };
@@ -21,14 +22,14 @@ fn a_sync_covers_only_writes_before_its_start() {
     let mut disk = disk(Survival::Nothing);
     assert!(disk.end_sync().unwrap());
     assert_eq!(disk.on_power_failure(), 4);
-    assert_eq!(disk.boot().unwrap(), [0, 1, 2, 3]);
+    assert_eq!(disk.durable(), [0, 1, 2, 3]);
 }
 
 #[test]
 fn an_unfinished_sync_covers_nothing() {
     let mut disk = disk(Survival::Nothing);
     assert_eq!(disk.on_power_failure(), 8);
-    assert_eq!(disk.boot().unwrap(), [0u32; 0]);
+    assert_eq!(disk.durable(), [0u32; 0]);
 }
 
 #[test]
@@ -37,9 +38,9 @@ fn any_prefix_of_the_writes_can_survive() {
     for seed in 0..200 {
         let mut disk = disk(Survival::Prefix);
         disk.rng = Seed(seed).stream("disk/n1");
-        disk.on_power_failure();
-        torn += disk.damaged.len();
-        let found = disk.boot().unwrap();
+        let lost = disk.on_power_failure();
+        torn += 8 - lost - disk.durable().len();
+        let found = disk.durable();
         assert!(found.iter().copied().eq(0..found.len() as u32));
         lengths.insert(found.len());
     }
@@ -58,7 +59,7 @@ fn a_rewrite_is_atomic() {
             disk.replace(vec![100, 101]).unwrap();
             disk.append(102).unwrap();
             let _ = if power { disk.on_power_failure() } else { disk.on_crash() };
-            outcomes.insert((power, disk.boot().unwrap()));
+            outcomes.insert((power, disk.durable().to_vec()));
         }
     }
     let after = |power, records: &[u32]| outcomes.contains(&(power, records.to_vec()));
@@ -76,7 +77,7 @@ fn a_rewrite_is_atomic() {
 fn a_process_crash_loses_no_writes() {
     let mut disk = disk(Survival::Nothing);
     assert_eq!(disk.on_crash(), 0);
-    assert_eq!(disk.boot().unwrap().len(), 8);
+    assert_eq!(disk.durable().len(), 8);
 }
 
 #[test]
@@ -89,18 +90,6 @@ fn a_full_disk_refuses_writes_until_a_rewrite() {
 }
 
 #[test]
-fn only_a_damaged_last_record_is_dropped() {
-    let mut disk = disk(Survival::Everything);
-    disk.on_power_failure();
-    assert_eq!(disk.flip(Some(3)), Some(5));
-    assert_eq!(disk.boot(), Err(DiskError::Corrupt { record: 5, records: 8 }));
-    disk.repair();
-    assert_eq!(disk.flip(Some(0)), Some(8));
-    assert_eq!(disk.boot().unwrap().len(), 7);
-    assert_eq!(disk.flip(Some(7)), None);
-}
-
-#[test]
 fn a_sync_can_hang_and_fail() {
     let mut disk = disk(Survival::Nothing);
     disk.behaviour.stuck = true;
@@ -109,5 +98,5 @@ fn a_sync_can_hang_and_fail() {
     disk.behaviour = DiskBehaviour { stuck: false, fail: Ppm::ALWAYS, ..disk.behaviour };
     assert_eq!(disk.end_sync(), Err(DiskError::SyncFailed));
     disk.sync_failed();
-    assert!(disk.boot().unwrap().len() <= 8);
+    assert!(disk.durable().len() <= 8);
 }
