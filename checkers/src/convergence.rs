@@ -19,7 +19,7 @@
 use crate::counter::is_subset_sum;
 use crate::figures::Quantiles;
 use crate::final_phase::{self, KeyPhase, key_text, plain};
-use crate::findings::Findings;
+use crate::findings::{Findings, changes_or_shows};
 use crate::history::{EventType, History, KeyGroup, OpIndex, OpView};
 use crate::linearizable::describe::counted;
 use crate::value::Value;
@@ -63,6 +63,9 @@ pub fn check(history: &History) -> CheckerReport {
     let when = if is_healed { "After all faults had ended" } else { "At the end" };
     let (mut findings, mut latencies) = (Findings::new("convergence"), Vec::new());
     findings.need_real_time(history);
+    for adds in ["add", "broadcast"] {
+        findings.need_keys(&history.ops().filter(changes_or_shows), adds);
+    }
     let (mut keys, mut diverged, mut nodes) = (0, 0_u64, BTreeSet::new());
     let partition = history.by_key();
     for group in partition.groups() {

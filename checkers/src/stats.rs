@@ -86,7 +86,9 @@ pub fn check(history: &History) -> CheckerReport {
 /// characters.
 fn first_error(history: &History, is_selected: impl Fn(&str) -> bool) -> Option<String> {
     let mut ends = history.ops().filter(|op| is_selected(op.f().as_str()));
-    let detail = ends.find_map(|op| op.complete?.error_detail())?;
+    let end = ends.find_map(|op| op.complete.filter(|end| end.error().is_some()))?;
+    // A number, such as the value that a `cas` found, says nothing without its label.
+    let detail = end.error_detail().filter(|detail| detail.as_str().is_some()).or(end.error())?;
     Some(key_text(detail).chars().take(ERROR_MAX).collect())
 }
 

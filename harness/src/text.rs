@@ -68,6 +68,22 @@ pub(crate) fn cut(text: &str, max: usize) -> String {
     }
 }
 
+/// Omits the middle of a text that is too long, because keys and values may differ only at either
+/// end.
+pub(crate) fn cut_middle(text: &str, max: usize) -> String {
+    let mut letters: Vec<char> = text.chars().collect();
+    if letters.len() > max {
+        letters.splice(max / 2..letters.len() - (max - 1) / 2, ['…']);
+    }
+    letters.into_iter().collect()
+}
+
+/// Cuts the description of an operation named `f`. A transaction loses its end, because two halves
+/// of different steps would look like one step.
+pub(crate) fn cut_operation(f: &str, text: &str, max: usize) -> String {
+    if f == "txn" { cut(text, max) } else { cut_middle(text, max) }
+}
+
 /// Formats a count, as in `1 write` or `1,234 writes`.
 pub(crate) fn count(n: usize, one: &str) -> String {
     let s = if n == 1 { "" } else { "s" };

@@ -33,12 +33,18 @@ pub struct Client {
     book: AddressBook,
     policy: Policy,
     http: reqwest::Client,
+    is_denied: bool,
 }
 
 impl Client {
     /// Creates a client that finds nodes through `book`.
     pub fn new(book: AddressBook, policy: Policy) -> Result<Self, ClientError> {
-        Ok(Client { book, policy, http: http_client()? })
+        Ok(Client { book, policy, http: http_client()?, is_denied: false })
+    }
+
+    /// Returns whether the latest attempt got status 401: the password is wrong or missing.
+    pub fn is_denied(&self) -> bool {
+        self.is_denied
     }
 
     /// Sends a request to `node`, with retries if the policy allows them and they are harmless.

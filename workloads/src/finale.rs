@@ -5,6 +5,7 @@
 //! its operation until the answer is complete. A database may need time to elect a leader, to
 //! repair replicas or to redeliver messages. So an answer that lacks something is final only if
 //! nothing new comes for the whole *recovery time* of the run, during which the database answers.
+//! A failure stops that clock until the same request is answered again.
 //! Tasks without an answer are given up when no task has made progress for that long, and one more
 //! attempt has failed.
 //! [`FinalPhase::unfinished`] reports them, and then the verdict is "unknown" instead of "lost".
@@ -14,6 +15,7 @@
 use crate::generator::source::RoundRobin;
 use crate::generator::{Context, Generator, Invocation, Next, after};
 use quorate_checkers::history::{Event, EventType, Events, Nanos, Process};
+use quorate_checkers::value::Name;
 use quorate_targets::node::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -78,15 +80,48 @@ impl<F: FnMut(&Event) -> Progress + Send> Task for Repeated<F> {
     }
 }
 
+/// The name of an operation, and its node if it names one.
+type Request = (Name, Option<NodeId>);
+
 /// A task in progress.
 struct OpenTask {
     task: Box<dyn Task>,
-    /// When the database began to answer without any news.
+    /// When the database began to answer without any news, plus the time of its failures since.
     quiet: Option<Nanos>,
     /// When its last attempt began.
     tried: Nanos,
+    /// When an attempt last ended.
+    ended: Nanos,
+    /// The requests whose last attempt failed, and since when they have had no answer.
+    failing: BTreeMap<Request, Nanos>,
     /// If it asks all clients: when each thread last tried it, unless that brought news.
     asked: BTreeMap<usize, Nanos>,
+}
+
+impl OpenTask {
+    fn new(task: Box<dyn Task>, now: Nanos) -> OpenTask {
+        let (failing, asked) = (BTreeMap::new(), BTreeMap::new());
+        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked }
+    }
+
+    /// Processes the end of an attempt. The quiet time begins anew after news, and after a request
+    /// has failed for the whole recovery time. Shorter failures only do not count for it.
+    fn end(&mut self, request: Request, progress: Progress, now: Nanos, recovery: Duration) {
+        if progress == Progress::Failed || !self.failing.is_empty() {
+            let passed = now.0.saturating_sub(self.ended.0);
+            self.quiet = self.quiet.map(|since| Nanos(since.0 + passed));
+        }
+        self.ended = now;
+        let begins_anew = if progress == Progress::Failed {
+            let since = *self.failing.entry(request).or_insert(self.tried);
+            // A consumer that failed may have hidden a message until its next delivery.
+            after(since, recovery) <= self.tried || self.task.asks_all_clients()
+        } else {
+            self.failing.remove(&request);
+            progress == Progress::New
+        };
+        self.quiet = self.quiet.filter(|_| !begins_anew);
+    }
 }
 
 /// The generator of the final phase.
@@ -100,8 +135,8 @@ pub struct FinalPhase {
     due: BTreeSet<(Nanos, usize)>,
     /// The clients that have the state of a task.
     clients: BTreeMap<usize, Process>,
-    /// The task that each thread runs.
-    in_flight: BTreeMap<usize, usize>,
+    /// The task that each thread runs, with its request.
+    in_flight: BTreeMap<usize, (usize, Request)>,
     turn: RoundRobin,
     /// When a task last made progress.
     progress: Nanos,
@@ -163,8 +198,7 @@ impl FinalPhase {
         self.progress = now;
         for task in stage {
             self.clients.extend(task.client().map(|client| (self.begun, client)));
-            let open = OpenTask { task, quiet: None, tried: now, asked: BTreeMap::new() };
-            self.open.insert(self.begun, open);
+            self.open.insert(self.begun, OpenTask::new(task, now));
             self.due.insert((now, self.begun));
             self.begun += 1;
         }
@@ -243,9 +277,9 @@ impl Generator for FinalPhase {
             }
             self.due.remove(&entry);
             self.turn.take(&[thread]);
-            self.in_flight.insert(thread, entry.1);
             open.tried = now;
             let invocation = open.task.next(context.threads[thread]);
+            self.in_flight.insert(thread, (entry.1, (invocation.f.clone(), invocation.node)));
             return Next::Op { thread, invocation };
         }
         let next = self.due.iter().map(|(due, _)| *due).find(|due| *due > now);
@@ -257,14 +291,14 @@ impl Generator for FinalPhase {
         if event.kind == EventType::Invoke {
             return;
         }
-        let Some(number) = self.in_flight.remove(&thread) else { return };
+        let Some((number, request)) = self.in_flight.remove(&thread) else { return };
         let Some(open) = self.open.get_mut(&number) else { return };
         let (now, progress) = (event.time, open.task.update(event));
         if matches!(progress, Progress::New | Progress::Complete) {
             self.progress = now;
             open.asked.remove(&thread);
         }
-        open.quiet = open.quiet.filter(|_| matches!(progress, Progress::Same | Progress::Partial));
+        open.end(request, progress, now, self.recovery);
         let pause = match progress {
             Progress::Complete => return self.close(number),
             Progress::New => Duration::ZERO,
@@ -275,7 +309,8 @@ impl Generator for FinalPhase {
             }
             Progress::Same | Progress::Partial => {
                 let since = *open.quiet.get_or_insert(now);
-                if progress == Progress::Same && after(since, self.recovery) <= now {
+                let is_answered = progress == Progress::Same && open.failing.is_empty();
+                if is_answered && after(since, self.recovery) <= now {
                     return self.close(number);
                 }
                 pause(since, now)

@@ -3,7 +3,10 @@
 //! Each client acquires a lock, writes a few times under its protection, and releases it. All
 //! these operations have the same value, which identifies the hold. A client that is delayed in
 //! its critical section does not notice that its lease expires, like any program that relies on
-//! such a lock.
+//! such a lock. Holders wait for the end of an outage, which shows whether their locks survive it.
+//!
+//! A lock that may stay taken without a holder is replaced with a new one. Otherwise a service with
+//! long leases would soon have no free lock. To repeat a release could end the hold of another.
 //!
 //! Errors are those of [`crate::completion`]. Acquiring a lock that another client holds is `fail`
 //! with the label `held`.
@@ -16,6 +19,7 @@ use crate::kv;
 use crate::options::{OptionSpec, Options};
 use crate::workload::{Completion, Constructed, Workload};
 use quorate_checkers::history::{Event, EventType, Events};
+use quorate_checkers::value::Value;
 use quorate_targets::api::{self, Outcome, Request, kv::Session, lock};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -39,11 +43,11 @@ struct Lock {
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
-    let locks = options.number(&LOCKS, 1, 10_000)?;
+    let locks = (0..options.number(&LOCKS, 1, 10_000)?).collect();
     let lease_ms = 1000 * options.number(&LEASE, 1, 86_400)?;
     let writes = options.number(&WRITES, 1, 10_000)?;
     let (rng, turn) = (seed.stream("lock"), RoundRobin::default());
-    let load = Load { locks, writes, rng, turn, holds: 0, next: Vec::new() };
+    let load = Load { locks, writes, rng, turn, holds: 0, failures: 0, next: Vec::new() };
     Ok(Box::new(Lock { load, lease_ms, nodes: nodes.to_vec() }))
 }
 
@@ -99,14 +103,35 @@ enum Step {
 /// The generator of the main phase, which never ends.
 #[derive(Clone, Debug)]
 struct Load {
-    locks: u64,
+    /// The numbers of the locks in use.
+    locks: Vec<u64>,
     writes: u64,
     rng: ChaCha8Rng,
     turn: RoundRobin,
     /// The number of attempts to acquire a lock, which numbers the holds.
     holds: i64,
+    /// The number of operations that have ended since one succeeded.
+    failures: usize,
     /// The next step of each thread.
     next: Vec<Step>,
+}
+
+impl Load {
+    /// Replaces a lock with a new one, unless a client holds it.
+    fn replace(&mut self, key: Option<&Value>) {
+        let is_held = self.next.iter().any(|step| match step {
+            Step::Acquire => false,
+            Step::Write(next, _) | Step::Release(next) => next.key.as_ref() == key,
+        });
+        if !is_held && let Some(at) = self.locks.iter().position(|it| Some(&name(*it)) == key) {
+            let count = self.locks.len() as u64;
+            self.locks[at] += count;
+        }
+    }
+}
+
+fn name(lock: u64) -> Value {
+    Value::str(format!("l{lock}"))
 }
 
 impl Generator for Load {
@@ -116,15 +141,15 @@ impl Generator for Load {
         let invocation = match &self.next[thread] {
             Step::Acquire => {
                 self.holds += 1;
-                let lock = self.rng.random_range(0..self.locks);
-                Invocation::new("acquire").key(format!("l{lock}")).value(self.holds)
+                let lock = self.locks[self.rng.random_range(0..self.locks.len())];
+                Invocation::new("acquire").key(name(lock)).value(self.holds)
             }
             Step::Write(invocation, _) | Step::Release(invocation) => invocation.clone(),
         };
         Next::Op { thread, invocation }
     }
 
-    fn update(&mut self, _: &Context<'_>, thread: usize, event: &Event) {
+    fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event) {
         let Some(next) = self.next.get_mut(thread) else { return };
         let of = |f: &str| {
             let key = event.key.clone().unwrap_or_default();
@@ -133,14 +158,24 @@ impl Generator for Load {
         if event.kind == EventType::Invoke {
             return;
         }
+        self.failures = if event.kind == EventType::Ok { 0 } else { self.failures + 1 };
+        // The first client never waits, because the service may refuse all old holders for ever.
+        let waits = self.failures > context.threads.len() && thread > 0;
         *next = match (event.f.as_str(), &*next) {
             ("acquire", _) if event.kind == EventType::Ok => {
                 Step::Write(of("write"), self.writes - 1)
             }
-            // The client continues whatever the outcome of a write is.
+            ("write", _) if waits => return,
+            // Otherwise the client continues whatever the outcome of a write is.
             ("write", Step::Write(write, more @ 1..)) => Step::Write(write.clone(), more - 1),
             ("write", _) => Step::Release(of("release")),
             _ => Step::Acquire,
         };
+        if matches!(
+            (event.f.as_str(), event.kind),
+            ("acquire" | "release", EventType::Info) | ("release", EventType::Fail)
+        ) {
+            self.replace(event.key.as_ref());
+        }
     }
 }

@@ -44,7 +44,7 @@ pub const OPTIONS: &[OptionSpec] =
     &[CUSTOMERS, ITEMS, ORDERS_PER_CUSTOMER, ORDERS_PER_ITEM, PLACE, CANCEL, READ];
 
 /// Creates the workload.
-pub(crate) fn workload(options: &Options, seed: Seed, _: &[NodeId]) -> Constructed {
+pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
     let weight = |spec| options.weight(spec);
     let weights =
         Weights { place: weight(&PLACE)?, cancel: weight(&CANCEL)?, read: weight(&READ)? };
@@ -58,20 +58,24 @@ pub(crate) fn workload(options: &Options, seed: Seed, _: &[NodeId]) -> Construct
     };
     let customers = names('c', &CUSTOMERS, &ORDERS_PER_CUSTOMER)?;
     let items = names('i', &ITEMS, &ORDERS_PER_ITEM)?;
-    Ok(Box::new(Shop::new(weights, customers, items, seed.stream("main"))))
+    Ok(Box::new(Shop::new(weights, customers, items, seed.stream("main"), nodes)))
 }
 
 /// Waits until no order is in progress. The answer that some are is news if there are fewer than
 /// before. If the number stays the same, they are stuck.
 fn drain(request: Invocation) -> Box<dyn Task> {
     let mut before: Option<Value> = None;
-    repeated(request, move |event| match still_open(&event.f, event.error.as_ref()) {
-        _ if event.kind == EventType::Ok => Progress::Complete,
-        None => Progress::Failed,
-        open if open == before.as_ref() => Progress::Same,
-        open => {
-            before = open.cloned();
-            Progress::New
+    repeated(request, move |event| {
+        // A client process may return their number as its result.
+        let returned = matches!(event.value, Value::Int(1..)).then_some(&event.value);
+        match returned.or(still_open(&event.f, event.error.as_ref())) {
+            None if event.kind == EventType::Ok => Progress::Complete,
+            None => Progress::Failed,
+            open if open == before.as_ref() => Progress::Same,
+            open => {
+                before = open.cloned();
+                Progress::New
+            }
         }
     })
 }
@@ -83,7 +87,7 @@ impl Workload for Shop {
 
     fn finale(&mut self, _: Events<'_>) -> FinalPhase {
         let request = |f: &str, service: &'static str| {
-            Invocation::new(f).key(service).at(calls::node_of(service))
+            Invocation::new(f).key(service).at(self.node_of(service))
         };
         let stage = |f: &str, services: &[&'static str]| {
             services.iter().map(|service| until_ok(request(f, service))).collect()

@@ -153,8 +153,8 @@ struct Load {
 /// The state of a client's watch.
 #[derive(Clone, Copy, Debug)]
 enum State {
-    /// There is no watch.
-    Ended,
+    /// There is no watch. This revision was the newest when the last one ended; 0 at first.
+    Ended(i64),
     /// The last poll returned messages, up to this revision.
     Reports(i64),
     /// This many polls in a row returned no messages.
@@ -175,7 +175,9 @@ impl Load {
     fn watch(&mut self, watcher: usize) -> Invocation {
         let watch = Invocation::new("watch");
         let from = match self.watches[watcher] {
-            State::Ended => return watch.value(0),
+            // A node that has restarted must still have the changes from before.
+            State::Ended(newest @ 1..) if self.rng.random_ratio(3, 4) => newest - FAR,
+            State::Ended(_) => return watch.value(0),
             _ if self.progress && self.rng.random_ratio(1, 4) => self.newest - FAR,
             State::Reports(seen) if self.rng.random_ratio(1, LOOKS) => {
                 match self.rng.random_range(0..3) {
@@ -195,7 +197,7 @@ impl Load {
 impl Generator for Load {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         let watchers = self.watchers.min(context.threads.len() / 2).max(1);
-        self.watches.resize(watchers, State::Ended);
+        self.watches.resize(watchers, State::Ended(0));
         let Some(thread) = self.turn.take(allowed) else { return Next::Pending(None) };
         let invocation = if thread < watchers { self.watch(thread) } else { self.put() };
         Next::Op { thread, invocation }
@@ -204,7 +206,6 @@ impl Generator for Load {
     fn update(&mut self, _: &Context<'_>, thread: usize, event: &Event) {
         let watch = self.watches.get_mut(thread);
         match (event.kind, watch) {
-            (EventType::Invoke, _) => {}
             (EventType::Ok, Some(watch)) => {
                 *watch = match (newest_message(&event.value), *watch) {
                     (Some(newest), _) => State::Reports(newest),
@@ -215,8 +216,8 @@ impl Generator for Load {
             (EventType::Ok, None) => {
                 self.newest = self.newest.max(revision(&event.value).unwrap_or(0));
             }
-            (_, Some(watch)) => *watch = State::Ended,
-            (_, None) => {}
+            (EventType::Invoke, _) | (_, None | Some(State::Ended(_))) => {}
+            (_, Some(watch)) => *watch = State::Ended(self.newest),
         }
     }
 }
@@ -226,9 +227,13 @@ fn revision(value: &Value) -> Option<i64> {
     value.as_list()?.first()?.as_int()
 }
 
-/// Returns the newest revision in the result of a `watch`.
+/// Returns the newest revision that a `watch` reported or announced. The store may be further.
 fn newest_message(value: &Value) -> Option<i64> {
-    value.as_list()?.iter().filter_map(revision).max()
+    let reached = |message: &Value| match message.as_list()?.get(1)?.as_list()?.last() {
+        Some(change) => change.as_list()?.get(2)?.as_int(),
+        None => revision(message),
+    };
+    value.as_list()?.iter().filter_map(reached).max()
 }
 
 /// Returns the clients whose watch is open after these events, each with the revision up to which

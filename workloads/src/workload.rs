@@ -78,11 +78,10 @@ pub trait Workload: Send {
     }
 }
 
-/// Checks whether an operation of a workload asks for a change. A `cas` does not count, because it
-/// may fail in a healthy database.
+/// Checks whether an operation of a workload asks for a change.
 pub fn is_change(f: &str, value: &Value) -> bool {
-    let names = "acquire add append broadcast enqueue generate inc insert place put request send \
-                 transfer write";
+    let names = "acquire add append broadcast cas enqueue generate inc insert place put request \
+                 send transfer write";
     has_writes(value) || names.split(' ').any(|name| name == f)
 }
 

@@ -6,6 +6,10 @@
 //! lock stays until its last `write` ended, or began if the client crashed then. An expired lease
 //! does not end the section, because the client cannot know that it has expired.
 //!
+//! A service may refuse the writes of a holder whose lease has expired (fencing). So if a write
+//! fails and no later one succeeds, the section is certain only until the last one that succeeded.
+//! If another client gets the lock in the rest of the section, the verdict is unknown.
+//!
 //! A process holds a lock once at a time. A client that crashed may go on under another process
 //! number, so an operation of a process that does not hold the lock belongs to the last process
 //! that tried to acquire it with the same value, unless that is `null` or several clients use it.
@@ -34,13 +38,34 @@ struct Section<'a> {
     acquire: OpView<'a>,
     /// The operation that ends the section; `None` if the client did nothing with the lock.
     last: Option<OpView<'a>>,
+    /// The last write that succeeded.
+    accepted: Option<OpView<'a>>,
+    /// Whether a write failed after that.
+    is_refused: bool,
 }
 
 impl<'a> Section<'a> {
+    fn new(acquire: OpView<'a>) -> Self {
+        Section { acquire, last: None, accepted: None, is_refused: false }
+    }
+
+    fn write(&mut self, op: OpView<'a>) {
+        self.last = Some(op);
+        self.is_refused |= op.outcome == EventType::Fail;
+        if op.outcome == EventType::Ok {
+            (self.accepted, self.is_refused) = (Some(op), false);
+        }
+    }
+
     /// Returns the events between which the client holds the lock.
     fn span(&self) -> [EventView<'a>; 2] {
         let begin = self.acquire.complete.unwrap_or(self.acquire.invoke);
         [begin, self.last.map_or(begin, held_until)]
+    }
+
+    /// Returns the part of the section in which the holder was not fenced.
+    fn certain(self) -> Self {
+        if self.is_refused { Section { last: self.accepted, ..self } } else { self }
     }
 
     fn words(&self) -> String {
@@ -86,25 +111,25 @@ pub fn check(history: &History) -> CheckerReport {
     for (lock, mut sections) in sections(history, &mut findings) {
         held += sections.len();
         sections.sort_by_key(|section| section.span()[0].index);
-        // The earlier sections that ended last, of two different processes.
-        let mut latest: Vec<Section<'_>> = Vec::new();
-        for section in sections {
-            let process = section.acquire.process();
-            let rival = latest.iter().find(|before| before.acquire.process() != process);
-            if let Some(before) = rival.filter(|b| b.span()[1].index > section.span()[0].index) {
-                with_two_holders.insert(lock);
-                findings.add("two-holders", before.ops().chain(section.ops()), || {
-                    let name = lock.map_or_else(String::new, |lock| format!(" {lock}"));
-                    let (first, second) = (before.words(), section.words());
-                    format!(
-                        "Two clients held the lock{name} at the same time: {first}, and {second}."
-                    )
-                });
-            }
-            latest.push(section);
-            latest.sort_by_key(|section| std::cmp::Reverse(section.span()[1].index));
-            latest.dedup_by_key(|section| section.acquire.process());
-            latest.truncate(2);
+        let name = || lock.map_or_else(String::new, |lock| format!(" {lock}"));
+        for [before, section] in overlaps(sections.iter().map(|section| section.certain())) {
+            with_two_holders.insert(lock);
+            findings.add("two-holders", before.ops().chain(section.ops()), || {
+                let (name, first, second) = (name(), before.words(), section.words());
+                format!("Two clients held the lock{name} at the same time: {first}, and {second}.")
+            });
+        }
+        if !with_two_holders.contains(&lock)
+            && let Some(pair) = overlaps(sections.into_iter()).next()
+        {
+            findings.undecided(|| {
+                let (name, [old, new]) = (name(), pair.map(|it| it.acquire.process()));
+                format!(
+                    "client {new} got the lock{name} before client {old} released it, but the last \
+                     writes of client {old} failed, so it may have been fenced. If locks expire, \
+                     make their leases longer than any fault"
+                )
+            });
         }
     }
     for group in history.by_key().groups() {
@@ -122,6 +147,24 @@ pub fn check(history: &History) -> CheckerReport {
         }
     }
     findings.report(held, "no lock was ever acquired")
+}
+
+/// Returns the sections that begin within one of another process, each after that one. The
+/// `sections` must be sorted by their start.
+fn overlaps<'a>(
+    sections: impl Iterator<Item = Section<'a>>,
+) -> impl Iterator<Item = [Section<'a>; 2]> {
+    // The earlier sections that ended last, of two different processes.
+    let mut latest: Vec<Section<'a>> = Vec::new();
+    sections.filter_map(move |section| {
+        let process = section.acquire.process();
+        let rival = latest.iter().copied().find(|before| before.acquire.process() != process);
+        latest.push(section);
+        latest.sort_by_key(|section| std::cmp::Reverse(section.span()[1].index));
+        latest.dedup_by_key(|section| section.acquire.process());
+        latest.truncate(2);
+        Some([rival.filter(|it| it.span()[1].index > section.span()[0].index)?, section])
+    })
 }
 
 /// Finds reads of a value whose writes had all failed, or had not begun.
@@ -207,8 +250,7 @@ fn sections<'a>(
             "acquire" => {
                 tried.insert(own);
                 if is_granted(&op) {
-                    let before = open.insert(own, Section { acquire: op, last: None });
-                    done.entry(lock).or_default().extend(before);
+                    done.entry(lock).or_default().extend(open.insert(own, Section::new(op)));
                 }
                 if !op.input().is_null() && !shared.contains(&(lock, op.input())) {
                     let before = owners.insert((lock, op.input()), op.process());
@@ -219,7 +261,7 @@ fn sections<'a>(
             }
             "write" => {
                 if let Some(section) = hold.and_then(|hold| open.get_mut(&hold)) {
-                    section.last = Some(op);
+                    section.write(op);
                 }
             }
             "release" => {

@@ -167,11 +167,14 @@ pub fn check(history: &History) -> CheckerReport {
 fn stalled(history: &History, store: &Store<'_>) -> Option<String> {
     let begin = final_phase::complete(history).filter(|_| history.is_run())?.index;
     let (newest, _) = store.puts.iter().rfind(|(_, put)| put.output().is_some())?;
+    // The store may be ahead of the changes in a message.
+    let is_last = |it: Message<'_>| {
+        it.changes.last().map_or(it.revision, |((revision, _), _)| *revision) >= *newest
+    };
     let mut reached = BTreeMap::new();
     for op in history.ops().filter(|op| op.invoke.index > begin) {
         let mut messages = op.output().and_then(messages).into_iter().flatten();
-        *reached.entry(op.invoke.node()?).or_insert(false) |=
-            messages.any(|it| it.revision >= *newest);
+        *reached.entry(op.invoke.node()?).or_insert(false) |= messages.any(is_last);
     }
     let (node, _) = reached.into_iter().find(|(_, has_reached)| !has_reached)?;
     Some(format!("no watch at {node} reached revision {newest} within the recovery time"))

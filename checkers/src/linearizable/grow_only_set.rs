@@ -56,7 +56,7 @@ pub(crate) fn check(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unkno
                    the add was refused, record it as fail";
         return Err(Unknown::Input(why.into()));
     }
-    if found.is_none() || decide(context, has_error)?.is_none() {
+    if found.is_none() {
         no_errors(&context.group)?;
     }
     if found.is_some() && numeric_functions(context).get("add") == Some(&[true, true]) {
@@ -198,7 +198,7 @@ fn in_order(
         let (earlier, is_unseen) = (latest, here[0].0 == UNSEEN);
         let in_time = |op: &u32| earlier.is_none_or(|at| end(context, *op) >= begin(at));
         let ops = here.iter().flat_map(|(_, ops)| ops.iter().copied());
-        let completed = ops.filter(|op| interval(&context.group, *op).1.is_some());
+        let completed = ops.filter(|op| completion(context, *op).is_some());
         if let Some(early) = completed.filter(|op| !in_time(op)).min_by_key(|op| end(context, *op))
         {
             return Some(disorder(context, early, earlier?, is_unseen));
@@ -213,9 +213,14 @@ fn in_order(
     None
 }
 
+/// Returns the event that completed an operation. An error as its result counts as a timeout.
+fn completion(context: &KeyContext<'_, '_>, op: u32) -> Option<u32> {
+    interval(&context.group, op).1.filter(|_| !has_error(&context.op(op as usize)))
+}
+
 /// Returns the last event at which an operation may take effect.
 fn end(context: &KeyContext<'_, '_>, op: u32) -> u32 {
-    interval(&context.group, op).1.or(context.deadline(op as usize)).unwrap_or(u32::MAX)
+    completion(context, op).or(context.deadline(op as usize)).unwrap_or(u32::MAX)
 }
 
 /// Describes the conflict that `early` ended before `late` began, but must come after it

@@ -13,8 +13,8 @@ use crate::value::Value;
 use crate::verdict::Valid;
 use std::collections::{BTreeMap, BTreeSet};
 
-const PERMITS: &str = "An acquire succeeded or timed out before any release. If this is a \
-                       semaphore, say with --initial how many permits it had at first (0 for \
+const PERMITS: &str = "An acquire succeeded or timed out before any release succeeded. If this is \
+                       a semaphore, say with --initial how many permits it had at first (0 for \
                        none). If it is a lock, use --model lock";
 const STATUS: &str = "These results fit only a lock. If this is a semaphore, record them as true \
                       or false. If it is a lock, use --model lock";
@@ -87,10 +87,10 @@ pub fn undeclared(
     (kinds.contains(&ModelKind::PriorityQueue) && is_least()).then_some(LEAST)
 }
 
-/// Returns whether an acquire succeeded or timed out before any release began.
+/// Returns whether an acquire succeeded or timed out before any successful release began.
 fn begins_with_acquire(group: &KeyGroup<'_>) -> bool {
     let is = |op: &OpView<'_>, input: MutexInput| lock_input(op) == Ok(Some(input));
-    let release = group.ops().find(|op| is(op, MutexInput::Release));
+    let release = group.ops().find(|op| is(op, MutexInput::Release) && op.output().is_some());
     let is_early = |op: OpView<'_>| {
         release.is_none_or(|it| op.end().unwrap_or(op.invoke.index) < it.invoke.index)
     };

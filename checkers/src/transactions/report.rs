@@ -322,10 +322,12 @@ impl Report<'_, '_> {
         let is_certain =
             |kind| named.contains(kind) && (forbids_those || kind != AnomalyKind::FutureRead);
         let is_new = |flaw: &&Anomaly| {
-            AnomalyKind::of(flaw).is_some_and(is_certain)
-                && anomalies.iter().all(|known| known.kind != flaw.kind)
+            // Only a read that is not repeatable has another name there.
+            let kind = AnomalyKind::of(flaw).unwrap_or(AnomalyKind::Internal);
+            is_certain(kind)
+                && anomalies.iter().all(|it| it.kind != flaw.kind && it.kind != kind.name())
         };
-        let new = registers.iter().flat_map(|it| it.flaws(true)).filter(is_new);
+        let new = registers.iter().flat_map(|it| it.flaws(false)).filter(is_new);
         anomalies.extend(new.cloned().collect::<Vec<_>>());
     }
 

@@ -14,7 +14,7 @@ pub(super) use shapes::{change_of_other_keys, names_keys};
 
 use crate::plan::command::quote;
 use quorate_checkers::checker::{
-    BANK, CAUSAL_REVERSE, COUNTER, Claims, G2, MONOTONIC, SET, TOTAL_QUEUE,
+    BANK, CAUSAL_REVERSE, CONVERGENCE, COUNTER, Claims, G2, MONOTONIC, SESSION, SET, TOTAL_QUEUE,
 };
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::invariants::feed;
@@ -185,11 +185,13 @@ pub(super) fn doubt(
 /// Checks whether models or guarantees assume that each operation concerns only its own key.
 fn checks_by_key(history: &History, claims: &Claims) -> bool {
     // These checkers notice a missing key, but take a list of keys for a single one.
-    let has_items =
-        [&CAUSAL_REVERSE, &SET, &TOTAL_QUEUE].iter().any(|it| claims.guarantees.contains(it));
+    let needs_lists = [&CAUSAL_REVERSE, &MONOTONIC, &SET, &TOTAL_QUEUE]
+        .iter()
+        .any(|it| claims.guarantees.contains(it));
     !claims.registers.is_empty()
+        || [&CONVERGENCE, &SESSION].iter().any(|it| claims.guarantees.contains(it))
         || !claims.isolation.is_empty() && !is_transactional(history)
-        || has_items && history.ops().any(|op| names_keys(&op))
+        || needs_lists && history.ops().any(|op| names_keys(&op))
 }
 
 /// Marks the anomalies that a change of other keys may have caused. Returns why, if that is all.

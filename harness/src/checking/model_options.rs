@@ -1,6 +1,6 @@
 //! The command-line options that choose models, and their meaning for transactions.
 
-use crate::usage::usage_error_from;
+use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
 use quorate_checkers::linearizable::ModelKind;
 use quorate_checkers::models::{Family, Model};
@@ -119,6 +119,11 @@ pub fn models() -> Vec<(&'static str, String)> {
 pub(super) fn levels(names: &[impl AsRef<str>]) -> Result<Vec<Model>> {
     let find = |name: &str| {
         Family::Transactions.find(name).ok_or_else(|| {
+            if Family::Registers.find(name) == Some(Model::Linearizable) {
+                return usage_error(
+                    "for transactions, `linearizable` is called `strict-serializable`",
+                );
+            }
             let known = Family::Transactions.models().map(Model::name);
             usage_error_from(UnknownName::new("model of transactions", name, known))
         })

@@ -8,6 +8,7 @@ use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
 use quorate_checkers::{final_phase, recovery};
 use quorate_workloads::workload::{self, has_writes};
+use std::collections::BTreeSet;
 
 /// If no larger share of the operations succeeds after the first fault, the run has tested nothing.
 const ANSWERED_MIN: f64 = 0.01;
@@ -44,7 +45,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     if may_forget && let Some(why) = invisible_changes(case.history) {
         return Some(why);
     }
-    if let Some(why) = stalled_changes(case.history) {
+    if let Some(why) = stalled_changes(case.history).or_else(|| stuck_locks(case.history)) {
         return Some(why);
     }
     if !needs_faults {
@@ -90,6 +91,25 @@ pub(crate) fn stalled_changes(history: &History) -> Option<String> {
         (end.time().0 - healed.time().0) as f64 / 1e9,
         error.map(|error| format!(". The last error: {error:.200}")).unwrap_or_default()
     ))
+}
+
+/// Returns what is wrong if no lock had a second holder, although many tried after its release.
+fn stuck_locks(history: &History) -> Option<String> {
+    let (mut acquired, mut released, mut failures) = (BTreeSet::new(), BTreeSet::new(), 0);
+    for op in history.ops() {
+        match (op.f().as_str(), op.outcome) {
+            ("acquire", EventType::Ok) if !acquired.insert(op.key()) => return None,
+            ("acquire", EventType::Fail) => failures += usize::from(released.contains(&op.key())),
+            ("release", EventType::Ok) => _ = released.insert(op.key()),
+            _ => {}
+        }
+    }
+    (failures >= SUCCESSES_MIN).then(|| {
+        format!(
+            "no lock was acquired again after its release, in {failures} attempts. Check that \
+             `release` frees the lock"
+        )
+    })
 }
 
 /// Returns what is wrong if all reads found the same, although many of them ran beside many
@@ -164,6 +184,16 @@ mod tests {
             let steps = format!(r#"[["r",1,null],["rp",true,{rows}],["w",1,1]]"#);
             let history = history(&vec![op("txn", &steps, Some("ok")); 20]);
             assert_eq!(invisible_changes(&history).is_none(), is_visible);
+        }
+    }
+
+    #[test]
+    fn a_released_lock_must_be_acquired_again() {
+        for last in ["ok", "fail"] {
+            let mut events = vec![op("acquire", "1", Some("ok")), op("release", "1", Some("ok"))];
+            events.extend(vec![op("acquire", "2", Some("fail")); 20]);
+            events.push(op("acquire", "3", Some(last)));
+            assert_eq!(stuck_locks(&history(&events)).is_none(), last == "ok");
         }
     }
 

@@ -93,6 +93,9 @@ impl Args {
         ensure!(self.threads != Some(0), usage_error("--threads must be at least 1"));
         let printed = self.outputs().filter(|path| path.as_path() == Path::new(STDOUT)).count();
         ensure!(printed <= 1, usage_error("only one of --dot, --html and --minimal can be `-`"));
+        let places: Vec<_> = self.outputs().flat_map(std::path::absolute).collect();
+        let repeats = (1..places.len()).any(|at| places[..at].contains(&places[at]));
+        ensure!(!repeats, usage_error("--dot, --html and --minimal need different files"));
         self.outputs().try_for_each(|path| load::protect(&self.history, path))
     }
 
@@ -202,7 +205,6 @@ fn leak<T>(value: T) -> &'static T {
 /// Writes a text to a file or stdout, or says that it was not ready in time.
 fn write_text(path: &Path, text: Option<String>) -> Result<()> {
     match text {
-        Some(text) if path == Path::new(STDOUT) => out::bytes(text.as_bytes()),
         Some(text) => output::write(path, |out| Ok(out.write_all(text.as_bytes())?))?,
         None => errln!("{} was not written in time; raise --timeout", path.display()),
     }

@@ -4,7 +4,6 @@ use super::input::format_named;
 use super::{usage_error, usage_error_from};
 use crate::checking::load;
 use crate::errln;
-use crate::terminal::out;
 use crate::terminal::output::{self, STDOUT};
 use crate::text;
 use anyhow::{Context, Result};
@@ -55,10 +54,6 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 
 /// Writes a history to stdout or a file, compressed if the file name ends in `.gz`.
 pub(super) fn write_as(path: &Path, history: &History, to: Format) -> Result<()> {
-    if path == Path::new(STDOUT) {
-        let mut bytes = Vec::new();
-        return encode(&mut bytes, to, history).map(|()| out::bytes(&bytes));
-    }
     let packed = path.extension().is_some_and(|extension| extension == "gz");
     output::write(path, |out| {
         if !packed {

@@ -38,7 +38,7 @@ pub struct Args {
     /// Also run random transactions, for this long at each level
     #[arg(long, value_name = "T", value_parser = duration::parse)]
     stress: Option<Duration>,
-    /// Write an HTML page with the table, all statements and their results
+    /// Write an HTML page with the table, all statements and their results; `-` prints it
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Output format
@@ -86,6 +86,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         output::write(path, |out| Ok(write!(out, "{}", levels::page(&table))?))?;
     }
     match (&args.show, args.format) {
+        _ if args.html == Some(PathBuf::from(output::STDOUT)) => {}
         (Some(name), Format::Text) => outln!("{}", levels::transcripts(&table, name).trim_end()),
         (_, Format::Text) => outln!("{}", levels::text(&table).trim_end()),
         (_, Format::Json) => out::json(&table)?,

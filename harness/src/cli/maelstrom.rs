@@ -100,6 +100,9 @@ struct Test {
     /// Average length of each fault, and of the pause between faults
     #[arg(long, value_name = "T", default_value = "10", value_parser = duration::parse)]
     nemesis_interval: Duration,
+    /// How long nodes may take to converge when all faults are over
+    #[arg(long, value_name = "T", default_value = "10", value_parser = duration::parse)]
+    recovery: Duration,
     /// Mean latency between nodes, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 0)]
     latency: u64,

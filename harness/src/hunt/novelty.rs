@@ -12,6 +12,7 @@ use crate::plan::Plan;
 use crate::plan::nemesis::{Aim, FaultKind, Pause, Power, Scheduled};
 use quorate_targets::seed::Seed;
 use rand::RngExt;
+use rand::seq::IndexedMutRandom;
 use rand_chacha::ChaCha8Rng;
 
 /// The maximum number of plans kept; the least valuable ones are dropped.
@@ -55,9 +56,10 @@ impl Corpus {
         if self.kept.is_empty() || self.rng.random_ratio(FRESH_OF_TEN, 10) {
             return fresh;
         }
-        let parent = self.choose();
-        let mut plan = self.kept[parent].plan.clone();
-        self.kept[parent].worth *= 0.7;
+        let parent = self.kept.choose_weighted_mut(&mut self.rng, |kept| kept.worth);
+        let Ok(parent) = parent else { return fresh };
+        let mut plan = parent.plan.clone();
+        parent.worth *= 0.7;
         plan.seed = fresh.seed;
         for _ in 0..self.rng.random_range(1..=3) {
             self.mutate(&mut plan, &fresh);
@@ -66,19 +68,6 @@ impl Corpus {
         "quorate sim --plan FILE (no command line can express this schedule)"
             .clone_into(&mut plan.command);
         plan
-    }
-
-    /// Chooses a kept plan at random, weighted by its worth.
-    fn choose(&mut self) -> usize {
-        let total: f64 = self.kept.iter().map(|kept| kept.worth).sum();
-        let mut drawn = self.rng.random_range(0.0..1.0) * total;
-        for (place, kept) in self.kept.iter().enumerate() {
-            drawn -= kept.worth;
-            if drawn <= 0.0 {
-                return place;
-            }
-        }
-        0
     }
 
     /// Makes one random change to a plan.

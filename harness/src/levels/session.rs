@@ -4,6 +4,7 @@
 //! transaction to another one. Above all, statements name the schema of their tables: the user may
 //! have a table `test`, too.
 
+use crate::secret;
 use crate::world::external::sql;
 use crate::world::external::sql::dialect::{Driver, SqlError};
 use anyhow::{Context, Result};
@@ -45,7 +46,7 @@ pub(super) struct Session {
 
 impl Session {
     async fn connect(url: &Url, schema: &str) -> Result<Session, SqlError> {
-        let connection = Mutex::new(sql::connect(url).await?.0);
+        let connection = Mutex::new(sql::connect(url).await.map_err(masked)?.0);
         Ok(Session {
             connection,
             schema: schema.into(),
@@ -60,10 +61,16 @@ impl Session {
             sql.replace(&format!(" {table}"), &format!(" {}.{table}", self.schema))
         };
         let sql = ["test", "other"].into_iter().fold(sql.to_owned(), qualify);
-        let rows = self.connection.lock().await.run(&sql).await?;
+        let rows = self.connection.lock().await.run(&sql).await.map_err(masked)?;
         let values = rows.into_iter().filter_map(|row| row.into_iter().next());
         Ok(values.collect::<Vec<_>>().join(" "))
     }
+}
+
+/// Replaces the passwords in an error, because a server may quote them.
+fn masked(mut error: SqlError) -> SqlError {
+    error.message = secret::mask(&error.message);
+    error
 }
 
 fn random_name() -> String {

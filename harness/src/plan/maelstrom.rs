@@ -19,6 +19,8 @@ pub mod defaults {
     pub const TIME_LIMIT: Duration = Duration::from_mins(1);
     /// Mean time between a fault and its healing.
     pub const INTERVAL: Duration = Duration::from_secs(10);
+    /// How long nodes may take to converge. Maelstrom waits as long before its final reads.
+    pub const RECOVERY: Duration = Duration::from_secs(10);
 }
 
 /// The program and the network of a Maelstrom test; see the [module](self).
@@ -124,6 +126,7 @@ impl Maelstrom {
             ("--time-limit", time(plan.time_limit), &*time(defaults::TIME_LIMIT)),
             ("--nemesis", plan.nemesis.join(","), ""),
             ("--nemesis-interval", time(plan.nemesis_interval), &*time(defaults::INTERVAL)),
+            ("--recovery", time(plan.limits.recovery), &*time(defaults::RECOVERY)),
             ("--latency", network.latency_ms.to_string(), "0"),
             ("--latency-dist", name(serde_json::json!(network.latency_dist)), "constant"),
             ("--loss", network.loss_percent.to_string(), "0"),

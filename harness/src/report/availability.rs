@@ -88,7 +88,9 @@ fn drawing(frame: &Frame, lane: &Lane, y: f64) -> Markup {
 }
 
 fn lanes(history: &History, end: u64) -> Vec<Lane> {
-    let (mut all, mut nodes) = (Answers::default(), BTreeMap::<&str, Answers>::new());
+    let begin = history.events().first().map_or(0, |event| event.time().0);
+    let none = || Answers { begin, ..Answers::default() };
+    let (mut all, mut nodes) = (none(), BTreeMap::<&str, Answers>::new());
     // The events have the order in which the operations ended; the open ones end last.
     let ended = (0..history.events().len() as u32).map(OpIndex).filter_map(|index| {
         history.op_at(index).filter(|op| op.complete.is_some_and(|event| event.index == index))
@@ -97,7 +99,7 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
         let (at, is_answer) = (ops::end(&op).unwrap_or(end), is_answered(&op));
         all.add(at, is_answer);
         if let Some(node) = op.invoke.node() {
-            nodes.entry(node).or_default().add(at, is_answer);
+            nodes.entry(node).or_insert_with(none).add(at, is_answer);
         }
     }
     let mut nodes: Vec<(&str, Answers)> = nodes.into_iter().take(NODES_MAX).collect();
@@ -112,6 +114,8 @@ fn lanes(history: &History, end: u64) -> Vec<Lane> {
 /// The answers of a node or of the cluster so far.
 #[derive(Default)]
 struct Answers {
+    /// When the history began.
+    begin: u64,
     /// The time of the last answer, and the number of operations that ended without one since.
     last: Option<u64>,
     attempts: usize,
@@ -135,7 +139,7 @@ impl Answers {
     }
 
     fn end_gap(&mut self, at: u64) {
-        let begin = self.last.unwrap_or(0);
+        let begin = self.last.unwrap_or(self.begin);
         if std::mem::take(&mut self.attempts) >= ATTEMPTS_MIN && at - begin >= GAP_MIN_NS {
             self.gaps.push((begin, at));
         }

@@ -127,7 +127,7 @@ fn lines(op: &OpView<'_>, roles: &[StepRole<'_>]) -> Vec<Line> {
     let Some(mops) = value.as_list().filter(|mops| mops.iter().any(is_step)) else {
         // A single read or write.
         let key = op.key().map(|key| format!("key {}", short_key(key, LINE_CHARACTERS - 4)));
-        let call = text::cut(&ops::label(op), LINE_CHARACTERS);
+        let call = text::cut_middle(&ops::label(op), LINE_CHARACTERS);
         let lines = key.into_iter().chain([call]);
         return lines.map(|text| Line { text, is_relevant: true }).collect();
     };
@@ -216,7 +216,7 @@ fn arrow(from: &Member<'_>, to: &Member<'_>, edge: &Step, count: usize, height: 
     let end = edge_of_box(to, control);
     let class = format!("edge why-{}", class_and_words(&edge.kind).0);
     let key = edge.key.clone().map(|key| text::visible(&text::plain(&key.into())));
-    let on = key.map_or_else(String::new, |key| format!(" {}", text::cut(&key, 12)));
+    let on = key.map_or_else(String::new, |key| format!(" {}", text::cut_middle(&key, 12)));
     let point = |(x, y)| format!("{} {}", n(x), n(y));
     let curve = format!("M{}Q{} {}", point(begin), point(control), point(end));
     let label = (mx + sx * bow * 0.62, my + sy * bow * 0.62 + 4.0);

@@ -165,7 +165,7 @@ fn describe(op: &OpView<'_>) -> String {
 /// Returns lines as one quoted string of the DOT language, with special characters escaped.
 fn quoted(lines: &[String]) -> String {
     let escaped = |line: &String| {
-        let kept = text::cut(&text::visible(line), TEXT_MAX);
+        let kept = text::cut_middle(&text::visible(line), TEXT_MAX);
         kept.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', " ")
     };
     format!("\"{}\"", lines.iter().map(escaped).collect::<Vec<_>>().join("\\n"))

@@ -38,6 +38,8 @@ pub(super) fn points(history: &History, anomaly: &Anomaly) -> Vec<(u32, u64)> {
     let mut points = Vec::new();
     for (LinearizedOperation { operation, .. }, latest) in steps.iter().zip(latest) {
         earliest = earliest.max(times(history, operation).0);
+        // An operation that timed out may take effect after its end.
+        let latest = latest.max(earliest);
         let middle = if latest == u64::MAX { earliest } else { earliest.midpoint(latest) };
         points.push((operation.index, middle));
     }
@@ -158,11 +160,11 @@ fn step_row(history: &History, operation: &Operation, step: Option<(usize, &Json
 /// changes.
 fn shown_state(state: &Json) -> String {
     let Some(items) = state.as_array().filter(|items| items.len() > 2 * SHOWN_AT_EACH_END) else {
-        return text::label(&state.to_string());
+        return text::cut_middle(&text::visible(&state.to_string()), text::LABEL_MAX);
     };
     let join = |items: &[Json]| {
         let items: Vec<String> =
-            items.iter().map(|item| text::cut(&item.to_string(), 12)).collect();
+            items.iter().map(|item| text::cut_middle(&item.to_string(), 12)).collect();
         items.join(",")
     };
     let (first, last) = (&items[..SHOWN_AT_EACH_END], &items[items.len() - SHOWN_AT_EACH_END..]);

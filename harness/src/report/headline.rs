@@ -58,6 +58,9 @@ fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
         *faults.entry(window.kind.as_str()).or_default() += 1;
     }
     let share = |n: usize| format!("{:.1} %", 100.0 * n as f64 / operations.len().max(1) as f64);
+    // A run begins at 0, but other histories may begin at any time.
+    let first = sources.history.events().first().filter(|_| sources.plan.is_none());
+    let duration = windows::end_of(sources.history) - first.map_or(0, |event| event.time().0);
     html! {
         dl.counts {
             div { dt { "operations" } dd { (text::thousands(operations.len() as u64)) } }
@@ -69,7 +72,7 @@ fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                 }
             }
             @if sources.history.has_times() {
-                div { dt { "duration" } dd { (text::span(windows::end_of(sources.history))) } }
+                div { dt { "duration" } dd { (text::span(duration)) } }
             }
             @if faults.is_empty() && sources.knows_faults(windows) {
                 div { dt { "faults" } dd { "none" } }

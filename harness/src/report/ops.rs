@@ -11,6 +11,8 @@ pub(super) const OUTCOMES: [&str; 3] = ["ok", "fail", "info"];
 pub(super) const LINE_CHARACTERS: usize = 26;
 /// How many of them a key may take beside a long value.
 const KEY_CHARACTERS: usize = 14;
+/// A value of this length keeps its middle, however little room there is.
+const VALUE_CHARACTERS: usize = 10;
 
 /// The role of a micro-operation in the cycle.
 pub(super) struct StepRole<'a> {
@@ -75,7 +77,7 @@ pub(super) fn label(op: &OpView<'_>) -> String {
         EventType::Info => " ?",
         _ => "",
     };
-    text::label(&words) + mark
+    text::cut_operation(op.f(), &text::visible(&words), text::LABEL_MAX) + mark
 }
 
 /// Formats a micro-operation: `append x 3`, `r y [1,2]`, or `r y […,7,8] ✗9` for a read that did
@@ -88,22 +90,20 @@ pub(super) fn mop(value: &Value, role: Option<&StepRole<'_>>) -> String {
     let room = LINE_CHARACTERS.saturating_sub(format!("{f}  {argument}").len());
     let start = format!("{f} {} ", short_key(key, room.max(KEY_CHARACTERS)));
     let missing = role.and_then(|role| role.missing).filter(|_| argument.as_list().is_some());
+    let missing = missing.map(|it| text::cut_middle(&it.to_string(), VALUE_CHARACTERS));
     let end = missing.map_or_else(String::new, |missing| format!(" ✗{missing}"));
     let room = LINE_CHARACTERS.saturating_sub(start.chars().count() + end.chars().count());
     let shown = match argument.as_list() {
         Some(elements) => elements_around(elements, role.and_then(|role| role.seen), room),
         None => argument.to_string(),
     };
+    let shown = text::cut_middle(&shown, room.max(VALUE_CHARACTERS));
     text::cut(&text::visible(&(start + &shown + &end)), LINE_CHARACTERS)
 }
 
 /// Omits the middle of a key that is too long, because keys may differ only at either end.
 pub(super) fn short_key(key: &Value, most: usize) -> String {
-    let mut key: Vec<char> = text::visible(&text::plain(key)).chars().collect();
-    if key.len() > most {
-        key.splice(most / 2..key.len() - (most - 1) / 2, ['…']);
-    }
-    key.into_iter().collect()
+    text::cut_middle(&text::visible(&text::plain(key)), most)
 }
 
 /// Formats a list. If it is too long, returns the element that matters (by default the last one)

@@ -110,7 +110,7 @@ fn effects(frame: &Frame, bars: &BTreeMap<u32, f64>, points: &[(u32, u64)]) -> M
 /// Describes an operation, with its key unless all have the same.
 fn label_among(op: &OpView<'_>, all: &[OpView<'_>]) -> String {
     let key = op.key().filter(|_| all.iter().any(|other| other.key() != op.key()));
-    let key = key.map_or_else(String::new, |key| text::label(&text::plain(key)) + ": ");
+    let key = key.map_or_else(String::new, |key| ops::short_key(key, text::LABEL_MAX) + ": ");
     key + &ops::label_with_node(op)
 }
 

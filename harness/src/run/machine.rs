@@ -16,11 +16,15 @@ pub fn obstacle(fault: FaultKind, file: &TargetFile) -> Option<String> {
         return remote_obstacle(fault, site, file)
             .map(|why| format!("not possible, because {why}"));
     }
+    let uses_data = |node| file.node_commands(node).contains("{data}");
     match fault {
         _ if !file.starts_nodes() => Some(
             "not possible, because Quorate did not start this database; use a target file with \
              `start`"
                 .to_owned(),
+        ),
+        FaultKind::Power if !(1..=file.nodes).any(uses_data) => Some(
+            "not possible, because only {data} can lose power, and no command uses it".to_owned(),
         ),
         FaultKind::Kill | FaultKind::Pause | FaultKind::Power => None,
         FaultKind::Partition | FaultKind::Packet => lack_of("networks", namespace::test()),

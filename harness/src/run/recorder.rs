@@ -7,6 +7,7 @@
 use crate::checking::live_check::LiveCheck;
 use crate::plan::nemesis::windows::ActiveFaults;
 use anyhow::{Context, Result};
+use quorate_checkers::final_phase::{FINAL_PHASE, LOAD_CONTINUED};
 use quorate_checkers::history::{
     Builder, Event, EventType, Events, History, Nanos, Process, jsonl,
 };
@@ -31,6 +32,8 @@ pub struct Recorder {
     /// The operations so far. Unfinished ones have no outcome yet.
     pub(super) counts: Counts,
     faults: ActiveFaults,
+    /// What the run does after its time limit.
+    phase: Option<&'static str>,
     check: Option<LiveCheck>,
 }
 
@@ -53,7 +56,11 @@ impl Recorder {
         }
         self.builder.push(event.clone()).context("the recorded history is not well-formed")?;
         match (event.process, event.kind) {
-            (Process::Nemesis, _) => self.faults.update(&event),
+            (Process::Nemesis, _) => match event.f.as_str() {
+                LOAD_CONTINUED => self.phase = Some("waiting for a change to succeed"),
+                FINAL_PHASE => self.phase = Some("final phase"),
+                _ => self.faults.update(&event),
+            },
             (_, EventType::Invoke) => self.counts.count += 1,
             (_, EventType::Ok) => self.counts.ok += 1,
             (_, EventType::Fail) => self.counts.fail += 1,
@@ -75,10 +82,11 @@ impl Recorder {
         self.check.as_ref().is_some_and(LiveCheck::is_violated)
     }
 
-    /// Describes the active faults and the verdict so far, in a few words.
+    /// Describes the active faults or the phase, and the verdict so far, in a few words.
     pub fn describe(&self) -> impl Iterator<Item = String> {
-        let faults = self.faults.any().then(|| format!("[{}]", self.faults.kinds().join(", ")));
-        faults.into_iter().chain(self.check.as_ref().map(LiveCheck::describe))
+        let faults = self.faults.any().then(|| self.faults.kinds().join(", "));
+        let state = faults.as_deref().or(self.phase).map(|state| format!("[{state}]"));
+        state.into_iter().chain(self.check.as_ref().map(LiveCheck::describe))
     }
 
     /// Flushes everything recorded so far to the file, so that it survives a crash.

@@ -21,8 +21,8 @@ pub fn of(history: &History, plan: Option<&Plan>) -> Vec<String> {
         let first_op = history.events().iter().find(|it| it.process() != Process::Nemesis);
         let begin = first_op.map_or(0, |it| it.time().0);
         let seconds = event.time().0.saturating_sub(begin) as f64 / 1e9;
-        let of = plan
-            .map_or_else(String::new, |plan| format!(" of {} s", plan.time_limit.as_secs_f64()));
+        let limit = plan.map(|plan| plan.time_limit.as_secs_f64()).filter(|it| *it >= seconds);
+        let of = limit.map_or_else(String::new, |limit| format!(" of {limit} s"));
         let finale = at(recovery::FINAL_PHASE).map(|event| event.index);
         remarks.push(if finale.is_some_and(|finale| finale < event.index) {
             let why = event.value().as_str().and_then(|why| why.lines().next());

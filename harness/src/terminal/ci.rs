@@ -7,8 +7,8 @@ use crate::run::FinishedRun;
 use crate::terminal::out::Style;
 use crate::terminal::{output, summary};
 use crate::text::visible;
-use crate::usage::file_error;
-use anyhow::Result;
+use crate::usage::{file_error, usage_error};
+use anyhow::{Result, ensure};
 use maud::{Markup, html};
 use quorate_checkers::verdict::{Anomaly, Valid, Verdict};
 use std::fs;
@@ -50,6 +50,8 @@ pub fn report<T>(
     junit: Option<&Path>,
     command: impl FnOnce(&mut Results) -> Result<T>,
 ) -> Result<T> {
+    let is_printed = junit == Some(Path::new(output::STDOUT));
+    ensure!(!is_printed, usage_error("--junit needs a file, because the verdict goes to stdout"));
     let mut results = Results::default();
     if let Some(path) = junit.filter(|path| !path.exists() || path.is_file()) {
         path.parent().map_or(Ok(()), output::create_folder)?;

@@ -74,12 +74,6 @@ pub fn json_line(json: &str) {
     bytes(format!("{}\n", visible_json(json.trim_end())).as_bytes());
 }
 
-/// Returns whether lines on stderr can be rewritten: it is a terminal that understands escape
-/// sequences.
-pub fn can_rewrite_lines() -> bool {
-    io::stderr().is_terminal() && !is_dumb()
-}
-
 fn is_dumb() -> bool {
     std::env::var_os("TERM").is_some_and(|term| term == "dumb")
 }

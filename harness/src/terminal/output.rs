@@ -2,6 +2,7 @@
 //! pipes, devices and links are written into.
 
 use crate::run::results;
+use crate::terminal::out;
 use crate::usage::{file_error, usage_error};
 use anyhow::Result;
 use std::fs;
@@ -12,8 +13,12 @@ use std::path::Path;
 /// The file name that means stdout.
 pub const STDOUT: &str = "-";
 
-/// Writes the file. A bad path is an error of the user, a full disk is not.
+/// Writes the file, or [`STDOUT`]. A bad path is an error of the user, a full disk is not.
 pub fn write(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
+    if path == Path::new(STDOUT) {
+        let mut bytes = Vec::new();
+        return write(&mut bytes).map(|()| out::bytes(&bytes));
+    }
     let cannot = |error| file_error(error, format!("cannot write {}", path.display()));
     let fill = |file| {
         let mut out = BufWriter::new(file);

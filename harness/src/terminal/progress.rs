@@ -2,7 +2,6 @@
 //! elsewhere, or nothing with `--quiet`.
 
 use crate::errln;
-use crate::terminal::out;
 use crate::text;
 use indicatif::ProgressBar;
 use quorate_checkers::stats::Counts;
@@ -29,9 +28,9 @@ impl Progress {
     /// Creates the output, which stays silent if `quiet`.
     pub fn new(quiet: bool) -> Progress {
         let now = Instant::now();
-        let has_bar = !quiet && out::can_rewrite_lines();
-        let bar = if has_bar { ProgressBar::new_spinner() } else { ProgressBar::hidden() };
-        let next_line = (!quiet && !has_bar).then_some(now + LINE_INTERVAL);
+        // The spinner hides itself unless stderr is a terminal that can rewrite lines.
+        let bar = if quiet { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
+        let next_line = (!quiet && bar.is_hidden()).then_some(now + LINE_INTERVAL);
         Progress { bar, next_line, began: now, last: (now, 0), rate: 0.0 }
     }
 

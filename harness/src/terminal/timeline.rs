@@ -96,17 +96,17 @@ impl Scene {
             EventType::Fail => 'x',
             _ => '?',
         };
-        let mut label = label(op, !self.one_key);
+        let length = label(op, !self.one_key, LABEL_MAX).len();
         // The free columns inside the bar, to the right of it, and to the left.
         let places = [
             (from + 2, (to - from).saturating_sub(3)),
             (to + 2, TIME.saturating_sub(to + 2)),
-            (from.saturating_sub(label.len() + 1), from.saturating_sub(1)),
+            (from.saturating_sub(length + 1), from.saturating_sub(1)),
         ];
-        let fits = places.iter().find(|(_, room)| *room >= label.len());
+        let fits = places.iter().find(|(_, room)| *room >= length);
         let widest = places.iter().max_by_key(|(_, room)| *room);
         let (label_at, room) = *fits.or(widest).unwrap_or(&places[0]);
-        shorten(&mut label, room);
+        let label = label(op, !self.one_key, room.min(LABEL_MAX));
         let left = from.min(label_at).saturating_sub(GAP);
         let right = ((to + 1).max(label_at + label.len()) + GAP).min(TIME);
         let free = rows.iter().position(|row| row[left..right].iter().all(|cell| *cell == ' '));
@@ -149,8 +149,8 @@ impl Scene {
     }
 }
 
-/// Describes an operation and its result in a few characters.
-fn label(op: &OpView<'_>, with_key: bool) -> Vec<char> {
+/// Describes an operation and its result in at most `most` characters.
+fn label(op: &OpView<'_>, with_key: bool, most: usize) -> Vec<char> {
     let value = match op.output() {
         Some(seen) if op.short_result().is_some() => format!(" {} → {seen}", op.input()),
         None if op.shown().is_null() => String::new(),
@@ -158,17 +158,7 @@ fn label(op: &OpView<'_>, with_key: bool) -> Vec<char> {
     };
     let key = op.key().filter(|_| with_key).map_or_else(String::new, |key| format!(" {key}"));
     let text = format!("{}{key}{value}", op.f().as_str());
-    let mut letters: Vec<char> =
-        text.chars().map(|letter| if letter.is_control() { '?' } else { letter }).collect();
-    shorten(&mut letters, LABEL_MAX);
-    letters
-}
-
-fn shorten(letters: &mut Vec<char>, most: usize) {
-    if letters.len() > most {
-        letters.truncate(most.saturating_sub(3));
-        letters.extend("...".chars().take(most));
-    }
+    text::cut_operation(op.f(), &text.replace(char::is_control, "?"), most).chars().collect()
 }
 
 #[cfg(test)]
@@ -229,7 +219,7 @@ client 3                                                      read null |
         );
         let expected = r#"
             0.000 s                                             100 ns later
-10001       |-write "a value that is longer...-|
+10001       |-write "a value t…r than its bar"-|
 10002                                             |-read null--------------|
 "#;
         assert_eq!(drawn, expected.trim_start_matches('\n'));

@@ -234,6 +234,14 @@ fn redis() {
     check("redis", &[WRITE, CAS, REFUSED_CAS, APPEND, ADD, COUNT, ACQUIRE, RELEASE]);
 }
 
+#[tokio::test]
+async fn a_wrong_password_of_redis_is_permanent() {
+    let Some(server) = Server::start("redis", 0) else { return };
+    let url = server.url(server.port).replace("//", "//nobody:guess@");
+    let why = Bench::new(&url, READY_MAX, "register").client.permanent_error(N1).await;
+    assert!(why.unwrap().contains("WRONGPASS"));
+}
+
 #[test]
 fn etcd() {
     check("etcd", &[WRITE, CAS, REFUSED_CAS, APPEND, ADD, ACQUIRE, RELEASE]);

@@ -362,6 +362,37 @@ fn a_crash_during_a_restart_is_reported() {
     assert!(ran.expect(2).stdout.contains("n1 crashed"), "{}", ran.stdout);
 }
 
+/// A new number for each start, so that a node does not find itself in its old PID file.
+#[test]
+fn a_restarted_node_has_another_pid() {
+    let bench = Bench::new();
+    let file = format!(
+        "client = {PARROT:?}\nstart = 'mkdir {{data}}/$$; touch {{data}}/up; sleep 86400'\n\
+         ready = 'rm {{data}}/up'\nworkload_options = {{ write = 0, cas = 0 }}"
+    );
+    std::fs::write(bench.folder.path().join("s.toml"), file).unwrap();
+    // Containers often forbid this.
+    if std::fs::File::options().write(true).open("/proc/sys/kernel/ns_last_pid").is_ok() {
+        bench.quorate(&["run", "s.toml", "-t", "1", "--nemesis", "kill", "--seed", "4"]).expect(0);
+    }
+}
+
+#[test]
+fn runs_that_would_mislead_are_refused() {
+    let bench = Bench::new();
+    for (line, option, words) in [
+        ("promises = { orders = 'orders' }", "--workload=orders", "needs an empty database"),
+        ("promises = { g-set = 'set' }", "--workload=g-set", "needs an empty database"),
+        ("promises = { kafka = 'log' }", "--workload=kafka", "Use the workload `log`"),
+        ("start = 'sleep 86400'", "--nemesis=power", "only {data} can lose power"),
+    ] {
+        let file = format!("client = {PARROT:?}\n{line}");
+        std::fs::write(bench.folder.path().join("s.toml"), file).unwrap();
+        let ran = bench.quorate(&["run", "s.toml", option]);
+        assert!(ran.expect(254).stderr.contains(words), "{}", ran.stderr);
+    }
+}
+
 #[test]
 fn impossible_faults_are_rejected_or_skipped() {
     let bench = Bench::new();

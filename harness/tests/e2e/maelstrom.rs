@@ -87,12 +87,13 @@ fn a_correct_node_passes_under_all_faults() {
 
 /// Nodes that violate the protocol: a program, the expected exit code, and a part of the expected
 /// output.
-const CULPRITS: [(&str, i32, &str); 6] = [
+const CULPRITS: [(&str, i32, &str); 7] = [
     ("print('Hello!', flush=True)\nserve()", 1, "it is not JSON: Hello!"),
     ("print('a secret', file=sys.stderr)\nsys.exit(3)", 1, "a secret"),
     ("serve(lambda _: sys.exit('no more'))", 1, "no more"),
     ("serve(lambda _: {'type': 'eco_ok'})", 1, "a reply of type `echo_ok`"),
     ("serve(times=2)", 0, "a second answer to the same request"),
+    ("sys.stdin = map(input, ['', '', 'Hi!'])\nserve(times=30)", 1, "it is not JSON: Hi!"),
     ("time.sleep(1000)", 1, "no answer within 30 s"),
 ];
 

@@ -120,6 +120,8 @@ fn says_what_is_wrong(bench: &Bench, server: &Server, words: [&str; 3]) {
     }
     let quoted = run(bench, &server.url("me", PASSWORD, PASSWORD), &["--quiet"]);
     assert!(!quoted.expect(254).stderr.contains(PASSWORD), "{}", quoted.stderr);
+    let quoted = bench.quorate(&["isolation", &server.url("me", PASSWORD, PASSWORD)]);
+    assert!(!quoted.expect(254).stderr.contains(PASSWORD), "{}", quoted.stderr);
     let level = run(bench, &shop, &["--target-opt", "isolation=chaos"]);
     assert!(
         level.expect(254).stderr.contains("unknown isolation level `chaos`"),

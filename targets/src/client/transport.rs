@@ -41,7 +41,8 @@ fn redirect(attempt: reqwest::redirect::Attempt<'_>) -> reqwest::redirect::Actio
 
 impl Client {
     /// Sends a request once.
-    pub(super) async fn attempt(&self, node: NodeId, request: &Request) -> Event {
+    pub(super) async fn attempt(&mut self, node: NodeId, request: &Request) -> Event {
+        self.is_denied = false;
         let Some(server) = self.book.get(node) else {
             return Event::Refused(format!("{node} is down"));
         };
@@ -84,7 +85,7 @@ impl Client {
     /// Sends a request in one API. If the host could not parse it, the result is an answer like
     /// any other, built by `error`.
     async fn send_to_api<A: Serialize, B: DeserializeOwned + Into<Response>>(
-        &self,
+        &mut self,
         server: &Server,
         api: &str,
         request: &A,
@@ -102,6 +103,7 @@ impl Client {
             Ok(answer) => answer,
             Err(event) => return event,
         };
+        self.is_denied = status == StatusCode::UNAUTHORIZED;
         let text = || String::from_utf8_lossy(&body).lines().next().unwrap_or("").to_owned();
         match status {
             StatusCode::OK => match serde_json::from_slice::<B>(&body) {

@@ -3,7 +3,7 @@
 use super::calls;
 use crate::generator::Invocation;
 use quorate_checkers::value::Value;
-use quorate_targets::saga;
+use quorate_targets::node::NodeId;
 use quorate_targets::saga::ledger::NOWHERE;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -51,6 +51,7 @@ pub(super) struct Shop {
     items: Names,
     orders: u64,
     recent: VecDeque<String>,
+    nodes: Vec<NodeId>,
 }
 
 impl Names {
@@ -73,8 +74,21 @@ impl Names {
 }
 
 impl Shop {
-    pub(super) fn new(weights: Weights, customers: Names, items: Names, rng: ChaCha8Rng) -> Shop {
-        Shop { weights, rng, customers, items, orders: 0, recent: VecDeque::new() }
+    pub(super) fn new(
+        weights: Weights,
+        customers: Names,
+        items: Names,
+        rng: ChaCha8Rng,
+        nodes: &[NodeId],
+    ) -> Shop {
+        let nodes = nodes.to_vec();
+        Shop { weights, rng, customers, items, orders: 0, recent: VecDeque::new(), nodes }
+    }
+
+    /// Returns the node of a service, or n1 if the cluster is too small to have it.
+    pub(super) fn node_of(&self, service: &str) -> NodeId {
+        let node = calls::node_of(service);
+        if self.nodes.contains(&node) { node } else { NodeId(1) }
     }
 
     /// Returns the next operation for these services; by default for any.
@@ -102,16 +116,20 @@ impl Shop {
 
     fn account(&mut self) -> Invocation {
         if self.rng.random_ratio(1, 2) {
-            Invocation::new("balance").key(self.customers.draw(&mut self.rng, 0)).at(saga::PAYMENTS)
+            Invocation::new("balance")
+                .key(self.customers.draw(&mut self.rng, 0))
+                .at(self.node_of("payments"))
         } else {
-            Invocation::new("stock").key(self.items.draw(&mut self.rng, 0)).at(saga::INVENTORY)
+            Invocation::new("stock")
+                .key(self.items.draw(&mut self.rng, 0))
+                .at(self.node_of("inventory"))
         }
     }
 
     /// Returns an operation on an order, for one of the two nodes that may lead.
     fn of_orders(&mut self, service: &str, drawn: u32) -> Invocation {
         let Weights { place, cancel, .. } = self.weights;
-        let node = calls::node_of(service);
+        let node = self.node_of(service);
         if drawn < 2 * place || self.recent.is_empty() {
             return self.place().at(node);
         }

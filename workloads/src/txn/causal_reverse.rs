@@ -8,6 +8,7 @@
 //! | `read` | the table | | the numbers of its rows |
 
 use super::{Transactions, key_number, micro_op, rows_or_argument};
+use crate::finale::read_keys;
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
 use crate::options::{OptionSpec, Options};
@@ -35,7 +36,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
         written += 1;
         Some(Invocation::new("write").key(table).value(row))
     });
-    let workload = Transactions::new(load, nodes, |_| vec![Invocation::new("read").key(0)]);
+    let workload = Transactions::new(load, nodes, read_keys);
     Ok(Box::new(workload.with_keys(ops, rows_or_argument)))
 }
 

@@ -15,9 +15,11 @@ use crate::generator::Invocation;
 use crate::generator::source::from_fn;
 use crate::options::{OptionSpec, Options};
 use crate::workload::Constructed;
+use quorate_checkers::history::{EventType, Events};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
+use std::collections::BTreeSet;
 
 const GROUP: OptionSpec = OptionSpec::new("group", "2", "number of keys read together");
 
@@ -42,8 +44,17 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
         let before = i64::from(!rng.random_ratio(NEWEST_OF_TEN, 10)).min(newest);
         Some(read_group(newest - before, size))
     });
-    let workload = Transactions::new(load, nodes, move |_| vec![read_group(0, size)]);
+    let workload = Transactions::new(load, nodes, move |main| final_reads(main, size));
     Ok(Box::new(Transactions { probe: read_group(UNUSED_KEY, 1), ..workload }))
+}
+
+/// Reads the first group and all that were used, because a fault may have lost their writes.
+fn final_reads(main: Events<'_>, size: i64) -> Vec<Invocation> {
+    let done = main.iter().filter(|event| event.kind() == EventType::Ok);
+    let steps = done.filter_map(|event| event.value().as_list()?.first()?.as_list());
+    let keys = steps.filter_map(|step| step.get(1)?.as_int());
+    let groups: BTreeSet<i64> = keys.map(|key| key / size).chain([0]).collect();
+    groups.into_iter().map(|group| read_group(group, size)).collect()
 }
 
 /// Returns a read of the whole group.

@@ -110,7 +110,7 @@ fn mini(length: u64, keys: &mut Keys, rng: &mut ChaCha8Rng) -> Vec<Value> {
 }
 
 /// Returns transactions that read every key of the main phase.
-fn final_reads(main: Events<'_>) -> Vec<Invocation> {
+pub(super) fn final_reads(main: Events<'_>) -> Vec<Invocation> {
     let transactions = main.iter().filter(|event| event.f().as_str() == "txn");
     let steps = transactions.filter_map(|event| event.value().as_list()).flatten();
     let keys = steps.filter_map(|step| step.as_list()?.get(1));

@@ -9,12 +9,12 @@
 //! before it writes (`slow-txn`), while others commit. In this case, `PostgreSQL` 15 and 18
 //! forget what it has read.
 
+use super::random::final_reads;
 use super::{SLOW, Transactions, read_value, value_of};
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
 use crate::options::{OptionSpec, Options};
 use crate::workload::Constructed;
-use quorate_checkers::history::{EventType, Events};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 
@@ -42,12 +42,4 @@ pub(crate) fn workload(options: &Options, _: Seed, nodes: &[NodeId]) -> Construc
         Some(Invocation::new(if is_slow { SLOW } else { "txn" }).value(ops))
     });
     Ok(Box::new(Transactions::new(load, nodes, final_reads)))
-}
-
-/// Reads the first pair that was written, because no other read has to see a write.
-fn final_reads(main: Events<'_>) -> Vec<Invocation> {
-    let done = main.iter().filter(|event| event.kind() == EventType::Ok);
-    let steps = done.filter_map(|event| event.value().as_list()?.first()?.as_list());
-    let key = steps.filter_map(|step| step.get(1)?.as_int()).min().unwrap_or(0);
-    vec![Invocation::new("txn").value([read_value(key), read_value(key + 1)])]
 }

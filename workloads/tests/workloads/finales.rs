@@ -174,6 +174,41 @@ impl<F: FnMut(&Invocation) -> Option<Value>> System for Answers<F> {
 }
 
 #[test]
+fn every_written_key_is_read_in_the_end() {
+    let keys = |events: &[Event]| {
+        let steps = events.iter().filter_map(|event| event.value.as_list()).flatten();
+        let named = steps.filter_map(|step| step.as_list()?.get(1)?.as_int());
+        let own = events.iter().filter_map(|event| event.key.as_ref()?.as_int());
+        named.chain(own).collect::<std::collections::BTreeSet<_>>()
+    };
+    for name in ["long-fork", "write-skew", "causal-reverse"] {
+        let setup = Setup { operations_max: 600, ..Setup::clients(2) };
+        let mut system = Answers(|sent: &Invocation| Some(sent.value.clone()));
+        let mut workload = construct(name, &[], &[NodeId(1)]);
+        let main = simulate(&mut *workload.main(), &setup, &mut system);
+        let last = simulate(&mut workload.finale(recorded(&main).events()), &setup, &mut system);
+        assert!(keys(&main).len() > 2 && keys(&main).is_subset(&keys(&last)), "{name}");
+    }
+}
+
+#[test]
+fn single_failures_do_not_hide_a_loss() {
+    // The reads go to three nodes in turn. So if every third fails, one node never answers.
+    for (one_in, is_finished) in [(7, true), (3, false)] {
+        let (setup, echo) = (Setup::clients(1), |sent: &Invocation| Some(sent.value.clone()));
+        let mut add = Some(Invocation::new("add").key("s").value(1));
+        let main = simulate(&mut from_fn(move |_, _| add.take()), &setup, &mut Answers(echo));
+        let nodes = [NodeId(1), NodeId(2), NodeId(3)];
+        let mut finale = construct("set", &[], &nodes).finale(recorded(&main).events());
+        let mut turns = (0..one_in).cycle();
+        let empty = |_: &Invocation| (turns.next() != Some(0)).then_some(Value::Null);
+        simulate(&mut finale, &setup, &mut Answers(empty));
+        assert!(finale.is_over());
+        assert_eq!(finale.unfinished().is_none(), is_finished, "{one_in}");
+    }
+}
+
+#[test]
 fn requests_are_repeated_across_an_outage() {
     let mut sent = 0..;
     let outage = |_: &Invocation| sent.next().filter(|n| !(200..220).contains(n)).map(Value::Int);

@@ -1,7 +1,7 @@
 //! Tests the lock workload: a client that acquires a lock does all its work, and then releases
 //! the lock.
 
-use crate::simulate::{Setup, imperfect, simulate};
+use crate::simulate::{FixedOutcomes, Setup, simulate};
 use quorate_checkers::history::{Event, EventType};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -14,7 +14,10 @@ fn each_acquired_lock_is_used_and_released() {
     let entry = registry::find("lock").unwrap();
     let mut workload = entry.create(&options, Seed(1), &[NodeId(1)]).unwrap();
     let setup = Setup { operations_max: 300, ..Setup::clients(3) };
-    let events = simulate(&mut *workload.main(), &setup, &mut imperfect(&setup));
+    // One failure at a time is no outage.
+    let outcomes = [EventType::Ok, EventType::Info, EventType::Ok, EventType::Fail, EventType::Ok];
+    let mut system = FixedOutcomes::new(&setup, 10, &outcomes);
+    let events = simulate(&mut *workload.main(), &setup, &mut system);
     let got = events.iter().filter(|e| e.kind == EventType::Ok && e.f.as_str() == "acquire");
     // The last ones may be incomplete.
     let got: Vec<&Event> = got.take(30).collect();
@@ -24,4 +27,18 @@ fn each_acquired_lock_is_used_and_released() {
         let did: Vec<&str> = events.iter().filter(of_hold).map(|e| e.f.as_str()).collect();
         assert_eq!(did, ["acquire", "write", "write", "release"]);
     }
+}
+
+#[test]
+fn a_holder_waits_for_the_end_of_an_outage() {
+    let options = Options::parse(["writes=5"]);
+    let entry = registry::find("lock").unwrap();
+    let mut workload = entry.create(&options, Seed(1), &[NodeId(1)]).unwrap();
+    let setup = Setup { operations_max: 60, ..Setup::clients(2) };
+    let mut outcomes = [EventType::Fail; 60];
+    outcomes[0] = EventType::Ok;
+    let mut system = FixedOutcomes::new(&setup, 10, &outcomes);
+    let events = simulate(&mut *workload.main(), &setup, &mut system);
+    let released = events.iter().filter(|e| e.kind == EventType::Fail && e.f.as_str() == "release");
+    assert_eq!(released.count(), 1, "only the first client gives up");
 }

@@ -31,7 +31,7 @@ pub(crate) struct FixedOutcomes {
 }
 
 impl FixedOutcomes {
-    fn new(setup: &Setup, latency: u64, outcomes: &[EventType]) -> FixedOutcomes {
+    pub(crate) fn new(setup: &Setup, latency: u64, outcomes: &[EventType]) -> FixedOutcomes {
         let clients = setup.clients as u64;
         FixedOutcomes { latency, outcomes: outcomes.to_vec(), given: BTreeMap::new(), clients }
     }

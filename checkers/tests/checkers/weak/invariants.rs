@@ -311,6 +311,26 @@ fn bank() {
     });
 }
 
+fn got(op: &OpView<'_>) -> bool {
+    op.f().as_str() == "acquire" && op.output().is_some_and(Value::is_null)
+}
+
+/// Returns the event until which a client holds a lock: its release, or else its last write. If the
+/// service `fences`, and the last answer to a write was a failure, it is its last successful write.
+fn section_end(history: &History, acquire: &OpView<'_>, fences: bool) -> u32 {
+    let same = |op: &OpView<'_>| op.key() == acquire.key() && op.process() == acquire.process();
+    let later = history.ops().skip(acquire.position + 1).filter(same);
+    let mut own: Vec<_> = later.take_while(|op| !got(op)).collect();
+    own.retain(|op| op.f().as_str() != "acquire");
+    let is_write = |op: &OpView<'_>| op.f().as_str() == "write";
+    own.truncate(own.iter().take_while(|op| is_write(op)).count() + 1);
+    let is_answer = |op: &OpView<'_>| is_write(op) && op.outcome != EventType::Info;
+    if fences && own.iter().rfind(|op| is_answer(op)).is_some_and(|op| op.output().is_none()) {
+        own.retain(|op| is_write(op) && op.outcome == EventType::Ok);
+    }
+    own.last().map_or(0, |op| if is_answer(op) { interval(op).1 } else { interval(op).0 })
+}
+
 #[test]
 fn mutual_exclusion() {
     let random = |rng: &mut ChaCha8Rng| {
@@ -324,33 +344,14 @@ fn mutual_exclusion() {
         })
     };
     agree(invariants::mutual_exclusion, random, |history| {
-        let got = |op: &OpView<'_>| {
-            op.f().as_str() == "acquire" && op.output().is_some_and(Value::is_null)
-        };
         let acquired: Vec<_> = history.ops().filter(got).collect();
-        // The events between which the client holds the lock: until it returns the lock, or else
-        // until its last write.
-        let span = |acquire: &OpView<'_>| {
-            let same =
-                |op: &OpView<'_>| op.key() == acquire.key() && op.process() == acquire.process();
-            let begin = interval(acquire).1;
-            let later = history.ops().skip(acquire.position + 1).filter(same);
-            let own: Vec<_> = later.take_while(|op| !got(op)).collect();
-            let released = own.iter().find(|op| op.f().as_str() == "release");
-            let wrote = own.iter().rfind(|op| op.f().as_str() == "write");
-            let end = |write: &OpView<'_>| match interval(write).1 {
-                u32::MAX => write.invoke.index.0,
-                end => end,
-            };
-            (begin, released.map(|op| op.invoke.index.0).or(wrote.map(end)).unwrap_or(begin))
-        };
-        let holds = acquired.iter().all(|one| {
-            let others = acquired.iter().filter(|other| other.process() != one.process());
-            others.filter(|other| other.key() == one.key()).all(|other| {
-                let ((begin, end), (other, _)) = (span(one), span(other));
-                !(begin < other && other < end)
+        let holds = |fences: bool| {
+            acquired.iter().all(|one| {
+                let held = interval(one).1..section_end(history, one, fences);
+                let others = acquired.iter().filter(|other| other.process() != one.process());
+                others.filter(|it| it.key() == one.key()).all(|it| !held.contains(&interval(it).1))
             })
-        });
+        };
         // A process that never asked for the lock may be a holder that crashed.
         let may_go_on = |op: OpView<'_>| {
             let of = |by: &OpView<'_>| {
@@ -374,6 +375,7 @@ fn mutual_exclusion() {
                     acquired.iter().filter(before).any(|it| interval(it).1 > interval(one).1)
                 })
         };
-        verdict(holds, if history.ops().any(may_go_on) { 0 } else { acquired.len() })
+        let is_open = !holds(false) || history.ops().any(may_go_on);
+        verdict(holds(true), if is_open { 0 } else { acquired.len() })
     });
 }

@@ -172,7 +172,7 @@ pub(in crate::checking) fn change_of_other_keys(
     let first = history.ops().find(|op| op.key().is_some());
     // A key is absent, single or a list. `MGET` and `BLPOP` have another form than their writes.
     let form = |op: &OpView<'_>| (op.key().is_some(), names_keys(op));
-    let stores = |f| ADDS.contains(&f) || matches!(f, "write" | "cas");
+    let stores = |f| ADDS.contains(&f) || matches!(f, "write" | "cas" | "acquire");
     let forms: BTreeSet<_> =
         history.ops().filter(|op| stores(op.verb())).map(|op| form(&op)).collect();
     let is_stray = move |op: &OpView<'_>| !forms.is_empty() && !forms.contains(&form(op));
@@ -180,7 +180,7 @@ pub(in crate::checking) fn change_of_other_keys(
     let (mut changes, mut setup) = (BTreeMap::new(), None);
     for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
         let f = op.verb();
-        if TAKES.contains(&f) && is_stray(&op) {
+        if (TAKES.contains(&f) || f == "release") && is_stray(&op) {
             changes.entry(None).or_insert(op);
         }
         if asks(f) || harmless.contains(&f) || harmless.contains(&op.f().as_str()) {
@@ -215,7 +215,10 @@ pub(in crate::checking) fn change_of_other_keys(
         let is_late = is_weak && ops.iter().any(|op| op.output() == Some(history.initial()));
         let is_own = |it: &OpView<'_>| ops.iter().all(|op| op.process() == it.process());
         let change = change.or(setup.as_ref().filter(|it| is_late && !is_own(it)));
-        let change = change.or_else(|| ops.iter().find(|op| asks(op.verb()) && is_stray(op)));
+        let needs_store = |op: &OpView<'_>| {
+            ASKS.contains(&op.verb()) || matches!(op.verb(), "contains" | "release")
+        };
+        let change = change.or_else(|| ops.iter().find(|op| needs_store(op) && is_stray(op)));
         let change = change.filter(|_| anomaly.checker != recovery::CHECKER)?;
         let (f, at) = (change.f(), change.invoke.index);
         Some(format!(

@@ -20,13 +20,9 @@ use std::fs::File;
 use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// The maximum number of nodes.
 const NODES_MAX: usize = 100;
-
-/// How long nodes may take to converge. Maelstrom waits as long before its final reads.
-const RECOVERY: Duration = Duration::from_secs(10);
 
 /// Workloads that other targets support too.
 const SHARED: [&str; 2] = ["g-counter", "pn-counter"];
@@ -70,7 +66,7 @@ pub(super) fn of(args: &Test) -> Result<Run> {
         nemesis_interval: args.nemesis_interval,
         seed,
         workload_options,
-        limits: Limits { recovery: RECOVERY, ..Limits::default() },
+        limits: Limits { recovery: args.recovery, ..Limits::default() },
         ..Plan::new(&catalog::folder_name(&name), workload.name, nodes)
     };
     let faults = faults(args)?;

@@ -72,7 +72,8 @@ fn complete(
     plan.fail_fast = args.fail_fast;
     plan.workload_options.extend(pairs("--workload-opt", &args.workload_options)?);
     // These workloads use all the data, not only keys of their own.
-    let uses_all = ["bank", "closed-predicate", "watch"].contains(&plan.workload.as_str())
+    let uses_all = ["bank", "broadcast", "closed-predicate", "g-set", "orders", "watch"]
+        .contains(&plan.workload.as_str())
         || plan.workload.ends_with("-counter")
             && plan.workload_options.get("keys").is_some_and(|it| it == "0");
     if uses_all && file.as_ref().is_some_and(|it| !it.starts_nodes() && it.client_url().is_none()) {
@@ -81,6 +82,11 @@ fn complete(
              target file with `start`",
             plan.target, plan.workload
         )));
+    }
+    // Its clients poll several logs at once, which only Maelstrom's protocol can express.
+    if plan.workload == "kafka" && file.is_some() {
+        let advice = "kafka is a workload of `quorate maelstrom`. Use the workload `log`";
+        return Err(usage_error(format!("{}: {advice}", plan.target)));
     }
     draw_faults(&mut plan, file.as_ref(), args)?;
     aim_faults(&mut plan, file.as_ref(), args)?;

@@ -17,7 +17,7 @@ use quorate_targets::api::kv::Session;
 use quorate_targets::api::{Outcome, Response, txn};
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::Invocation;
-use quorate_workloads::workload::{Completion, Workload};
+use quorate_workloads::workload::{Completion, Workload, is_change};
 use std::collections::BTreeMap;
 use std::mem;
 
@@ -30,6 +30,9 @@ pub(super) struct Clients {
     slots: Vec<Slot>,
     /// Whether reads have a process for each connection.
     pub(super) splits_sessions: bool,
+    /// Whether a new process takes over after a change has failed. The old one may have a
+    /// connection that a fault has left useless.
+    pub(super) replaces_refused: bool,
 }
 
 /// One client thread.
@@ -48,6 +51,8 @@ struct Slot {
     open: Option<Invocation>,
     /// Whether it has replaced the connections that it had during the faults.
     is_renewed: bool,
+    /// Whether it must replace its connections, because a change has failed.
+    is_refused: bool,
 }
 
 impl Clients {
@@ -65,6 +70,7 @@ impl Clients {
                 seq: 0,
                 open: None,
                 is_renewed: false,
+                is_refused: false,
             }
         };
         Clients {
@@ -72,6 +78,7 @@ impl Clients {
             free: (0..count).collect(),
             slots: (0..count as u64).map(slot).collect(),
             splits_sessions: false,
+            replaces_refused: false,
         }
     }
 
@@ -105,6 +112,7 @@ impl Clients {
             self.renumber(thread);
         }
         let slot = &mut self.slots[thread];
+        let renews = renews || slot.is_refused;
         slot.seq += 1;
         slot.open = Some(invocation.clone());
         let node = invocation.node.unwrap_or(slot.node);
@@ -136,7 +144,10 @@ impl Clients {
                 (workload.decode(&invocation, outcome), invocation)
             }
         };
-        let is_closed = self.splits_sessions && kind == EventType::Fail && is_read(&invocation);
+        let failed = kind == EventType::Fail;
+        slot.is_refused =
+            self.replaces_refused && failed && is_change(&invocation.f, &invocation.value);
+        let is_closed = slot.is_refused || self.splits_sessions && failed && is_read(&invocation);
         let node = invocation.node.unwrap_or(slot.node);
         let event = Event { kind, value, error, extra, ..slot.event(invocation) };
         if (kind == EventType::Info || is_closed) && slot.others.remove(&node).is_none() {

@@ -6,7 +6,7 @@
 
 use super::common::{CONNECT_MAX, CallError, Connection, REFUSED_FOR, option, within};
 use super::deployment::Deployment;
-use super::run_keys::{RunKeys, restored};
+use super::run_keys::RunKeys;
 use super::{etcd, http, nats, schemes, sql};
 use crate::secret;
 use crate::sync::locked;
@@ -118,6 +118,10 @@ impl Client {
 
     /// Sends a request to a node and waits for the outcome.
     pub async fn ask(&mut self, node: NodeId, request: Request) -> Outcome {
+        self.try_ask(node, request).await.map_or_else(Outcome::from, Outcome::Answered)
+    }
+
+    async fn try_ask(&mut self, node: NodeId, request: Request) -> Result<Response, CallError> {
         // The tables of SQL databases have names of their own, so their keys need none.
         let renames = self.run_keys.clone().filter(|_| !schemes::is_sql(self.scheme));
         let request = match &renames {
@@ -137,7 +141,8 @@ impl Client {
             _ if locked(&self.idle).contains_key(&node) => None,
             _ => Some(Duration::ZERO),
         };
-        restored(renames.as_ref(), answer.map_or_else(Outcome::from, Outcome::Answered))
+        let Some(run_keys) = renames else { return answer };
+        Ok(run_keys.response(answer?))
     }
 
     async fn exchange(&mut self, node: NodeId, request: Request) -> Result<Response, CallError> {
@@ -167,13 +172,13 @@ impl Client {
         }
     }
 
-    /// Sends a harmless request. The error says why it was not served.
-    pub async fn first(&mut self, node: NodeId, request: Request) -> Result<(), String> {
-        match self.ask(node, request).await {
-            Outcome::Refused(why)
-            | Outcome::Unknown(why)
-            | Outcome::Answered(Response::Txn(txn::Response::Aborted { reason: why })) => Err(why),
-            Outcome::Answered(_) => Ok(()),
+    /// Sends a harmless request. The error says why it was not served, and whether it never will.
+    pub async fn first(&mut self, node: NodeId, request: Request) -> Result<(), (String, bool)> {
+        match self.try_ask(node, request).await {
+            Err(error @ CallError::Permanent(_)) => Err((error.into(), true)),
+            Err(error) => Err((error.into(), false)),
+            Ok(Response::Txn(txn::Response::Aborted { reason })) => Err((reason, false)),
+            Ok(_) => Ok(()),
         }
     }
 

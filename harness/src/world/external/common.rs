@@ -54,7 +54,7 @@ pub(super) enum CallError {
     Refused(String),
     /// The operation may have taken effect, or may still do so.
     Unknown(String),
-    /// Nothing was sent, and no later attempt can succeed: an option or the password is wrong.
+    /// It had no effect, and no later attempt can succeed: an option or the password is wrong.
     Permanent(String),
 }
 

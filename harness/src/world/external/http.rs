@@ -18,11 +18,6 @@ use tokio::time::Instant;
 /// The start of its URLs.
 pub const SCHEME: &str = "http://";
 
-/// Returns whether an error says that the password is wrong or missing.
-pub fn is_unauthorized(why: &str) -> bool {
-    why.contains(" got 401 Unauthorized:")
-}
-
 /// The client of one node.
 pub(super) struct Client(Transport, NodeId);
 
@@ -46,12 +41,14 @@ impl Client {
 impl Connection for Client {
     fn ask(&mut self, request: Request, _: Instant) -> Pending<'_, Response> {
         Box::pin(async {
-            match self.0.call(self.1, without_session(request)).await {
+            let outcome = self.0.call(self.1, without_session(request)).await;
+            match outcome {
                 Outcome::Answered(response) => match error_of(&response) {
                     None => Ok(response),
                     Some((true, why)) => Err(CallError::Refused(why.to_owned())),
                     Some((false, why)) => Err(CallError::Unknown(why.to_owned())),
                 },
+                Outcome::Refused(why) if self.0.is_denied() => Err(CallError::Permanent(why)),
                 Outcome::Refused(why) => Err(CallError::Refused(why)),
                 Outcome::Unknown(why) => Err(CallError::Unknown(why)),
             }

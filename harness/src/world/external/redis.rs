@@ -46,10 +46,11 @@ pub(super) struct Client {
 
 impl From<RedisError> for CallError {
     fn from(error: RedisError) -> CallError {
-        if error.code().is_some_and(|word| refusals::REDIS.contains(&word)) {
-            CallError::Refused(error.to_string())
-        } else {
-            CallError::Unknown(error.to_string())
+        match error.code() {
+            // The password is wrong or missing.
+            Some("WRONGPASS" | "NOAUTH") => CallError::Permanent(error.to_string()),
+            Some(word) if refusals::REDIS.contains(&word) => CallError::Refused(error.to_string()),
+            _ => CallError::Unknown(error.to_string()),
         }
     }
 }

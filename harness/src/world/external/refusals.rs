@@ -66,7 +66,6 @@ pub(super) const REDIS: &[&str] = &[
     "MASTERDOWN",
     "MISCONF",
     "MOVED",
-    "NOAUTH",
     "NOPERM",
     "NOREPLICAS",
     "OOM",

@@ -81,8 +81,13 @@ impl Nodes {
         let (child, (stdin, stdout, stderr)) =
             Child::start(command, node, SignalScope::Tree, &self.folder, spawn)?;
         let messages = self.network.open(node, self.init_client(node));
-        if let Some(stdin) = stdin {
-            tokio::spawn(write_messages(messages, stdin));
+        if let Some(mut stdin) = stdin {
+            let end = child.end();
+            tokio::spawn(async move {
+                write_messages(messages, &mut stdin).await;
+                // The inbox closes before a kill. The end of stdin would warn the node of it.
+                end.await
+            });
         }
         let log = |name| logs::of_node(&self.folder, node, name);
         let network = Arc::clone(&self.network);
@@ -166,7 +171,7 @@ impl Nodes {
 }
 
 /// Writes a node's messages to its stdin, and combines several if they are waiting.
-async fn write_messages(mut messages: Receiver<Bytes>, mut stdin: ChildStdin) {
+async fn write_messages(mut messages: Receiver<Bytes>, stdin: &mut ChildStdin) {
     let mut buffer = Vec::new();
     while let Some(first) = messages.recv().await {
         buffer.clear();

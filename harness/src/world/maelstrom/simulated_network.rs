@@ -34,7 +34,7 @@ use tokio::time::{sleep_until, timeout};
 const INBOX_MAX: usize = 1 << 16;
 /// The maximum size of the messages that a fault delays on one link, in bytes.
 const IN_TRANSIT_BYTES_MAX: usize = 64 << 20;
-/// The maximum number of protocol errors that are recorded.
+/// The maximum number of protocol errors of each kind that are recorded.
 const REPORTED_MAX: usize = 20;
 /// The maximum length to which a wrong message is shown, in characters.
 const LINE_MAX: usize = 400;
@@ -62,7 +62,7 @@ pub(in crate::world) struct SimulatedNetwork {
 
 struct State {
     options: Options,
-    reported: usize,
+    reported: BTreeMap<&'static str, usize>,
     journal: Journal,
     services: Services,
     /// The inboxes of running nodes.
@@ -115,7 +115,7 @@ impl SimulatedNetwork {
         let (members, seed, epoch) = (options.members.clone(), options.seed, options.epoch);
         let state = State {
             options,
-            reported: 0,
+            reported: BTreeMap::new(),
             journal: Journal::default(),
             services: Services::new(seed),
             inboxes: BTreeMap::new(),
@@ -434,8 +434,9 @@ impl State {
 
     /// Records a protocol error of a node in the history.
     fn report_message(&mut self, f: &'static str, node: NodeId, why: &str, line: &str) {
-        self.reported += 1;
-        if self.reported <= REPORTED_MAX {
+        let reported = self.reported.entry(f).or_default();
+        *reported += 1;
+        if *reported <= REPORTED_MAX {
             let line = crate::text::cut(line.trim(), LINE_MAX);
             let value = protocol::value(&node.to_string(), why, Some(&line));
             // Cannot fail: the receiver lives as long as the run.

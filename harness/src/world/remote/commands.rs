@@ -38,6 +38,8 @@ pub(super) struct Container {
     pub resume: String,
     /// Fails if it may be running.
     pub is_down: String,
+    /// Prints its last log lines. Fails unless the engine has restarted it since `start`.
+    pub crash_log: String,
 }
 
 /// The exit code of `watch` if the state of the container is unknown, as with `docker run`.

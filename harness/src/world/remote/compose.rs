@@ -92,5 +92,9 @@ fn container(engine: &str, id: &str) -> Container {
         pause: format!("{engine} pause {id}; {}", is("paused")),
         resume: format!("{engine} unpause {id}; {}", is("running")),
         is_down: format!("{} || {}", is("stopped"), is("exited")),
+        crash_log: format!(
+            "[ $({engine} inspect --format '{{{{.RestartCount}}}}' {id}) -gt 0 ]; \
+             {engine} logs --tail 8 {id} 2>&1"
+        ),
     }
 }

@@ -285,6 +285,11 @@ impl Fleet {
             engine(&container.start).await?;
             // No agent can join a container that has ended at once. The watcher reports that crash.
             if let Err(error) = self.attach(node).await {
+                if let Ok(log) = engine(&container.crash_log).await {
+                    let (name, log) = (&self.nodes[&node].access.name, secret::mask(&log));
+                    let log = crate::text::visible(&log);
+                    bail!("{name} crashed and was restarted, but not by Quorate\n{log}");
+                }
                 engine(&container.is_down).await.map_err(|_| error)?;
             }
         }
@@ -302,8 +307,8 @@ impl Fleet {
                         fleet.detach(node).await;
                         engine(&container.kill).await?;
                     }
-                    (Signal::SIGSTOP, Some(container)) => engine(&container.pause).await?,
-                    (Signal::SIGCONT, Some(container)) => engine(&container.resume).await?,
+                    (Signal::SIGSTOP, Some(container)) => drop(engine(&container.pause).await?),
+                    (Signal::SIGCONT, Some(container)) => drop(engine(&container.resume).await?),
                     _ => bail!("Quorate did not start this node"),
                 }
                 Ok(())
@@ -386,10 +391,10 @@ async fn exit_status(call: Call, [mut out, mut errors]: [File; 2]) -> Result<Exi
     Ok(ExitStatus::from_raw((code.await? as i32) << 8))
 }
 
-/// Runs a command of a container's engine.
-async fn engine(script: &str) -> Result<()> {
+/// Runs a command of a container's engine, and returns what it printed.
+async fn engine(script: &str) -> Result<String> {
     let own = script.to_owned();
     let ran = runtime()?.spawn_blocking(move || commands::output(&own));
     let ran = tokio::time::timeout(ENGINE_MAX, ran).await;
-    ran.with_context(|| format!("`{script}` did not end"))??.map(drop)
+    ran.with_context(|| format!("`{script}` did not end"))??
 }

@@ -61,6 +61,7 @@ pub(super) fn access(namespace: &str, set: &str, ordinal: usize) -> Result<Acces
             get("{.status.phase}")
         ),
         is_down: "false".into(),
+        crash_log: "false".into(),
         // No plan pauses a pod: see `run::machine::obstacle`.
         ..Container::default()
     };

@@ -72,6 +72,11 @@ fn keep_capabilities(capabilities: impl IntoIterator<Item = Capability>) -> bool
 
 /// Prepares the namespace, as its process 1.
 pub(super) fn prepare_namespace() -> anyhow::Result<()> {
+    // Numbers continue from ours outside, if the system allows it. Otherwise a restarted node would
+    // get the number in its old PID file, and conclude that it is running already.
+    if let Ok(outside) = std::fs::read_link("/proc/self") {
+        let _ = std::fs::write("/proc/sys/kernel/ns_last_pid", outside.display().to_string());
+    }
     // The outer supervisor needs its own `/proc` to find its descendants.
     unshare(CloneFlags::CLONE_NEWNS)?;
     // Our mounts stay in this namespace, but unmounts outside must also take effect here.
