@@ -78,10 +78,10 @@ pub(crate) fn cut_middle(text: &str, max: usize) -> String {
     letters.into_iter().collect()
 }
 
-/// Cuts the description of an operation named `f`. A transaction loses its end, because two halves
-/// of different steps would look like one step.
+/// Cuts the description of an operation named `f`. A list of steps loses its end, because two
+/// halves of different steps would look like one step.
 pub(crate) fn cut_operation(f: &str, text: &str, max: usize) -> String {
-    if f == "txn" { cut(text, max) } else { cut_middle(text, max) }
+    if f == "txn" || text.contains("[[\"") { cut(text, max) } else { cut_middle(text, max) }
 }
 
 /// Formats a count, as in `1 write` or `1,234 writes`.

@@ -316,6 +316,9 @@ impl Generator for FinalPhase {
                 pause(since, now)
             }
         };
+        // While the clock is stopped, a few random failures must not add up to the recovery time.
+        let is_stopped = open.quiet.is_some() && !open.failing.is_empty();
+        let pause = if is_stopped { PAUSE_MIN } else { pause };
         match open.task.client() {
             Some(client) => self.clients.insert(number, client),
             None => self.clients.remove(&number),

@@ -60,7 +60,9 @@ impl<'a> Section<'a> {
     /// Returns the events between which the client holds the lock.
     fn span(&self) -> [EventView<'a>; 2] {
         let begin = self.acquire.complete.unwrap_or(self.acquire.invoke);
-        [begin, self.last.map_or(begin, held_until)]
+        // A holder may be fenced before it gets the answer to its last successful write.
+        let cut = self.last.filter(|op| self.is_refused && op.outcome == EventType::Ok);
+        [begin, cut.map(|op| op.invoke).or(self.last.map(held_until)).unwrap_or(begin)]
     }
 
     /// Returns the part of the section in which the holder was not fenced.

@@ -243,7 +243,11 @@ impl<'h> OrderHistory<'h> {
                     facts.idle = facts.idle.max(op.end());
                 }
                 "drain"
-                    if op.complete.and_then(|end| still_open("drain", end.error())).is_some() =>
+                    if matches!(op.output(), Some(Value::Int(1..)))
+                        || op
+                            .complete
+                            .and_then(|end| still_open("drain", end.error()))
+                            .is_some() =>
                 {
                     drained.take_if(|it| it.precedes(&op));
                 }

@@ -327,6 +327,7 @@ fn section_end(history: &History, acquire: &OpView<'_>, fences: bool) -> u32 {
     let is_answer = |op: &OpView<'_>| is_write(op) && op.outcome != EventType::Info;
     if fences && own.iter().rfind(|op| is_answer(op)).is_some_and(|op| op.output().is_none()) {
         own.retain(|op| is_write(op) && op.outcome == EventType::Ok);
+        return own.last().map_or(0, |op| interval(op).0);
     }
     own.last().map_or(0, |op| if is_answer(op) { interval(op).1 } else { interval(op).0 })
 }

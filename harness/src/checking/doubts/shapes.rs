@@ -176,6 +176,7 @@ pub(in crate::checking) fn change_of_other_keys(
     let forms: BTreeSet<_> =
         history.ops().filter(|op| stores(op.verb())).map(|op| form(&op)).collect();
     let is_stray = move |op: &OpView<'_>| !forms.is_empty() && !forms.contains(&form(op));
+    let used: BTreeSet<_> = history.ops().filter_map(|op| op.key()).collect();
     // The first operation that may change each key, and under `None`, all keys.
     let (mut changes, mut setup) = (BTreeMap::new(), None);
     for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
@@ -219,6 +220,11 @@ pub(in crate::checking) fn change_of_other_keys(
             ASKS.contains(&op.verb()) || matches!(op.verb(), "contains" | "release")
         };
         let change = change.or_else(|| ops.iter().find(|op| needs_store(op) && is_stray(op)));
+        // A list with the key of another operation is no object of its own.
+        let spans = |op: &OpView<'_>| {
+            op.key().and_then(Value::as_list).unwrap_or_default().iter().any(|it| used.contains(it))
+        };
+        let change = change.or_else(|| ops.iter().find(|op| spans(op)));
         let change = change.filter(|_| anomaly.checker != recovery::CHECKER)?;
         let (f, at) = (change.f(), change.invoke.index);
         Some(format!(
