@@ -10,15 +10,16 @@
 //! Keys form groups of a few consecutive numbers. Readers read the whole group that is currently
 //! being written, or the previous one.
 
-use super::random::final_reads;
 use super::{Transactions, UNUSED_KEY, read_value, value_of};
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
 use crate::options::{OptionSpec, Options};
 use crate::workload::Constructed;
+use quorate_checkers::history::{EventType, Events};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
+use std::collections::BTreeSet;
 
 const GROUP: OptionSpec = OptionSpec::new("group", "2", "number of keys read together");
 
@@ -28,6 +29,9 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[GROUP];
 /// Of ten reads, this many are of the group that is being written, the others of the previous
 /// one.
 const NEWEST_OF_TEN: u32 = 7;
+
+/// About this many keys are read at once in the final phase.
+const FINAL_KEYS: i64 = 16;
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {
@@ -43,8 +47,19 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
         let before = i64::from(!rng.random_ratio(NEWEST_OF_TEN, 10)).min(newest);
         Some(read_group(newest - before, size))
     });
-    let workload = Transactions::new(load, nodes, final_reads);
+    let workload = Transactions::new(load, nodes, move |main| final_reads(main, size));
     Ok(Box::new(Transactions { probe: read_group(UNUSED_KEY, 1), ..workload }))
+}
+
+/// Reads the first group and all that were used, because a fault may have lost their writes.
+fn final_reads(main: Events<'_>, size: i64) -> Vec<Invocation> {
+    // Small groups are read together, or this could take as long as the main phase.
+    let size = size * (FINAL_KEYS / size).max(1);
+    let done = main.iter().filter(|event| event.kind() == EventType::Ok);
+    let steps = done.filter_map(|event| event.value().as_list()?.first()?.as_list());
+    let keys = steps.filter_map(|step| step.get(1)?.as_int());
+    let groups: BTreeSet<i64> = keys.map(|key| key / size).chain([0]).collect();
+    groups.into_iter().map(|group| read_group(group, size)).collect()
 }
 
 /// Returns a read of the whole group.
