@@ -413,7 +413,7 @@ pub(crate) fn find_choice<'a, V: Ord>(
 }
 
 /// Normalizes a value for comparison: lists are sorted.
-pub(crate) fn plain(value: &Value) -> Value {
+pub fn plain(value: &Value) -> Value {
     let Some(mut items) = value.as_items().map(<[Value]>::to_vec) else { return value.clone() };
     items.sort();
     Value::list(items)
@@ -471,7 +471,7 @@ pub(crate) fn of_key(key: Option<&Value>) -> String {
 }
 
 /// Formats a key; strings have no quotes.
-pub(crate) fn key_text(key: &Value) -> String {
+pub fn key_text(key: &Value) -> String {
     key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 

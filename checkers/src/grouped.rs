@@ -92,6 +92,12 @@ impl<T> Grouped<T> {
     }
 }
 
+/// Returns the entries of a sorted list that have this key.
+pub(crate) fn with_key<'a, K: Ord, V>(sorted: &'a [(K, V)], key: &K) -> &'a [(K, V)] {
+    let rest = &sorted[sorted.partition_point(|entry| entry.0 < *key)..];
+    &rest[..rest.partition_point(|entry| entry.0 == *key)]
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

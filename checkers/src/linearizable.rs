@@ -51,7 +51,7 @@ pub use guess::{check_each, guess, has_rows};
 pub(crate) use initial::{filling, same_initial};
 pub use key::Algorithm;
 pub(crate) use key::SharedFacts;
-pub use kind::{ModelKind, NoSuchModel};
+pub use kind::ModelKind;
 pub use longest_prefix::longest_prefix;
 pub use minimize::{minimize, original};
 pub(crate) use objects::{crashed_if_false, falling_tokens, outcome, unclear_tokens};

@@ -163,6 +163,12 @@ impl Value {
         }
     }
 
+    /// Returns both items, if the value is a list of two.
+    #[inline]
+    pub fn as_pair(&self) -> Option<(&Value, &Value)> {
+        self.as_list()?.as_array().map(|[first, second]| (first, second))
+    }
+
     /// Returns the items, if the value is a list or a set.
     pub fn as_items(&self) -> Option<&[Value]> {
         match self {

@@ -1,5 +1,6 @@
 //! Errors of the user: wrong arguments or input. The program then exits with code 254.
 
+pub use quorate_targets::client::with_sources;
 use std::io;
 
 /// An error of the user. The message says what is wrong and what to do.
@@ -30,12 +31,6 @@ pub fn file_error(error: io::Error, what: String) -> anyhow::Error {
     } else {
         anyhow::Error::new(error).context(what)
     }
-}
-
-/// Formats an error and its sources on one line.
-pub fn with_sources(error: &dyn std::error::Error) -> String {
-    let sources = std::iter::successors(Some(error), |error| error.source());
-    sources.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 /// Converts an error whose message needs no context into an error of the user.

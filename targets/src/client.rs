@@ -9,7 +9,7 @@ mod book;
 mod transport;
 
 pub use book::AddressBook;
-pub use transport::http_client;
+pub use transport::{http_client, with_sources};
 
 use crate::api::{Outcome, Request};
 use crate::caller::{ClientOperation, Event, NextAction, Policy};

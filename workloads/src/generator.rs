@@ -34,6 +34,7 @@ pub mod source;
 pub mod stagger;
 pub mod time_limit;
 
+use quorate_checkers::final_phase::key_text;
 use quorate_checkers::history::{Event, Nanos, Process};
 use quorate_checkers::value::{Name, Value};
 use quorate_targets::node::NodeId;
@@ -126,15 +127,10 @@ impl Invocation {
         self
     }
 
-    /// Returns the name of its key in targets.
+    /// Returns the name of its key in targets, whose keys are strings: `7` becomes `"7"`.
     pub(crate) fn key_name(&self) -> String {
-        self.key.as_ref().map_or_else(String::new, key_name)
+        self.key.as_ref().map_or_else(String::new, key_text)
     }
-}
-
-/// Returns the name of a key in targets, whose keys are strings: `7` becomes `"7"`.
-pub(crate) fn key_name(key: &Value) -> String {
-    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 
 /// Boxes of generators and references to them are generators, too.

@@ -64,10 +64,7 @@ pub(crate) fn precondition_failed(invocation: &Invocation, seen: Option<Value>) 
 pub fn shown(event: &quorate_checkers::history::Event) -> Option<&Value> {
     match (event.kind, &*event.f) {
         (EventType::Ok, "read" | "write") => Some(&event.value),
-        (EventType::Ok, "cas") => match event.value.as_list()? {
-            [_, new] => Some(new),
-            _ => None,
-        },
+        (EventType::Ok, "cas") => event.value.as_pair().map(|(_, new)| new),
         (EventType::Fail, "cas") => match event.error.as_ref()?.as_list()? {
             [label, seen] if label.as_str() == Some(PRECONDITION_FAILED) => Some(seen),
             _ => None,

@@ -4,6 +4,7 @@
 use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::{Invocation, nanos};
 use quorate_checkers::counter::is_subset_sum;
+use quorate_checkers::final_phase::plain;
 use quorate_checkers::history::{Event, EventType, Events, Nanos, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
@@ -117,7 +118,8 @@ impl Task for Converge {
         let is_empty_set = event.value.is_null() && self.acknowledged.has_adds;
         let empty = Value::list(Vec::new());
         let value = if is_empty_set { &empty } else { &event.value };
-        let answer = (event.kind == EventType::Ok).then(|| sorted(value));
+        // Nodes may return sets in any order.
+        let answer = (event.kind == EventType::Ok).then(|| plain(value));
         let is_new = answer.clone().is_some_and(|answer| self.seen[self.turn].insert(answer));
         let before = &self.answers[(self.turn + self.nodes.len() - 1) % self.nodes.len()];
         let is_sound = answer == *before && self.acknowledged.is_in(value);
@@ -137,14 +139,6 @@ impl Task for Converge {
             _ => Progress::Failed,
         }
     }
-}
-
-/// Returns the value with its elements in order, because nodes may return sets in any order.
-fn sorted(value: &Value) -> Value {
-    let Some(items) = value.as_items() else { return value.clone() };
-    let mut items = items.to_vec();
-    items.sort();
-    Value::list(items)
 }
 
 #[cfg(test)]

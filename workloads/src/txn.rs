@@ -21,8 +21,9 @@ pub(crate) mod write_skew;
 
 use crate::completion::{failed, mismatch, ok, unanswered, uncertain};
 use crate::finale::FinalPhase;
-use crate::generator::{Combine, Generator, Invocation, key_name};
+use crate::generator::{Combine, Generator, Invocation};
 use crate::workload::{Completion, Workload};
+use quorate_checkers::final_phase::key_text;
 use quorate_checkers::history::{EventType, Events};
 use quorate_checkers::value::Value;
 use quorate_targets::api::kv::Session;
@@ -188,7 +189,7 @@ fn micro_op_of(value: &Value) -> Option<MicroOp> {
         "append" => Kind::Append,
         _ => return None,
     };
-    Some(micro_op(kind, key_name(key), value))
+    Some(micro_op(kind, key_text(key), value))
 }
 
 /// Returns the requested micro-operation with the value that was read. Its key keeps the form

@@ -187,11 +187,7 @@ pub(super) fn malformed(op: &OpView<'_>, findings: &mut Findings) {
 
 /// Returns the pairs that a put wrote.
 fn pairs(value: &Value) -> Option<Vec<Pair<'_>>> {
-    let pair = |pair| match Value::as_list(pair)? {
-        [key, value] => Some((key, value)),
-        _ => None,
-    };
-    value.as_list()?.iter().map(pair).collect()
+    value.as_list()?.iter().map(Value::as_pair).collect()
 }
 
 fn messages(value: &Value) -> Option<Vec<Message<'_>>> {

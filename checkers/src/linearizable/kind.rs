@@ -1,7 +1,5 @@
 //! The types of objects that histories can be checked against, and their names.
 
-use std::str::FromStr;
-
 crate::named_enum! {
     /// A type of object that a history can be checked against.
     pub enum ModelKind {
@@ -45,14 +43,6 @@ crate::named_enum! {
     }
 }
 
-/// No model has this name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("unknown model `{name}`. Available: {}", names())]
-pub struct NoSuchModel {
-    /// The unknown name.
-    pub name: String,
-}
-
 /// Further accepted names.
 const SYNONYMS: [(&str, ModelKind); 2] =
     [("cas-register", ModelKind::Register), ("key-value", ModelKind::Register)];
@@ -62,11 +52,17 @@ fn named() -> impl Iterator<Item = (&'static str, ModelKind)> {
     ModelKind::ALL.into_iter().map(|kind| (kind.name(), kind)).chain(SYNONYMS)
 }
 
-fn names() -> String {
-    named().map(|(name, _)| name).collect::<Vec<_>>().join(", ")
-}
-
 impl ModelKind {
+    /// Returns the kind with this name or synonym.
+    pub fn find(text: &str) -> Option<ModelKind> {
+        named().find(|(name, _)| *name == text).map(|(_, kind)| kind)
+    }
+
+    /// Lists all accepted names.
+    pub(crate) fn names() -> String {
+        named().map(|(name, _)| name).collect::<Vec<_>>().join(", ")
+    }
+
     /// Describes its operations in one line.
     pub fn describe(self) -> &'static str {
         match self {
@@ -96,14 +92,5 @@ impl ModelKind {
         let name = self.name();
         let article = if name.starts_with(['a', 'u']) { "an" } else { "a" };
         format!("{article} {name}")
-    }
-}
-
-impl FromStr for ModelKind {
-    type Err = NoSuchModel;
-
-    fn from_str(text: &str) -> Result<ModelKind, NoSuchModel> {
-        let found = named().find(|(name, _)| *name == text).map(|(_, kind)| kind);
-        found.ok_or_else(|| NoSuchModel { name: text.to_string() })
     }
 }

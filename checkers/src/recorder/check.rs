@@ -35,12 +35,13 @@ impl ExpectedModel {
 
     /// Finds the property by the name of an object type or a model.
     pub(super) fn named(name: &str) -> ExpectedModel {
-        match (name.parse(), Family::Transactions.find(name)) {
-            (Ok(object), _) => ExpectedModel::Objects(vec![object]),
+        match (ModelKind::find(name), Family::Transactions.find(name)) {
+            (Some(object), _) => ExpectedModel::Objects(vec![object]),
             (_, Some(model)) => ExpectedModel::Isolation(model),
-            (Err(unknown), _) => {
-                ExpectedModel::None(format!("{unknown}, and the isolation levels"))
-            }
+            (None, None) => ExpectedModel::None(format!(
+                "unknown model `{name}`. Available: {}, and the isolation levels",
+                ModelKind::names()
+            )),
         }
     }
 }

@@ -718,7 +718,7 @@ fn initial_values_and_unusual_results_count() {
         let words: Vec<&str> = case.trim().splitn(4, ' ').collect();
         let mut history = successive(words[3]);
         history.set_initial(json(words[1]));
-        let kinds = words[0].parse().map_or_else(|_| guess(&history), |kind| vec![kind]);
+        let kinds = ModelKind::find(words[0]).map_or_else(|| guess(&history), |kind| vec![kind]);
         for variant in [Variant::Plain, Variant::Strict] {
             let report = check_each(&history, &kinds, &Options { variant, ..Options::default() });
             assert_eq!(outcome(&report), words[2], "{case}, {variant}: {:?}", report.why);

@@ -79,9 +79,9 @@ fn for_workload(
 ) -> Result<Claims> {
     let is_empty = history.operations().is_empty();
     let has_models = requested.names_anything() && !is_empty;
-    let entry = match (registry::find(name), name.parse::<ModelKind>()) {
-        (Err(_), Ok(_)) if has_models => return Err(unfit_models(name, &[])),
-        (Err(_), Ok(object)) => return Ok(for_objects(vec![object])),
+    let entry = match (registry::find(name), ModelKind::find(name)) {
+        (Err(_), Some(_)) if has_models => return Err(unfit_models(name, &[])),
+        (Err(_), Some(object)) => return Ok(for_objects(vec![object])),
         (entry, _) => entry.map_err(usage_error_from)?,
     };
     if has_models && !takes(entry, requested) {
@@ -198,7 +198,7 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
 
 /// Returns the claims for a history without operations.
 fn for_empty_history(requested: &ModelOptions) -> Claims {
-    let object = |name: &String| name.parse::<ModelKind>().ok();
+    let object = |name: &String| ModelKind::find(name);
     let is_object = |name: &String| is_linearizable(name) || object(name).is_some();
     if !requested.models.iter().all(is_object) || !requested.anomalies.is_empty() {
         return Claims::default();
@@ -245,7 +245,7 @@ fn for_registers(history: &History, requested: &ModelOptions) -> Option<Request>
 fn named_object(history: &History, names: &[String]) -> Result<Option<ModelKind>> {
     let mut object: Option<ModelKind> = None;
     for name in names.iter().filter(|name| !is_linearizable(name)) {
-        let Ok(kind) = name.parse::<ModelKind>() else {
+        let Some(kind) = ModelKind::find(name) else {
             return Err(inapplicable(history, name, names));
         };
         if let Some(other) = object.filter(|other| *other != kind) {
@@ -262,7 +262,7 @@ fn named_object(history: &History, names: &[String]) -> Result<Option<ModelKind>
 fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Error {
     let is_of_registers = Family::Registers.find(name).is_some();
     let of = if is_of_registers { "single operations on registers" } else { "transactions" };
-    if let Some(other) = names.iter().find(|other| other.parse::<ModelKind>().is_ok()) {
+    if let Some(other) = names.iter().find(|other| ModelKind::find(other).is_some()) {
         return usage_error(format!(
             "`{name}` is a model for {of}, but `{other}` is an object type; choose one of the two"
         ));
@@ -302,7 +302,7 @@ fn is_linearizable(name: &str) -> bool {
 /// Checks whether any checker supports this model.
 fn is_model(name: &str) -> bool {
     let families = [Family::Registers, Family::Transactions, Family::Sessions];
-    families.iter().any(|family| family.find(name).is_some()) || name.parse::<ModelKind>().is_ok()
+    families.iter().any(|family| family.find(name).is_some()) || ModelKind::find(name).is_some()
 }
 
 fn unknown_model(name: &str) -> anyhow::Error {

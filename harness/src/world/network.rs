@@ -11,7 +11,7 @@ pub(crate) mod flow;
 pub(super) mod link_state;
 mod traffic;
 
-pub use traffic::{Counters, Fate, Message};
+pub use traffic::{Fate, Message};
 
 use crate::plan::nemesis::{Grudge, Packet};
 use flow::Flow;
@@ -104,11 +104,6 @@ impl Links {
         self.0.keys().copied()
     }
 
-    /// Returns the traffic counters of each link.
-    pub fn counters(&self) -> BTreeMap<LinkId, Counters> {
-        self.0.iter().map(|(id, link)| (*id, link.traffic.lock().counters)).collect()
-    }
-
     /// Returns how much each link has carried over time.
     pub(crate) fn flows(&self) -> BTreeMap<LinkId, Flow> {
         self.0.iter().map(|(id, link)| (*id, link.traffic.lock().flow.clone())).collect()
@@ -116,7 +111,7 @@ impl Links {
 
     /// Returns how many messages faults have lost, delayed, duplicated or changed so far.
     pub fn disturbed(&self) -> u64 {
-        self.0.values().map(|link| link.traffic.lock().counters.disturbed).sum()
+        self.0.values().map(|link| link.traffic.lock().disturbed).sum()
     }
 
     /// Returns the newest messages of all links, ordered by time.

@@ -16,7 +16,7 @@ use crate::world::cluster::{Cluster, ClusterError, Setup, UnexpectedExit, prefli
 use crate::world::external::deployment::Deployment;
 use crate::world::injector::{Command, Injector, Network};
 use crate::world::maelstrom::simulated_network::SimulatedNetwork;
-use crate::world::network::{Counters, LinkId, Links};
+use crate::world::network::Links;
 use crate::world::proxy::Proxies;
 use crate::world::remote::Faults;
 use crate::world::statuses::{self, StatusSource, Statuses};
@@ -174,11 +174,6 @@ impl Processes {
     /// Passes a command to the injector. Returns `false` if there is none.
     fn command(&self, command: Command) -> bool {
         self.injector.as_ref().is_some_and(|injector| injector.send(command).is_ok())
-    }
-
-    /// Returns the traffic counters of each link.
-    pub fn traffic(&self) -> BTreeMap<LinkId, Counters> {
-        self.links.as_ref().map(|links| links.counters()).unwrap_or_default()
     }
 
     /// Stops the nodes. Those that do not exit in time are killed when the world is dropped.

@@ -60,6 +60,12 @@ async fn receive(stream: &mut TcpStream) -> String {
     timeout(PATIENCE, read).await.unwrap()
 }
 
+/// Returns the number of frames that a link has not forwarded.
+fn dropped(network: &Proxies, link: LinkId) -> usize {
+    let messages = network.links().messages();
+    messages.iter().filter(|it| (it.from, it.to) == link && it.fate != Fate::Forwarded).count()
+}
+
 /// Waits until a condition is true.
 async fn until(mut so: impl FnMut() -> bool) {
     let wait = async {
@@ -82,7 +88,7 @@ async fn a_cut_link_swallows_frames_and_keeps_both_ends_up() {
     network.links().partition(&Grudge::from([(N2, vec![N1])]));
     send(&mut sender, "two").await;
     send(&mut sender, "three").await;
-    until(|| network.links().counters()[&FORWARD].dropped == 2).await;
+    until(|| dropped(&network, FORWARD) == 2).await;
 
     network.links().heal();
     send(&mut sender, "four").await;
@@ -91,8 +97,6 @@ async fn a_cut_link_swallows_frames_and_keeps_both_ends_up() {
     let fates: Vec<_> = network.links().messages().into_iter().map(|m| (m.bytes, m.fate)).collect();
     let expected = [(3, Fate::Forwarded), (3, Fate::Cut), (5, Fate::Cut), (4, Fate::Forwarded)];
     assert_eq!(fates, expected);
-    let counters = network.links().counters()[&FORWARD];
-    assert_eq!((counters.frames, counters.bytes, counters.dropped), (2, 4 + 3 + 4 + 4, 2));
 }
 
 #[tokio::test]
@@ -105,7 +109,7 @@ async fn a_grudge_cuts_one_direction_alone() {
     send(&mut to_1, "unheard").await;
     send(&mut to_2, "heard").await;
     assert_eq!(receive(&mut accept(&at_2).await).await, "heard");
-    until(|| network.links().counters()[&(N2, N1)].dropped == 1).await;
+    until(|| dropped(&network, (N2, N1)) == 1).await;
 
     network.links().heal();
     send(&mut to_1, "at last").await;
@@ -188,7 +192,7 @@ async fn a_receiver_that_restarts_elsewhere_is_found() {
     network.set_peer(N2, None);
     drop(listener);
     send(&mut sender, "to nobody").await;
-    until(|| network.links().counters()[&FORWARD].dropped == 1).await;
+    until(|| dropped(&network, FORWARD) == 1).await;
     let fate = network.links().messages().last().unwrap().fate;
     assert_eq!(fate, Fate::Unreachable);
 

@@ -8,6 +8,7 @@ use quorate::plan::nemesis::{
     Action, Aim, Clock, Cut, Disturbance, FaultKind, FaultOutcome, Grudge, Kill, Packet, Partition,
     Pause, Power,
 };
+use quorate::run::messages::{Fate, Message};
 use quorate::world::processes::Processes;
 use quorate::world::{Answer, Operation, World, WorldEvent};
 use quorate_checkers::history::Nanos;
@@ -17,6 +18,7 @@ use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::Invocation;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -37,6 +39,12 @@ fn start(folder: &Path) -> Processes {
 fn next(world: &mut Processes) -> WorldEvent {
     let until = Nanos(world.now().0 + PATIENCE_S * SECOND);
     world.poll(until).expect("something happens")
+}
+
+/// Returns the links on which a message had this fate.
+fn links_with(messages: &[Message], fate: Fate) -> BTreeSet<(&str, &str)> {
+    let matching = messages.iter().filter(|message| message.fate == fate);
+    matching.map(|message| (message.from.as_str(), message.to.as_str())).collect()
 }
 
 /// Injects a fault. Returns its effect, or why it was skipped.
@@ -150,11 +158,11 @@ fn every_fault_can_be_injected_and_healed() {
     messages_are_shaped(&mut world);
     clocks_are_wrong(&mut world, folder.path());
 
-    let traffic = world.traffic();
-    assert!(traffic.values().all(|link| link.frames > 0), "{traffic:?}");
     world.stop_nodes().unwrap();
     let messages = Box::new(world).stop().messages;
     assert!(messages.is_sorted_by_key(|message| message.sent));
+    let delivered = links_with(&messages, Fate::Delivered);
+    assert_eq!(delivered.len(), 6, "{delivered:?}");
     let votes = messages.iter().filter(|message| message.kind == "vote");
     assert!(votes.count() > 0 && messages.iter().all(|message| message.kind != "message"));
     assert!(processes_with(&mark).is_empty());
@@ -177,11 +185,11 @@ fn an_isolated_node_does_not_learn_new_commits() {
     let alone = ask(&mut world, 1, Op::Read { key: "k".into() });
     let value = |value| Outcome::Answered(Response::Kv(kv::Response::Value { value }));
     assert!(alone != value(json!(1)) && alone != value(json!(2)), "{alone:?}");
-    let counters = world.traffic();
-    assert!(counters[&(NodeId(1), NodeId(2))].dropped > 0, "{counters:?}");
-    assert_eq!(counters[&(NodeId(3), NodeId(2))].dropped, 0);
     inject(&mut world, &Action::End(FaultKind::Partition)).unwrap();
     assert_eq!(read(&mut world, 1), json!(2));
+    let messages = Box::new(world).stop().messages;
+    let cut = links_with(&messages, Fate::Cut);
+    assert!(cut.contains(&("n1", "n2")) && !cut.contains(&("n3", "n2")), "{cut:?}");
 }
 
 #[test]

@@ -124,15 +124,16 @@ async fn receive(sent: reqwest::Result<reqwest::Response>) -> Result<(StatusCode
     let response = sent.map_err(|error| {
         // If no connection was established, nothing was sent.
         let is_unsent = error.is_connect() || error.is_builder();
-        if is_unsent { Event::Refused(chain(&error)) } else { Event::Lost(chain(&error)) }
+        let why = with_sources(&error);
+        if is_unsent { Event::Refused(why) } else { Event::Lost(why) }
     })?;
     let status = response.status();
-    let body = response.bytes().await.map_err(|error| Event::Lost(chain(&error)))?;
+    let body = response.bytes().await.map_err(|error| Event::Lost(with_sources(&error)))?;
     Ok((status, body.into()))
 }
 
 /// Formats an error and its sources in one line.
-fn chain(error: &dyn Error) -> String {
+pub fn with_sources(error: &dyn Error) -> String {
     let errors = std::iter::successors(Some(error), |&error| error.source());
     errors.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

@@ -75,7 +75,6 @@ impl Simulation {
     pub(super) fn deliver(&mut self, envelope: Envelope) -> Result<(), Stop> {
         let Envelope { from, to, number, message } = envelope;
         let now = self.now;
-        self.counts.delivered += 1;
         self.message_log.end(number, now, Fate::Delivered);
         self.trace.record(now, EventKind::Deliver, Some(to), Some(from), number, Some(&message));
         self.step(to, AnyInput::Message(self.hosts[from].config.id, message))

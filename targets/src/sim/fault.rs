@@ -4,11 +4,9 @@ use super::disk::DiskBehaviour;
 use super::network::{Gate, Link};
 use crate::clock_fault::ClockFault;
 use crate::node::NodeId;
-use serde::{Deserialize, Serialize};
 
 /// A fault or its repair. Each takes effect immediately, in virtual time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// Cuts, holds or opens the link from one node to another. The opposite direction is a link
     /// of its own.

@@ -70,8 +70,7 @@ impl Link {
 }
 
 /// Whether messages pass a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Gate {
     /// Messages pass.
     Open,

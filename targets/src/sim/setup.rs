@@ -50,20 +50,6 @@ impl Setup {
         }
     }
 
-    /// Returns a cluster for scripted scenarios: each message takes 1 ms, everything else takes
-    /// no time, and the trace includes the contents of messages.
-    #[must_use]
-    pub fn scripted(nodes: u16) -> Setup {
-        Setup {
-            link: Link::delayed(Delay::Fixed(Nanos::from_millis(1))),
-            client: Delay::NONE,
-            disk: DiskBehaviour::healthy(Delay::NONE),
-            boot: Delay::NONE,
-            detail: Detail::Payloads,
-            ..Setup::new(nodes)
-        }
-    }
-
     /// Enables a bug on all nodes.
     #[must_use]
     pub fn with_bug(mut self, bug: Bug) -> Setup {

@@ -40,8 +40,6 @@ pub struct Counts {
     pub events: u64,
     /// Messages that nodes sent.
     pub sent: u64,
-    /// Messages that nodes received, duplicates included.
-    pub delivered: u64,
     /// Messages that were lost, for whatever reason.
     pub lost: u64,
     /// Completed syncs.

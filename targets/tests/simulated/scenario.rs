@@ -8,7 +8,8 @@ use quorate_targets::bugs;
 use quorate_targets::node::{Effect, Input, Node, NodeId};
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{
-    Checked, Fault, Gate, Nanos, NodeEvent, Observer, Output, Setup, Token, View, World,
+    Checked, Delay, Detail, DiskBehaviour, Fault, Gate, Link, Nanos, NodeEvent, Observer, Output,
+    Setup, Token, View, World,
 };
 use serde::{Serialize, de::DeserializeOwned};
 use std::cell::RefCell;
@@ -126,7 +127,7 @@ impl<N: Node, S: Script<N>> Clusters<N, S> {
     fn build(&mut self, command: &Command) -> Result<String> {
         let mut args = command.consume_args();
         let nodes = args.take_key("nodes").map_or(Ok(S::NODES), str::parse)?;
-        let mut setup = Setup { timers: false, ..Setup::scripted(nodes) };
+        let mut setup = Setup { timers: false, ..scripted(nodes) };
         let beside = args.take_key("beside");
         while let Some((key, value)) = args.next_key() {
             setup = setup.with_option(key, value);
@@ -206,4 +207,17 @@ impl<N: Node, S: Script<N>> ScenarioCluster<N, S> {
 pub(crate) fn id(name: &str) -> Result<NodeId> {
     let number = name.strip_prefix('n').ok_or("node names are n1, n2, ...")?;
     Ok(NodeId(number.parse()?))
+}
+
+/// Returns a cluster for scripted scenarios: each message takes 1 ms, everything else takes
+/// no time, and the trace includes the contents of messages.
+pub(crate) fn scripted(nodes: u16) -> Setup {
+    Setup {
+        link: Link::delayed(Delay::Fixed(Nanos::from_millis(1))),
+        client: Delay::NONE,
+        disk: DiskBehaviour::healthy(Delay::NONE),
+        boot: Delay::NONE,
+        detail: Detail::Payloads,
+        ..Setup::new(nodes)
+    }
 }

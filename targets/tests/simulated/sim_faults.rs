@@ -1,5 +1,6 @@
 //! Tests that each fault has its effect, and only where it should.
 
+use crate::scenario::scripted;
 use crate::sim_toy::{N1, N2, N3, Request, Response, Timer, Toy};
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::NodeId;
@@ -15,7 +16,7 @@ const MS: Nanos = Nanos::from_millis(1);
 /// Returns a world of `nodes` running toys. Timers are manual, and syncs take 10 ms.
 fn scenario(nodes: u16) -> World<Toy> {
     let disk = DiskBehaviour::healthy(Delay::Fixed(Nanos::from_millis(10)));
-    let setup = Setup { timers: false, disk, ..Setup::scripted(nodes) };
+    let setup = Setup { timers: false, disk, ..scripted(nodes) };
     let mut world = World::new(Seed(1), setup).unwrap();
     assert_eq!(world.poll(Nanos::NEVER), Ok(None));
     world
@@ -127,7 +128,7 @@ fn clock_fault(fault: ClockFault) -> Fault {
 
 #[test]
 fn a_clock_jump_does_not_affect_timers() {
-    let mut world: World<Toy> = World::new(Seed(1), Setup::scripted(1)).unwrap();
+    let mut world: World<Toy> = World::new(Seed(1), scripted(1)).unwrap();
     world.poll(Nanos::from_millis(5)).unwrap();
     world.inject(&clock_fault(ClockFault::Jump { by_ms: -3_600_000 }));
     drain(&mut world, Nanos::from_millis(15));
@@ -145,7 +146,7 @@ fn drift_affects_running_timers() {
     for (ppm, real_ms) in [(500_000, 7), (-500_000, 16), (0, 10)] {
         // At 4 ms, the 10 ms timer has 6 ms left: 4 ms with the fast clock, and 12 ms with the
         // slow one.
-        let mut world: World<Toy> = World::new(Seed(1), Setup::scripted(1)).unwrap();
+        let mut world: World<Toy> = World::new(Seed(1), scripted(1)).unwrap();
         drain(&mut world, Nanos::from_millis(4));
         world.inject(&clock_fault(ClockFault::Drift { ppm }));
         drain(&mut world, Nanos::from_millis(real_ms) - Nanos(1));
@@ -241,7 +242,7 @@ fn a_rewrite_is_atomic() {
             survival: Survival::Prefix,
             ..DiskBehaviour::healthy(Delay::Fixed(Nanos::from_millis(10)))
         };
-        let setup = Setup { timers: false, disk: behaviour, ..Setup::scripted(1) };
+        let setup = Setup { timers: false, disk: behaviour, ..scripted(1) };
         let mut world: World<Toy> = World::new(Seed(seed), setup).unwrap();
         for value in 1..=3 {
             world.submit(N1, Request::Write(value));
@@ -350,13 +351,4 @@ fn the_backlog_of_a_paused_node_is_limited() {
     }
     world.inject(&Fault::Resume { node: N1 });
     assert_eq!(run(&mut world, MS).len(), BACKLOG_MAX);
-}
-
-#[test]
-fn faults_are_serializable() {
-    let fault = Fault::Gate { from: N1, to: N2, gate: Gate::Held };
-    let json = r#"{"do":"gate","from":1,"to":2,"gate":"held"}"#;
-    assert_eq!(serde_json::to_string(&fault).unwrap(), json);
-    assert_eq!(serde_json::from_str::<Fault>(json).unwrap(), fault);
-    assert!(serde_json::from_str::<Fault>(r#"{"do":"nothing"}"#).is_err());
 }

@@ -1,5 +1,6 @@
 //! Tests the world from the outside: clients, starts and crashes of nodes, and determinism.
 
+use crate::scenario::scripted;
 use crate::sim_toy::{N1, N2, N3, Request, Response, Timer, Toy};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -10,7 +11,7 @@ use quorate_targets::sim::{
 
 /// Returns a world of three running toys with manual timers.
 fn scenario() -> World<Toy> {
-    let setup = Setup { timers: false, ..Setup::scripted(3) };
+    let setup = Setup { timers: false, ..scripted(3) };
     let mut world = World::new(Seed(1), setup).unwrap();
     assert_eq!(world.poll(Nanos::NEVER), Ok(None));
     world
@@ -102,7 +103,7 @@ fn dead_nodes_refuse_requests_and_crashing_nodes_lose_them() {
 
 #[test]
 fn a_request_that_arrives_after_a_restart_is_answered() {
-    let setup = Setup { client: Delay::Fixed(Nanos::from_millis(5)), ..Setup::scripted(1) };
+    let setup = Setup { client: Delay::Fixed(Nanos::from_millis(5)), ..scripted(1) };
     let mut world: World<Toy> = World::new(Seed(1), setup).unwrap();
     let token = world.submit(N1, Request::Write(7));
     world.inject(&Fault::Kill { node: N1 });
@@ -136,7 +137,7 @@ fn a_paused_node_handles_its_inputs_after_resuming() {
 
 #[test]
 fn timers_of_a_paused_node_fire_after_resuming() {
-    let mut world: World<Toy> = World::new(Seed(1), Setup::scripted(1)).unwrap();
+    let mut world: World<Toy> = World::new(Seed(1), scripted(1)).unwrap();
     world.inject(&Fault::Pause { node: N1 });
     assert_eq!(world.inject(&Fault::Pause { node: N1 }), Injected::Skipped("the node is down"));
     world.poll(Nanos::from_millis(5)).unwrap();
@@ -151,7 +152,7 @@ fn timers_of_a_paused_node_fire_after_resuming() {
 
 #[test]
 fn a_timer_restarted_while_resuming_does_not_fire_early() {
-    let mut world: World<Toy> = World::new(Seed(1), Setup::scripted(2)).unwrap();
+    let mut world: World<Toy> = World::new(Seed(1), scripted(2)).unwrap();
     world.poll(Nanos::from_millis(9)).unwrap();
     world.inject(&Fault::Pause { node: N1 });
     // The request arrives before the timer is due, and both wait.
@@ -166,7 +167,7 @@ fn a_timer_restarted_while_resuming_does_not_fire_early() {
 
 #[test]
 fn a_crash_clears_timers_and_pauses() {
-    let mut world: World<Toy> = World::new(Seed(1), Setup::scripted(1)).unwrap();
+    let mut world: World<Toy> = World::new(Seed(1), scripted(1)).unwrap();
     world.poll(Nanos::from_millis(5)).unwrap();
     world.inject(&Fault::Pause { node: N1 });
     world.inject(&Fault::Kill { node: N1 });
@@ -195,7 +196,7 @@ fn stray_replies_are_dropped_and_counted() {
 
 #[test]
 fn a_failed_boot_reports_the_reason() {
-    let setup = Setup::scripted(1).with_option("refuse", "1");
+    let setup = scripted(1).with_option("refuse", "1");
     let mut world: World<Toy> = World::new(Seed(1), setup).unwrap();
     let why = "invalid options".to_owned();
     assert_eq!(drain(&mut world), [Output::Stopped { node: N1, why }]);
@@ -204,7 +205,7 @@ fn a_failed_boot_reports_the_reason() {
 
 #[test]
 fn an_endless_loop_is_detected() {
-    let mut world: World<Toy> = World::new(Seed(1), Setup::scripted(1)).unwrap();
+    let mut world: World<Toy> = World::new(Seed(1), scripted(1)).unwrap();
     world.submit(N1, Request::Loop);
     let stop = world.poll(Nanos::from_secs(1));
     assert!(matches!(stop, Err(Stop::Livelock { at: Nanos::ZERO, .. })), "{stop:?}");
@@ -244,7 +245,7 @@ impl Observer<Toy> for AtMostTwo {
 
 #[test]
 fn a_violated_invariant_ends_the_run() {
-    let setup = Setup { timers: false, ..Setup::scripted(1) };
+    let setup = Setup { timers: false, ..scripted(1) };
     let mut world = World::observed(Seed(1), setup, AtMostTwo::default()).unwrap();
     for value in 0..2 {
         world.submit(N1, Request::Write(value));
@@ -262,7 +263,7 @@ fn a_violated_invariant_ends_the_run() {
 
 #[test]
 fn nodes_continue_if_the_caller_ignores_violations() {
-    let setup = Setup { timers: false, ..Setup::scripted(1) };
+    let setup = Setup { timers: false, ..scripted(1) };
     let mut world = World::observed(Seed(1), setup, AtMostTwo::default()).unwrap();
     let run = |world: &mut World<Toy, AtMostTwo>| while world.poll(Nanos::NEVER) != Ok(None) {};
     run(&mut world);

@@ -16,10 +16,11 @@
 //! delete.
 
 use super::{Transactions, micro_op, read_value, value_of};
+use crate::generator::Invocation;
 use crate::generator::source::from_fn;
-use crate::generator::{Invocation, key_name};
 use crate::options::{OptionSpec, Options};
 use crate::workload::Constructed;
+use quorate_checkers::final_phase::key_text;
 use quorate_checkers::transactions::Predicate;
 use quorate_checkers::value::Value;
 use quorate_targets::api::txn::{Kind, MicroOp};
@@ -89,7 +90,7 @@ fn transaction(rng: &mut ChaCha8Rng, fresh: &mut i64, last: i64) -> Vec<Value> {
 /// Converts a micro-operation to one of the target.
 fn encoded(item: &Value) -> Option<MicroOp> {
     let [kind, key, value] = item.as_list()? else { return None };
-    let row = format!("{PREFIX}{}", key_name(key));
+    let row = format!("{PREFIX}{}", key_text(key));
     let nothing = serde_json::Value::Null;
     Some(match kind.as_str()? {
         "insert" => micro_op(Kind::W, row, &Value::list([key.clone(), value.clone()])),
@@ -103,10 +104,7 @@ fn encoded(item: &Value) -> Option<MicroOp> {
 /// Returns a micro-operation with its result.
 fn decoded(item: &Value, MicroOp(kind, _, result): MicroOp) -> Value {
     let Some([name, key, _]) = item.as_list() else { return item.clone() };
-    let pair = |row: &Value| match row.as_list() {
-        Some([key, value]) => Some((key.clone(), value.clone())),
-        _ => None,
-    };
+    let pair = |row: &Value| row.as_pair().map(|(key, value)| (key.clone(), value.clone()));
     let result = Value::from(result);
     let seen = match kind {
         Kind::R => pair(&result).map_or(result, |(_, value)| value),

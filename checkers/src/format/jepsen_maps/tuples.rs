@@ -80,12 +80,7 @@ fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
 
 /// Returns key and value if this can be a tuple.
 fn pair(value: &Value) -> Option<(&Value, &Value)> {
-    match value.as_list() {
-        Some([key, value]) if key.as_items().is_none() && key.as_map().is_none() => {
-            Some((key, value))
-        }
-        _ => None,
-    }
+    value.as_pair().filter(|(key, _)| key.as_items().is_none() && key.as_map().is_none())
 }
 
 fn is_pair(value: &Value) -> bool {

@@ -157,10 +157,7 @@ pub fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
 
 /// Returns the arguments of a compare-and-set.
 pub(crate) fn old_and_new<'a>(op: &OpView<'a>) -> Result<(&'a Value, &'a Value), Unknown> {
-    match op.input().as_list() {
-        Some([old, new]) => Ok((old, new)),
-        _ => Err(malformed_input(op, "[old, new]")),
-    }
+    op.input().as_pair().ok_or_else(|| malformed_input(op, "[old, new]"))
 }
 
 /// Rejects a write that completed with another value than it was invoked with, because it is

@@ -15,6 +15,7 @@
 
 use super::calls::{Action, INITIAL, OPEN, RegisterCall, ValueId};
 use super::zones::{Clusters, Conflict, NONE, Zone};
+use crate::grouped::with_key;
 
 /// The maximum number of passes over the values for one order of the chains.
 const PASSES_MAX: usize = 64;
@@ -39,7 +40,7 @@ pub(super) fn decide(
     refused.sort_unstable();
     let is_spare = |call: &&RegisterCall| {
         matches!(call.action, Action::Write(new)
-            if !clusters.clusters[new as usize].took_effect && of_value(&refused, new).is_empty())
+            if !clusters.clusters[new as usize].took_effect && with_key(&refused, &new).is_empty())
     };
     let mut spare: Vec<u32> = calls.iter().filter(is_spare).map(|call| call.invoke).collect();
     spare.sort_unstable();
@@ -81,13 +82,6 @@ pub(super) fn fits(
     })
 }
 
-/// Returns the refused calls that expected this value, from a list sorted by value.
-fn of_value(refused: &[(ValueId, u32)], value: ValueId) -> &[(ValueId, u32)] {
-    let from = refused.partition_point(|(old, _)| *old < value);
-    let to = refused.partition_point(|(old, _)| *old <= value);
-    &refused[from..to]
-}
-
 /// Returns a refused call that expected a value of this chain, although the value was certainly
 /// present all the time, with the two calls that prove it.
 fn impossible(
@@ -115,7 +109,7 @@ fn impossible(
         let cluster = &clusters.clusters[*value as usize];
         extend(&mut earlier, &[cluster.installer, cluster.last_begin, cluster.next]);
         let since = if *value == INITIAL { Zone::START } else { later };
-        for (_, index) in of_value(refused, *value) {
+        for (_, index) in with_key(refused, value) {
             let call = &calls[*index as usize];
             if since.first_end < call.invoke && earlier.last_begin > call.complete {
                 return Some(Conflict::Refusal(*index, since.ends, earlier.begins));
@@ -188,7 +182,7 @@ impl Schedule {
                 // The value ends just after this event, or never if nothing replaces it.
                 let ends = self.lifetimes.get(at + 1).map_or(OPEN, |next| next.begins);
                 let (lifetime, mut due) = (&mut self.lifetimes[at], OPEN);
-                for (_, index) in of_value(refused, lifetime.value) {
+                for (_, index) in with_key(refused, &lifetime.value) {
                     let call = &calls[*index as usize];
                     if lifetime.begins >= call.invoke && lifetime.value != INITIAL
                         || ends < call.complete

@@ -2,6 +2,7 @@
 
 use super::{OBSERVATIONS_MAX, SOURCES_MAX, State, Universe, written};
 use crate::FxMap;
+use crate::grouped::with_key;
 use crate::transactions::stop::Stop;
 use crate::transactions::table::{Action, KeyId, Outcome, Table, TxnId, ValueId};
 use crate::transactions::version_order::{NO_WRITER, ObservationKind};
@@ -93,10 +94,7 @@ impl Universe {
         let row = self.row(observation.key);
         let initial = self.fits(table, observation.expected, row.initial).then_some(NO_WRITER);
         let candidates = match observation.expected {
-            Expected::State(state) => {
-                let from = &row.visible[row.visible.partition_point(|it| it.0 < state)..];
-                &from[..from.partition_point(|it| it.0 == state)]
-            }
+            Expected::State(state) => with_key(&row.visible, &state),
             Expected::Not(_) => &row.visible,
         };
         let fits = |(state, by): &&(State, u32)| {

@@ -8,7 +8,7 @@
 
 use super::{AMBIGUOUS, INITIAL, Node, Read, ReadsFrom, Write};
 use crate::FxMap;
-use crate::grouped::Grouped;
+use crate::grouped::{Grouped, with_key};
 use crate::transactions::committed::Committed;
 use crate::transactions::{Action, KeyId, MicroOp, Outcome, Table, TxnId, ValueId};
 use std::cell::LazyCell;
@@ -179,10 +179,4 @@ impl<'t> ReadsFrom<'t> {
 fn as_write(op: &MicroOp) -> Option<Write> {
     let Action::Write(value) = op.action else { return None };
     Some(Write { key: op.key.0, value })
-}
-
-/// Returns the entries of a sorted list that have this key.
-fn with_key<'a, K: Ord, V>(sorted: &'a [(K, V)], key: &K) -> &'a [(K, V)] {
-    let rest = &sorted[sorted.partition_point(|entry| entry.0 < *key)..];
-    &rest[..rest.partition_point(|entry| entry.0 == *key)]
 }

@@ -83,7 +83,7 @@ impl LinkState {
         }
         if is_cut || self.line.disturbed_last(&shaping) {
             // The frame counts only once, whatever else happens to it.
-            self.traffic.lock().counters.disturbed += 1;
+            self.traffic.lock().disturbed += 1;
         }
         if is_cut { Passage::Cut } else { Passage::Disturbed }
     }

@@ -5,7 +5,6 @@ use crate::world::network::LinkId;
 use crate::world::network::flow::Flow;
 use quorate_checkers::history::Nanos;
 use quorate_targets::node::NodeId;
-use serde::Serialize;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
@@ -51,19 +50,6 @@ pub struct Message {
     pub head: Box<[u8]>,
 }
 
-/// The totals of a link.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Counters {
-    /// Frames that were delivered. Duplicates count twice.
-    pub frames: u64,
-    /// The total size of these frames.
-    pub bytes: u64,
-    /// Frames that were dropped for any reason, or delivered corrupted.
-    pub dropped: u64,
-    /// Frames that a fault lost, delayed, duplicated or changed.
-    pub disturbed: u64,
-}
-
 /// The traffic of a link. The link's task writes it, other tasks read it.
 #[derive(Debug)]
 pub(super) struct Traffic {
@@ -77,7 +63,8 @@ pub(super) struct Traffic {
 /// What has been recorded so far.
 #[derive(Debug, Default)]
 pub(super) struct TrafficState {
-    pub(super) counters: Counters,
+    /// The number of frames that a fault lost, delayed, duplicated or changed.
+    pub(super) disturbed: u64,
     pub(super) messages: VecDeque<Message>,
     pub(super) flow: Flow,
 }
@@ -98,12 +85,6 @@ impl Traffic {
         let kept = Nanos(self.now().0.saturating_sub(time.0));
         let (from, to) = self.link;
         let mut state = self.lock();
-        if fate == Fate::Forwarded {
-            state.counters.frames += 1;
-            state.counters.bytes += frame.len() as u64;
-        } else {
-            state.counters.dropped += 1;
-        }
         state.flow.add(time, matches!(fate, Fate::Cut | Fate::Lost));
         if self.limit == 0 {
             return;
