@@ -378,6 +378,21 @@ fn a_restarted_node_has_another_pid() {
 }
 
 #[test]
+fn a_client_that_does_not_reconnect_is_replaced() {
+    let bench = Bench::new();
+    let target = r#"
+        promises = { unique-ids = "unique-ids" }
+        start = 'echo x >> {data}/starts; touch {data}/up; sleep 86400'
+        ready = 'rm {data}/up'
+        client = '''first=$(cat {data}/starts); while read -r line; do
+            [ "$first" = "$(cat {data}/starts)" ] && type=ok || type=fail
+            printf '{ "type": "%s", "value": %s }\n' $type $(date +%s%N); done'''"#;
+    std::fs::write(bench.folder.path().join("s.toml"), target).unwrap();
+    let args = ["-t", "3", "-c", "1", "-r", "25", "--nemesis", "kill", "--seed", "1"];
+    run(&bench, "s.toml", &args).expect(0);
+}
+
+#[test]
 fn runs_that_would_mislead_are_refused() {
     let bench = Bench::new();
     for (line, option, words) in [
