@@ -93,7 +93,12 @@ const CULPRITS: [(&str, i32, &str); 7] = [
     ("serve(lambda _: sys.exit('no more'))", 1, "no more"),
     ("serve(lambda _: {'type': 'eco_ok'})", 1, "a reply of type `echo_ok`"),
     ("serve(times=2)", 0, "a second answer to the same request"),
-    ("sys.stdin = map(input, ['', '', 'Hi!'])\nserve(times=30)", 1, "it is not JSON: Hi!"),
+    (
+        "sys.stdin = map(next, [sys.stdin] * 2)\nserve(times=30)\nprint('Hi!', flush=True)\n\
+         time.sleep(1000)",
+        1,
+        "it is not JSON: Hi!",
+    ),
     ("time.sleep(1000)", 1, "no answer within 30 s"),
 ];
 
