@@ -57,6 +57,11 @@ pub trait Task: Send {
         None
     }
 
+    /// Returns the node to which all its operations go.
+    fn node(&self) -> Option<NodeId> {
+        None
+    }
+
     /// Returns whether all clients take turns at this task, because only one of them may have what
     /// is missing. No task of its stage may have a client of its own.
     fn asks_all_clients(&self) -> bool {
@@ -73,6 +78,10 @@ struct Repeated<F> {
 impl<F: FnMut(&Event) -> Progress + Send> Task for Repeated<F> {
     fn next(&mut self, _: Process) -> Invocation {
         self.operation.clone()
+    }
+
+    fn node(&self) -> Option<NodeId> {
+        self.operation.node
     }
 
     fn update(&mut self, event: &Event) -> Progress {
@@ -137,6 +146,8 @@ pub struct FinalPhase {
     clients: BTreeMap<usize, Process>,
     /// The task that each thread runs, with its request.
     in_flight: BTreeMap<usize, (usize, Request)>,
+    /// The nodes whose tasks were moved behind the others.
+    postponed: BTreeSet<NodeId>,
     turn: RoundRobin,
     /// When a task last made progress.
     progress: Nanos,
@@ -207,6 +218,15 @@ impl FinalPhase {
     fn close(&mut self, number: usize) {
         self.open.remove(&number);
         self.clients.remove(&number);
+    }
+
+    /// Lets the tasks of other nodes go first, because a node that hangs would occupy all clients.
+    fn postpone(&mut self, node: NodeId, now: Nanos) {
+        let moved = |&(due, number): &(Nanos, usize)| {
+            let is_there = self.open.get(&number).is_some_and(|it| it.task.node() == Some(node));
+            (if is_there { due.max(now) } else { due }, number)
+        };
+        self.due = self.due.iter().map(moved).collect();
     }
 
     /// Gives up the tasks that have no answer.
@@ -323,6 +343,13 @@ impl Generator for FinalPhase {
             Some(client) => self.clients.insert(number, client),
             None => self.clients.remove(&number),
         };
+        if progress == Progress::Failed
+            && now > after(open.tried, PAUSE_MAX)
+            && let Some(node) = open.task.node()
+            && self.postponed.insert(node)
+        {
+            self.postpone(node, now);
+        }
         self.due.insert((after(now, pause), number));
     }
 }

@@ -60,6 +60,10 @@ impl Workload for Lock {
         false
     }
 
+    fn needs_connection(&self, invocation: &Invocation) -> bool {
+        invocation.f.as_str() != "acquire"
+    }
+
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
         FinalPhase::reads(&self.nodes, main)
     }

@@ -51,6 +51,12 @@ pub trait Workload: Send {
         true
     }
 
+    /// Returns whether a client has something that may end with its connection, such as a lock,
+    /// when it invokes this operation.
+    fn needs_connection(&self, _: &Invocation) -> bool {
+        false
+    }
+
     /// Returns the final phase. It follows from the events of the main phase, whichever generator
     /// its operations came from.
     fn finale(&mut self, main: Events<'_>) -> FinalPhase;

@@ -177,9 +177,7 @@ impl<'a> Interpreter<'a> {
     fn await_change(&mut self, load: &mut dyn Generator) -> Result<()> {
         self.note(LOAD_CONTINUED, Value::Null)?;
         self.await_nodes(load)?;
-        // A lock may end with the connection of its holder.
-        self.clients.replaces_refused =
-            self.run.plan.external.is_some() && self.run.plan.workload != "lock";
+        self.clients.replaces_refused = self.run.plan.external.is_some();
         let deadline = after(self.world.now(), self.run.plan.limits.recovery);
         while self.is_stalled() && self.world.now() < deadline {
             self.interpret(load, &[], TICK)?;

@@ -30,8 +30,8 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[GROUP];
 /// one.
 const NEWEST_OF_TEN: u32 = 7;
 
-/// About this many keys are read at once in the final phase.
-const FINAL_KEYS: i64 = 16;
+/// About this many keys are read at once in the final phase. Explanations show no more.
+const FINAL_KEYS: i64 = 12;
 
 /// Creates the workload for these nodes.
 pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Constructed {

@@ -5,6 +5,7 @@ use quorate_checkers::history::{Event, EventType, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
+use quorate_workloads::finale::FinalPhase;
 use quorate_workloads::generator::Invocation;
 use quorate_workloads::generator::source::from_fn;
 use quorate_workloads::options::Options;
@@ -189,6 +190,30 @@ fn every_written_key_is_read_in_the_end() {
         let last = simulate(&mut workload.finale(recorded(&main).events()), &setup, &mut system);
         assert!(keys(&main).len() > 2 && keys(&main).is_subset(&keys(&last)), "{name}");
     }
+}
+
+/// A cluster in which all requests to n2 time out.
+struct Hangs;
+
+impl System for Hangs {
+    fn latency(&mut self, _: Process, invocation: &Invocation) -> u64 {
+        if invocation.node == Some(NodeId(2)) { 10_000_000_000 } else { 1 }
+    }
+
+    fn complete(&mut self, _: Process, invocation: &Invocation) -> Completion {
+        let kind = if invocation.node == Some(NodeId(2)) { EventType::Fail } else { EventType::Ok };
+        Completion { kind, value: Value::Null, error: None }
+    }
+}
+
+#[test]
+fn a_node_that_hangs_does_not_delay_the_others() {
+    let reads = (0..50).map(|key| Invocation::new("read").key(key));
+    let mut finale = FinalPhase::at_each(&[NodeId(1), NodeId(2)], reads);
+    let events = simulate(&mut finale, &Setup::clients(1), &mut Hangs);
+    let count = |kind| events.iter().filter(|event| event.kind == kind).count();
+    assert_eq!(count(EventType::Ok), 50);
+    assert!(finale.is_over() && count(EventType::Fail) < 10);
 }
 
 #[test]

@@ -145,8 +145,10 @@ impl Clients {
             }
         };
         let failed = kind == EventType::Fail;
-        slot.is_refused =
-            self.replaces_refused && failed && is_change(&invocation.f, &invocation.value);
+        slot.is_refused = self.replaces_refused
+            && failed
+            && !workload.needs_connection(&invocation)
+            && is_change(&invocation.f, &invocation.value);
         let is_closed = slot.is_refused || self.splits_sessions && failed && is_read(&invocation);
         let node = invocation.node.unwrap_or(slot.node);
         let event = Event { kind, value, error, extra, ..slot.event(invocation) };
