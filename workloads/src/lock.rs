@@ -27,7 +27,8 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 const LOCKS: OptionSpec = OptionSpec::new("locks", "10", "number of locks");
-const LEASE: OptionSpec = OptionSpec::new("lease", "2", "seconds until a lock expires");
+/// The default outlasts the faults, because a database is not to blame if a lease expires.
+const LEASE: OptionSpec = OptionSpec::new("lease", "3600", "seconds until a lock expires");
 const WRITES: OptionSpec = OptionSpec::new("writes", "10", "number of writes while holding a lock");
 
 /// The options of this workload.

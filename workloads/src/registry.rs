@@ -15,6 +15,7 @@ use quorate_checkers::transactions::Workload as Transactions;
 use quorate_targets::names::UnknownName;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
+use std::collections::BTreeMap;
 
 /// A workload in the table.
 #[derive(Clone, Copy, Debug)]
@@ -324,6 +325,12 @@ const G_COUNTER: Entry = Entry {
     checks: &[Check::By(&checker::COUNTER), CONVERGENCE, STATS],
     construct: |options, seed, nodes| counter::workload(Steps::Up, options, seed, nodes),
 };
+
+/// Returns whether a workload uses all the data of a database, instead of keys of its own.
+pub fn uses_all_data(name: &str, options: &BTreeMap<String, String>) -> bool {
+    matches!(name, "bank" | "broadcast" | "closed-predicate" | "g-set" | "orders" | "watch")
+        || name.ends_with("-counter") && options.get("keys").is_some_and(|it| it == "0")
+}
 
 /// Finds the workload called `name`.
 pub fn find(name: &str) -> Result<&'static Entry, UnknownName> {

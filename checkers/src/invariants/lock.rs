@@ -72,7 +72,10 @@ impl<'a> Section<'a> {
 
     fn words(&self) -> String {
         let [begin, end] = self.span().map(moment);
-        format!("client {} from {begin} to {end}", self.acquire.process())
+        let holder = self.acquire.process();
+        let successor = self.last.map(|op| op.process()).filter(|it| *it != holder);
+        let later = successor.map(|it| format!(" (continued by client {it})")).unwrap_or_default();
+        format!("client {holder}{later} from {begin} to {end}")
     }
 
     fn ops(&self) -> impl Iterator<Item = OpView<'_>> {
@@ -336,7 +339,8 @@ mod tests {
         let report = check(&history(&lines));
         assert_eq!(kinds(&report), ["two-holders"]);
         let explanation = &report.anomalies[0].explanation;
-        assert!(explanation.contains("client 0 from") && explanation.contains("client 1 from"));
+        assert!(explanation.contains("client 0 (continued by client 3) from"));
+        assert!(explanation.contains("client 1 from"));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::checking::share::{during_and_after_faults, faults_end, is_answered};
 use crate::plan::nemesis::windows;
-use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker};
+use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker, LOCK};
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::CheckerReport;
@@ -45,7 +45,8 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     if may_forget && let Some(why) = invisible_changes(case.history) {
         return Some(why);
     }
-    if let Some(why) = stalled_changes(case.history).or_else(|| stuck_locks(case.history)) {
+    let locks = case.claims.guarantees.contains(&&LOCK).then_some(case.history);
+    if let Some(why) = stalled_changes(case.history).or_else(|| stuck_locks(locks?)) {
         return Some(why);
     }
     if !needs_faults {

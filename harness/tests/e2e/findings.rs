@@ -61,3 +61,11 @@ fn galera_allows_write_skew_at_serializable() {
     let run = ["galera", "--workload", "append", "-t", "4", "--nemesis", "none"];
     shows(&bench, &run, &[], "G2-item", &["--nodes", "1"]);
 }
+
+#[test]
+fn a_lock_of_redis_has_two_holders_only_if_its_lease_expires() {
+    let Some(bench) = bench_with(&["redis-server"]) else { return };
+    let run = "redis -w lock --nemesis kill --nemesis-interval 4s -t 10 -r 100 --seed 1";
+    let run: Vec<_> = run.split(' ').collect();
+    shows(&bench, &run, &["--workload-opt", "lease=1"], "two-holders", &[]);
+}

@@ -185,11 +185,17 @@ fn an_isolated_node_does_not_learn_new_commits() {
     let alone = ask(&mut world, 1, Op::Read { key: "k".into() });
     let value = |value| Outcome::Answered(Response::Kv(kv::Response::Value { value }));
     assert!(alone != value(json!(1)) && alone != value(json!(2)), "{alone:?}");
+    let healed = world.now().0;
     inject(&mut world, &Action::End(FaultKind::Partition)).unwrap();
     assert_eq!(read(&mut world, 1), json!(2));
-    let messages = Box::new(world).stop().messages;
+    let mut messages = Box::new(world).stop().messages;
     let cut = links_with(&messages, Fate::Cut);
     assert!(cut.contains(&("n1", "n2")) && !cut.contains(&("n3", "n2")), "{cut:?}");
+    // Messages that were sent later may have met a node that was stopping.
+    messages.retain(|message| message.sent < healed);
+    for fate in [Fate::Lost, Fate::Dropped] {
+        assert!(!links_with(&messages, fate).contains(&("n3", "n2")), "{fate:?}");
+    }
 }
 
 #[test]

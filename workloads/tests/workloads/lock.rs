@@ -1,7 +1,7 @@
 //! Tests the lock workload: a client that acquires a lock does all its work, and then releases
 //! the lock.
 
-use crate::simulate::{FixedOutcomes, Setup, simulate};
+use crate::simulate::{FixedOutcomes, Setup, imperfect, simulate};
 use quorate_checkers::history::{Event, EventType};
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
@@ -26,6 +26,22 @@ fn each_acquired_lock_is_used_and_released() {
         let of_hold = |e: &&Event| e.value == acquired.value && e.kind == EventType::Invoke;
         let did: Vec<&str> = events.iter().filter(of_hold).map(|e| e.f.as_str()).collect();
         assert_eq!(did, ["acquire", "write", "write", "release"]);
+    }
+}
+
+#[test]
+fn a_holder_releases_its_lock_although_most_operations_fail() {
+    let entry = registry::find("lock").unwrap();
+    let mut workload = entry.create(&Options::parse(["writes=2"]), Seed(1), &[NodeId(1)]).unwrap();
+    let setup = Setup { operations_max: 600, ..Setup::clients(3) };
+    let events = simulate(&mut *workload.main(), &setup, &mut imperfect(&setup));
+    let mut got = events.iter().filter(|e| e.kind == EventType::Ok && e.f.as_str() == "acquire");
+    for _ in 0..30 {
+        let hold = &got.next().unwrap().value;
+        let own = events.iter().filter(|e| e.kind == EventType::Invoke && e.value == *hold);
+        let did: Vec<&str> = own.map(|event| event.f.as_str()).collect();
+        let ["acquire", writes @ .., "release"] = &did[..] else { panic!("{did:?}") };
+        assert!(writes.len() >= 2 && writes.iter().all(|f| *f == "write"), "{did:?}");
     }
 }
 

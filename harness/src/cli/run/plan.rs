@@ -71,11 +71,7 @@ fn complete(
     plan.seed = Seed(args.seed.unwrap_or_else(random_seed));
     plan.fail_fast = args.fail_fast;
     plan.workload_options.extend(pairs("--workload-opt", &args.workload_options)?);
-    // These workloads use all the data, not only keys of their own.
-    let uses_all = ["bank", "broadcast", "closed-predicate", "g-set", "orders", "watch"]
-        .contains(&plan.workload.as_str())
-        || plan.workload.ends_with("-counter")
-            && plan.workload_options.get("keys").is_some_and(|it| it == "0");
+    let uses_all = workloads::uses_all_data(&plan.workload, &plan.workload_options);
     if uses_all && file.as_ref().is_some_and(|it| !it.starts_nodes() && it.client_url().is_none()) {
         return Err(usage_error(format!(
             "{}: {} needs an empty database, but this server may already contain data. Use a \
