@@ -251,8 +251,7 @@ impl<'a, const N: usize> Search<'a, N> {
         let slot = self.slots.slot_of(call);
         if kind == EventKind::Expire {
             // The crashed call has taken effect by now, or never will.
-            for index in 0..self.frontier.len() {
-                let mut never = self.frontier[index];
+            for mut never in self.frontier.iter().copied() {
                 never.config.done.remove(slot);
                 never.config.optional.remove(slot);
                 self.next.insert(never, &self.slots, &self.used);

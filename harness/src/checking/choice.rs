@@ -8,6 +8,7 @@ use super::guess::{
     expect_transactions, for_objects, guess, guess_objects, guess_transactions, operation_names,
     own_checker,
 };
+use super::model_options::OTHER_NAME;
 use super::{ModelOptions, Request, models};
 use crate::plan::Plan;
 use crate::usage::{usage_error, usage_error_from};
@@ -111,7 +112,7 @@ fn unfit_models(name: &str, checks: &[Check]) -> anyhow::Error {
     usage_error(match checks {
         [Check::At(levels, _), ..] => format!(
             "--workload {name} takes no --anomaly, and only models of transactions that imply {}; \
-             for these, `linearizable` is called `strict-serializable`",
+             {OTHER_NAME}",
             levels.iter().map(|level| level.name()).collect::<Vec<_>>().join(" or ")
         ),
         _ => format!(
@@ -186,9 +187,9 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     let planned = plan.map(Request::of_plan).transpose()?.map(|request| request.claims.objects);
     match planned.filter(|objects| !objects.is_empty()) {
         Some(objects) => Ok(for_objects(objects).into()),
-        None if is_transactional(history) && linearizable::guess(history).is_empty() => Err(
-            usage_error("for these transactions, `linearizable` is called `strict-serializable`"),
-        ),
+        None if is_transactional(history) && linearizable::guess(history).is_empty() => {
+            Err(usage_error(OTHER_NAME))
+        }
         None if own_checker(history) == Some(&CAUSAL_REVERSE) => Err(usage_error(
             "for reads of rows, use --workload causal-reverse --model strict-serializable",
         )),
@@ -198,12 +199,11 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
 
 /// Returns the claims for a history without operations.
 fn for_empty_history(requested: &ModelOptions) -> Claims {
-    let object = |name: &String| ModelKind::find(name);
-    let is_object = |name: &String| is_linearizable(name) || object(name).is_some();
+    let is_object = |name: &String| is_linearizable(name) || ModelKind::find(name).is_some();
     if !requested.models.iter().all(is_object) || !requested.anomalies.is_empty() {
         return Claims::default();
     }
-    let named = requested.models.iter().find_map(object);
+    let named = requested.models.iter().find_map(|name| ModelKind::find(name));
     for_objects(vec![named.unwrap_or(ModelKind::Register)])
 }
 
@@ -268,10 +268,7 @@ fn inapplicable(history: &History, name: &str, names: &[String]) -> anyhow::Erro
         ));
     }
     if !is_of_registers && names.iter().any(|other| is_linearizable(other)) {
-        return usage_error(format!(
-            "`{name}` is a model for transactions, but `linearizable` is one for single \
-             operations; for transactions, it is called `strict-serializable`"
-        ));
+        return usage_error(format!("`{name}` is a model for transactions, but {OTHER_NAME}"));
     }
     let is_causal = |name: &String| Family::Registers.find(name) == Some(Model::Causal);
     if names.len() > 1

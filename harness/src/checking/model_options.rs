@@ -9,6 +9,9 @@ use quorate_checkers::transactions::{
 };
 use quorate_targets::names::UnknownName;
 
+pub(super) const OTHER_NAME: &str =
+    "`linearizable` is for single operations; for transactions, it is called `strict-serializable`";
+
 /// The models and anomalies to check, and the rules for the versions of registers.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub struct ModelOptions {
@@ -120,9 +123,7 @@ pub(super) fn levels(names: &[impl AsRef<str>]) -> Result<Vec<Model>> {
     let find = |name: &str| {
         Family::Transactions.find(name).ok_or_else(|| {
             if Family::Registers.find(name) == Some(Model::Linearizable) {
-                return usage_error(
-                    "for transactions, `linearizable` is called `strict-serializable`",
-                );
+                return usage_error(OTHER_NAME);
             }
             let known = Family::Transactions.models().map(Model::name);
             usage_error_from(UnknownName::new("model of transactions", name, known))

@@ -111,8 +111,7 @@ impl<const N: usize> Frontier<N> {
             }
         }
         if dead {
-            let reached = &self.reached;
-            bucket.retain(|(_, at)| reached[*at as usize].is_some());
+            bucket.retain(|(_, at)| self.reached[*at as usize].is_some());
         }
         let at = self.reached.len() as u32;
         bucket.push((key, at));

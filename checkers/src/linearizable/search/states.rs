@@ -65,15 +65,13 @@ impl<'a, M: Model> States<'a, M> {
 
     fn intern(&mut self, state: M::State) -> u32 {
         let hash = FxBuildHasher.hash_one(&state);
-        let states = &self.list;
-        if let Some(id) = self.index.find(hash, |id| states[*id as usize] == state) {
+        if let Some(id) = self.index.find(hash, |id| self.list[*id as usize] == state) {
             return *id;
         }
         let id = self.list.len() as u32;
         self.state_bytes += self.model.state_bytes(&state);
         self.list.push(state);
-        let states = &self.list;
-        self.index.insert_unique(hash, id, |id| FxBuildHasher.hash_one(&states[*id as usize]));
+        self.index.insert_unique(hash, id, |id| FxBuildHasher.hash_one(&self.list[*id as usize]));
         id
     }
 

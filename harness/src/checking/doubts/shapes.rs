@@ -167,7 +167,7 @@ pub(in crate::checking) fn change_of_other_keys(
     history: &History,
 ) -> impl Fn(&Anomaly) -> Option<String> {
     let harmless = ["acquire", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
-    let asks = |f| ASKS.contains(&f) || f == "contains";
+    let asks = |f: &str| ASKS.contains(&f) || f == "contains";
     let has_unnamed = history.ops().any(|op| op.key().is_none() && asks(op.verb()));
     let first = history.ops().find(|op| op.key().is_some());
     // A key is absent, single or a list. `MGET` and `BLPOP` have another form than their writes.
@@ -216,9 +216,7 @@ pub(in crate::checking) fn change_of_other_keys(
         let is_late = is_weak && ops.iter().any(|op| op.output() == Some(history.initial()));
         let is_own = |it: &OpView<'_>| ops.iter().all(|op| op.process() == it.process());
         let change = change.or(setup.as_ref().filter(|it| is_late && !is_own(it)));
-        let needs_store = |op: &OpView<'_>| {
-            ASKS.contains(&op.verb()) || matches!(op.verb(), "contains" | "release")
-        };
+        let needs_store = |op: &OpView<'_>| asks(op.verb()) || op.verb() == "release";
         let change = change.or_else(|| ops.iter().find(|op| needs_store(op) && is_stray(op)));
         // A list with the key of another operation is no object of its own.
         let spans = |op: &OpView<'_>| {
