@@ -162,6 +162,21 @@ pub(in crate::checking) fn names_keys(op: &OpView<'_>) -> bool {
     op.key().and_then(Value::as_list).is_some()
 }
 
+/// Returns all keys. If a write has a value for each of its keys, as in `MSET`, the items that
+/// several lists share count too. Otherwise they are parts of composite keys, such as tables.
+fn used_keys(history: &History) -> BTreeSet<&Value> {
+    let is_batch = |op: OpView<'_>| match (op.key().and_then(Value::as_list), op.input()) {
+        (Some(keys), Value::List(values)) => keys.len() == values.len(),
+        (Some(keys), Value::Map(fields)) => fields.iter().any(|it| keys.contains(&it.0)),
+        _ => false,
+    };
+    let has_batches = history.ops().filter(|op| op.verb() == "write").any(is_batch);
+    let keys: BTreeSet<_> = history.ops().filter_map(|op| op.key()).collect();
+    let items = keys.iter().copied().filter_map(Value::as_list).flatten();
+    let mut seen = BTreeSet::new();
+    items.filter(|it| has_batches && !seen.insert(*it)).chain(keys.iter().copied()).collect()
+}
+
 /// Returns a function that describes an operation on another key that may have caused an anomaly.
 pub(in crate::checking) fn change_of_other_keys(
     history: &History,
@@ -176,7 +191,7 @@ pub(in crate::checking) fn change_of_other_keys(
     let forms: BTreeSet<_> =
         history.ops().filter(|op| stores(op.verb())).map(|op| form(&op)).collect();
     let is_stray = move |op: &OpView<'_>| !forms.is_empty() && !forms.contains(&form(op));
-    let used: BTreeSet<_> = history.ops().filter_map(|op| op.key()).collect();
+    let used = used_keys(history);
     // The first operation that may change each key, and under `None`, all keys.
     let (mut changes, mut setup) = (BTreeMap::new(), None);
     for op in history.ops().filter(|op| op.outcome != EventType::Fail) {
