@@ -410,6 +410,9 @@ pub(crate) fn set_operation<'a>(
             return Err(malformed_input(op, "the element to remove"));
         }
         (_, _, EventType::Info | EventType::Invoke) => None,
+        (Contains, None, EventType::Ok) if matches!(op.input(), Value::Bool(_)) => {
+            return Err(malformed_input(op, "the element to look for"));
+        }
         (Contains, None, EventType::Ok) => {
             return Err(malformed_output(op, "true, false, or one of them after the element"));
         }
