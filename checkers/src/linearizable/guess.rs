@@ -244,14 +244,14 @@ fn locks(history: &History) -> Vec<ModelKind> {
     };
     let may_be_held = granted.is_some_and(|end| released.is_none_or(|begin| end < begin))
         || first("acquire").filter(|op| op.outcome == EventType::Info).any(is_undone);
-    let may_name_holders = may_be_held
-        && history.ops().any(|op| matches!(op.input(), Value::Int(2..)))
-        && history.initial().as_int().is_none()
-        && !history.is_excerpt();
+    let may_name_holders = history.ops().any(|op| matches!(op.input(), Value::Int(2..)))
+        && history.initial().as_int().is_none();
     let counts = history.ops().any(|op| !op.input().is_null());
     let empty = acquired.is_none_or(|end| released.is_some_and(|begin| begin < end));
     let tries = history.ops().any(|op| success(&op).is_some());
-    let may_be_lock = may_name_holders || may_be_held && !counts;
+    let may_be_lock = may_be_held && (may_name_holders && !history.is_excerpt() || !counts);
+    // The first release of an excerpt may be that of an earlier holder.
+    let had_holder = may_name_holders && !may_be_held && history.is_excerpt();
     // Unless a release has filled it, a semaphore has no such number to return.
     let has_token = !counts
         && first("release").all(|op| op.output().is_none() || Some(op.invoke.index) > acquired)
@@ -263,8 +263,8 @@ fn locks(history: &History) -> Vec<ModelKind> {
     let is_first = |release: OpView<'_>| first("acquire").all(|op| release.precedes(&op));
     let is_filled = release.filter(|op| op.outcome == EventType::Ok).is_some_and(is_first);
     let refuses = !is_filled && first("release").any(|op| success(&op) == Some(false));
-    let lock =
-        may_be_lock || history.ops().all(own) && (refuses || !(tries && empty)) || !semaphore;
+    let names_clients = history.ops().all(own) && (refuses || !(tries && empty));
+    let lock = may_be_lock || had_holder || names_clients || !semaphore;
     let kinds = [
         (ModelKind::Mutex, lock),
         (ModelKind::OwnedLock, lock && !is_released_by_others(history)),
