@@ -156,7 +156,8 @@ fn by_lifetimes(
             if let Some(unavoidable) = takes.unavoidable(&mut lifetimes, first) {
                 return Some((Err(unavoidable), false));
             }
-            let fits = |trial: &Lifetimes| (!meter.is_stopped()).then(|| decide(trial).is_none());
+            let fits =
+                |trial: &Lifetimes| (!meter.options.is_stopped()).then(|| decide(trial).is_none());
             let fits = deadlines::can_fit(container, kind, &lifetimes, fits);
             let fits = fits.or_else(|| takes.can_fit(&mut lifetimes, 0))?;
             fault = fault.filter(|_| !fits);
@@ -195,7 +196,7 @@ impl UnknownTakes<'_> {
     /// Returns whether the takes from number `next` on can have taken such items that there is a
     /// linearization; `None` if that needs too many checks.
     fn can_fit(&mut self, lifetimes: &mut Lifetimes, next: usize) -> Option<bool> {
-        self.checks = self.checks.checked_sub(1).filter(|_| !self.meter.is_stopped())?;
+        self.checks = self.checks.checked_sub(1).filter(|_| !self.meter.options.is_stopped())?;
         if (self.decide)(lifetimes).is_none() {
             return Some(true);
         }

@@ -21,12 +21,10 @@ impl SharedBudget {
 /// The steps and bytes used for one key.
 pub(crate) struct Meter<'a> {
     budget: &'a SharedBudget,
-    stop: Option<&'a (dyn Fn() -> bool + Sync)>,
+    pub(crate) options: Options<'a>,
     pub(crate) bytes_max: usize,
     /// The limit on the steps of this key, whatever is left in the shared budget.
     pub(crate) steps_max: u64,
-    /// [`Options::patience`].
-    pub(crate) patience: u64,
     /// Steps taken from the shared budget but not yet used.
     reserved: u64,
     /// Steps used.
@@ -39,8 +37,7 @@ impl<'a> Meter<'a> {
         budget: &'a SharedBudget,
         bytes_max: usize,
     ) -> Meter<'a> {
-        let Options { stop, patience, .. } = *options;
-        Meter { budget, stop, bytes_max, steps_max: u64::MAX, patience, reserved: 0, steps: 0 }
+        Meter { budget, options: *options, bytes_max, steps_max: u64::MAX, reserved: 0, steps: 0 }
     }
 
     /// Counts a step, during which `bytes` are in use. Fails if a budget is exhausted.
@@ -56,13 +53,8 @@ impl<'a> Meter<'a> {
         Ok(())
     }
 
-    /// Returns whether the caller wants the check to end.
-    pub(crate) fn is_stopped(&self) -> bool {
-        self.stop.is_some_and(|stop| stop())
-    }
-
     fn reserve(&mut self) -> Result<(), Unknown> {
-        if self.is_stopped() {
+        if self.options.is_stopped() {
             return Err(Unknown::Stopped);
         }
         if self.steps >= self.steps_max {

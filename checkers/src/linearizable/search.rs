@@ -118,7 +118,7 @@ fn decide<const N: usize>(
     meter: &mut Meter<'_>,
 ) -> Result<bool, Unknown> {
     let mut search = Search::<N>::new(states, timeline, false);
-    let (start, patience) = (meter.steps, meter.patience);
+    let (start, patience) = (meter.steps, meter.options.patience);
     let alone =
         |at: u32| start.saturating_add(patience.saturating_mul(u64::from(at) + EVENTS_FREE));
     let mut progress = search.run(meter, alone)?;
@@ -231,7 +231,7 @@ impl<'a, const N: usize> Search<'a, N> {
                 }
                 self.collapse();
                 // A completion that all configurations survive takes no step, but it takes time.
-                if self.frontier.len() > FRONTIER_LARGE && meter.is_stopped() {
+                if self.frontier.len() > FRONTIER_LARGE && meter.options.is_stopped() {
                     return Err(Unknown::Stopped);
                 }
             }
@@ -426,8 +426,7 @@ impl<'a, const N: usize> Search<'a, N> {
     }
 
     fn step(&mut self, state: u32, call: u32) -> Next {
-        let class = self.timeline.class_of[call as usize];
-        self.steps.step(state, class, call)
+        self.steps.step(state, self.timeline.class_of[call as usize], call)
     }
 
     /// Frees what is no longer needed once only one configuration is left.

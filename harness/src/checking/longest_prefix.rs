@@ -1,6 +1,6 @@
 //! Adds the longest valid order of operations to violations whose checker did not report one.
 
-use quorate_checkers::evidence::{Evidence, Operation};
+use quorate_checkers::evidence::Evidence;
 use quorate_checkers::history::History;
 use quorate_checkers::linearizable::{self, ModelKind};
 use quorate_checkers::verdict::{Anomaly, Verdict};
@@ -30,13 +30,11 @@ pub fn add_longest_prefixes(
         };
         // If the checker already blames another operation, keep its evidence, so that text,
         // picture and table of a report agree.
-        let index =
-            |evidence: &Evidence| evidence.operation.as_ref().map(|op: &Operation| op.index);
+        let index = |evidence: &Evidence| evidence.operation.as_ref().map(|op| op.index);
         let blamed = index(&anomaly.evidence);
         if blamed.is_none() || blamed == index(&found) {
-            let evidence = &mut anomaly.evidence;
-            evidence.operation = found.operation;
-            evidence.longest_prefix = found.longest_prefix;
+            anomaly.evidence.operation = found.operation;
+            anomaly.evidence.longest_prefix = found.longest_prefix;
         }
     }
 }

@@ -94,8 +94,7 @@ impl Trail {
 
     /// Makes the path to `node` the trunk and drops all other paths.
     pub(super) fn commit(&mut self, node: u32) {
-        let path = self.path(node);
-        self.trunk.extend(path);
+        self.trunk.extend(self.path(node));
         self.nodes.clear();
     }
 

@@ -47,10 +47,9 @@ pub(super) enum Shape {
 
 impl Shape {
     pub(super) fn of(whys: &[DependencyKind]) -> Shape {
-        let rw = |why: &DependencyKind| why.is_anti();
-        let count = whys.iter().filter(|why| rw(why)).count();
+        let count = whys.iter().filter(|why| why.is_anti()).count();
         let next = whys.iter().cycle().skip(1);
-        let adjacent = whys.iter().zip(next).any(|(a, b)| rw(a) && rw(b));
+        let adjacent = whys.iter().zip(next).any(|(a, b)| a.is_anti() && b.is_anti());
         match count {
             0 if whys.iter().any(|why| matches!(why, DependencyKind::Wr | DependencyKind::Wrp)) => {
                 Shape::G1c

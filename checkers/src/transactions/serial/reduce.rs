@@ -90,8 +90,7 @@ impl Parts<'_, '_, '_> {
         let table = self.table(part);
         let small = ReadsFrom::new(&table);
         let model = self.model.weaker().find(|model| self.has_no_order(&small, *model));
-        let model = model.unwrap_or(self.model);
-        explain::impossible(&small, model, self.options)
+        explain::impossible(&small, model.unwrap_or(self.model), self.options)
     }
 
     fn items(&self, nodes: &[Node]) -> Vec<Item> {
