@@ -4,7 +4,7 @@
 //! It consists of [`Task`]s, such as to read a key at a node, or to empty a queue. A task repeats
 //! its operation until the answer is complete. A database may need time to elect a leader, to
 //! repair replicas or to redeliver messages. So an answer that lacks something is final only if
-//! nothing new comes for the whole *recovery time* of the run, during which the database answers.
+//! no task gets anything new for the whole *recovery time*, during which the database answers.
 //! A failure stops that clock until the same request is answered again.
 //! Tasks without an answer are given up when no task has made progress for that long, and one more
 //! attempt has failed.
@@ -330,7 +330,8 @@ impl Generator for FinalPhase {
             Progress::Same | Progress::Partial => {
                 let since = *open.quiet.get_or_insert(now);
                 let is_answered = progress == Progress::Same && open.failing.is_empty();
-                if is_answered && after(since, self.recovery) <= now {
+                // A database that works off a backlog may reach the key of this task last.
+                if is_answered && after(since.max(self.progress), self.recovery) <= now {
                     return self.close(number);
                 }
                 pause(since, now)

@@ -272,6 +272,20 @@ fn an_element_is_awaited_although_somebody_failed_to_remove_it() {
     assert_eq!(reads.last().unwrap().value, [1].into());
 }
 
+/// Each request takes effect about 15 seconds after the one before it, and the last one never.
+#[test]
+fn a_backlog_is_awaited_while_it_shrinks() {
+    let requests = (1..=5).map(|key| Invocation::new("request").key(key));
+    let mut reads = [0; 6];
+    let events = finale_after("once", requests, |sent| {
+        let key = sent.key.as_ref()?.as_int()? as usize;
+        reads[key] += 1;
+        Some(Value::Int((key < 5 && reads[key] > 20 + 15 * key).into()))
+    });
+    assert_eq!(events.iter().filter(|event| event.value == Value::Int(1)).count(), 4);
+    assert!((85..105).contains(&(events.last().unwrap().time.0 / 1_000_000_000)));
+}
+
 /// One client needs longer than the recovery time to read all logs once.
 #[test]
 fn logs_are_polled_again_after_the_recovery_time() {
