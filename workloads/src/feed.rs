@@ -19,7 +19,7 @@ use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const STREAMS: OptionSpec = OptionSpec::new("streams", "5", "number of streams");
 const VERSIONS: OptionSpec =
@@ -246,7 +246,9 @@ impl Generator for Load {
 /// Reads the view on one node until it has reached the newest acknowledged position.
 fn await_view(node: NodeId, newest: i64) -> Box<dyn Task> {
     let view = Invocation::new("view").key(FEED).value(0).at(node);
+    let mut seen = BTreeSet::new();
     repeated(view, move |event| match event.value.as_list() {
+        Some([Value::Int(at), _]) if *at < newest && seen.insert(*at) => Progress::New,
         Some([position, _]) if position.as_int() < Some(newest) => Progress::Same,
         Some(_) => Progress::Complete,
         None => Progress::Failed,

@@ -286,6 +286,22 @@ fn a_backlog_is_awaited_while_it_shrinks() {
     assert!((85..105).contains(&(events.last().unwrap().time.0 / 1_000_000_000)));
 }
 
+#[test]
+fn a_view_is_awaited_while_it_advances() {
+    let (setup, echo) = (Setup::clients(1), |sent: &Invocation| Some(sent.value.clone()));
+    let appended = Value::from_json(r#"{"event":7,"position":50}"#).unwrap();
+    let mut append = Some(Invocation::new("append").key("f0").value(appended));
+    let main = simulate(&mut from_fn(move |_, _| append.take()), &setup, &mut Answers(echo));
+    let mut workload = construct("feed", &["views=on".to_owned()], &[NodeId(1)]);
+    let mut views = 0_i64;
+    let slow = |sent: &Invocation| {
+        views += i64::from(sent.f.as_str() == "view");
+        Some(Value::from([views / 10, 0]))
+    };
+    simulate(&mut workload.finale(recorded(&main).events()), &setup, &mut Answers(slow));
+    assert_eq!(views, 500);
+}
+
 /// One client needs longer than the recovery time to read all logs once.
 #[test]
 fn logs_are_polled_again_after_the_recovery_time() {
