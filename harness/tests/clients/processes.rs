@@ -140,6 +140,14 @@ fn workloads_that_would_meet_old_data_need_start() {
     }
 }
 
+#[test]
+fn a_client_process_cannot_subscribe() {
+    let client = r#"while read -r next; do echo '{"type":"ok","value":[]}'; done"#;
+    let options = "-w log -t 1s --workload-opt subscribe=1";
+    let (_folder, code, stderr) = run_with(client, "promises.log = 'log'", options);
+    assert!(code == Some(254) && stderr.contains("remove `subscribe=1`"), "{stderr}");
+}
+
 /// The node starts only once, and its clients are refused after its second attempt.
 #[test]
 fn a_database_that_needs_a_person_to_recover_is_not_invalid() {

@@ -255,7 +255,7 @@ impl CommandClient {
             (None, _) => {}
         }
         let Some(operation) = wire(&sent) else {
-            return Ok(Answer::Outcome(logs::local_outcome(&job.request)));
+            return Ok(logs::local_answer(&job.request));
         };
         let (mut running, is_new) = self.take(node).await?;
         let limit = if is_new { self.patience } else { self.deployment.file().timeout };

@@ -8,6 +8,7 @@
 //! | `txn` | `null` | `[["poll",log,offset],["send",log,message],...]` | the same with these results |
 
 use super::{Kind, Reply, WireOperation};
+use crate::world::Answer;
 use quorate_targets::api::log::{Request, Response};
 use quorate_targets::api::{self, Outcome};
 use serde_json::json;
@@ -28,14 +29,13 @@ pub(super) fn operation(request: &Request) -> Option<WireOperation<'static>> {
     }
 }
 
-/// Returns the outcome of a request that does not need the client process.
-pub(super) fn local_outcome(request: &api::Request) -> Outcome {
+/// Returns the answer to a request that does not go to the client process.
+pub(super) fn local_answer(request: &api::Request) -> Answer {
     if let api::Request::Log(Request::Assign { key, from }) = request {
         let response = Response::Assigned { key: key.clone(), from: *from };
-        return Outcome::Answered(api::Response::Log(response));
+        return Answer::Outcome(Outcome::Answered(api::Response::Log(response)));
     }
-    let why = "client processes cannot subscribe to logs; remove `subscribe=1`";
-    Outcome::Refused(why.to_owned())
+    Answer::ClientBug("client processes cannot subscribe to logs; remove `subscribe=1`".to_owned())
 }
 
 /// Converts a reply to the outcome of a request. The error describes the right form of the result.
