@@ -45,15 +45,10 @@ impl Generator for ClientAssignment {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         let shared = context.threads.len() >= CHOICES.len();
         let enough = shared && self.of_accounts * ACCOUNTS_ONE_IN >= self.all + ACCOUNTS_ONE_IN;
-        let thread = if enough {
-            let orders =
-                allowed.iter().copied().filter(|at| service_of(*at) != ServiceChoice::Accounts);
-            self.turn.take(&orders.collect::<Vec<usize>>())
-        } else {
-            self.turn.take(allowed)
-        };
+        let is_due = |thread: &usize| !enough || service_of(*thread) != ServiceChoice::Accounts;
+        let due: Vec<usize> = allowed.iter().copied().filter(is_due).collect();
         // Ask again when a client has completed its operation.
-        let Some(thread) = thread else { return Next::Pending(None) };
+        let Some(thread) = self.turn.take(&due) else { return Next::Pending(None) };
         let service = shared.then(|| service_of(thread));
         self.all += 1;
         self.of_accounts += u64::from(service == Some(ServiceChoice::Accounts));
