@@ -60,6 +60,11 @@ pub trait World {
     /// Returns what is known about the nodes now.
     fn state(&mut self) -> State<'_>;
 
+    /// Returns the event for a node that violates its protocol if it is still not ready.
+    fn failed_restart(&self) -> Option<WorldEvent> {
+        None
+    }
+
     /// Prepares the final phase, so that it tests only the database: simulated networks and disks
     /// become ideal, and clients that fail from now on are replaced.
     fn end_disturbances(&mut self);

@@ -168,7 +168,9 @@ impl<'a> Interpreter<'a> {
 
     fn await_nodes(&mut self, load: &mut dyn Generator) -> Result<()> {
         let limit = self.run.plan.limits.startup;
-        self.wait(load, limit, |this| this.interrupted || this.world.state().is_ready)
+        self.wait(load, limit, |this| this.interrupted || this.world.state().is_ready)?;
+        let failed = self.world.failed_restart().filter(|_| !self.is_over());
+        failed.map_or(Ok(()), |event| self.handle(load, event))
     }
 
     /// Waits for the nodes, and continues the load until a change succeeds or the recovery time is

@@ -24,7 +24,7 @@ use crate::world::statuses::StatusSource;
 use crate::world::{World, WorldEvent};
 use client::Client;
 use futures_util::future::try_join_all;
-use node::Nodes;
+use node::{INIT_MAX, Nodes};
 use quorate_checkers::history::Nanos;
 use quorate_checkers::protocol;
 use quorate_targets::node::Status;
@@ -53,7 +53,7 @@ pub(super) fn start(plan: Maelstrom, run: &Plan, folder: &Path) -> Result<Proces
     let started = world.launch(async move {
         let nodes = Arc::new(nodes);
         let cluster = Cluster::launch(Arc::clone(&nodes) as _, exits).await?;
-        try_join_all(cluster.members().iter().map(|node| nodes.send_topology(*node))).await?;
+        try_join_all(cluster.members().iter().map(|it| nodes.send_topology(*it, INIT_MAX))).await?;
         Ok::<_, ClusterError>(cluster)
     })?;
     match started {

@@ -22,6 +22,7 @@ use crate::world::remote::Faults;
 use crate::world::statuses::{self, StatusSource, Statuses};
 use crate::world::{Answer, Leftovers, Operation, Remains, State, World, WorldEvent};
 use quorate_checkers::history::Nanos;
+use quorate_checkers::protocol;
 use quorate_checkers::value::Value;
 use quorate_targets::caller::Policy;
 use quorate_targets::client::{AddressBook, Client, ClientError};
@@ -213,15 +214,22 @@ impl World for Processes {
 
     fn state(&mut self) -> State<'_> {
         let statuses = locked(&self.statuses).clone();
-        // Healing has waited for the restarts, except for those of external nodes.
+        // Healing has waited for the restarts, except for those of external and Maelstrom nodes.
         let serves = self.is_healed || statuses.values().any(|status| status.ready);
         let (is_ready, sent) = match &self.nodes {
             NodeKind::None => (true, Value::Null),
             NodeKind::Bundled => (serves, Value::Null),
             NodeKind::External(deployment) => (deployment.is_ready(), Value::Null),
-            NodeKind::Maelstrom(network) => (serves, network.counts()),
+            NodeKind::Maelstrom(it) => (serves && it.starting().is_none(), it.counts()),
         };
         State { time: self.now(), statuses, role_changes: &[], is_ready, sent }
+    }
+
+    fn failed_restart(&self) -> Option<WorldEvent> {
+        let NodeKind::Maelstrom(network) = &self.nodes else { return None };
+        let why = "after a restart, it did not answer `init` or `topology`, even without faults";
+        let value = protocol::value(&network.starting()?.to_string(), why, None);
+        Some(WorldEvent::Noted { f: protocol::NOT_STARTED, value })
     }
 
     fn end_disturbances(&mut self) {

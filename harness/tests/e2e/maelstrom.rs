@@ -162,6 +162,13 @@ def serve(answer=lambda body: {'type': 'echo_ok', 'echo': body['echo']}, times=1
         let options = "--node-count 1 --time-limit 1 --rate 20";
         (code, exit, words, start(&bench, "echo", &program, options))
     });
+    // After a restart, this node sends a message but never answers `init`.
+    let stuck = "import os\nif not os.listdir(): os.mkdir('lock'); serve()\n\
+                 print(json.dumps({'src': 'n0', 'dest': 'n0', 'body': {}}), flush=True)\n\
+                 time.sleep(1000)";
+    let program = script(&bench, "stuck.py", &format!("{SERVE}{stuck}\n"));
+    let restarted = start(&bench, "echo", &program, "--node-count 1 --nemesis kill");
+    let runs = runs.chain([(&stuck, &1, &"after a restart", restarted)]);
     for (code, exit, words, run) in runs.collect::<Vec<_>>() {
         let verdict = end(run).expect(*exit).verdict().to_string();
         assert!(verdict.contains(words), "{code}: {verdict}");

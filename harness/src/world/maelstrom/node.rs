@@ -1,7 +1,7 @@
 //! The processes of Maelstrom nodes. Each starts in its own folder, is initialized with `init`,
 //! and is connected to the network through stdin and stdout.
 
-use super::simulated_network::SimulatedNetwork;
+use super::simulated_network::{SimulatedNetwork, StartStage};
 use super::topology;
 use crate::errln;
 use crate::plan::command::quote;
@@ -9,6 +9,7 @@ use crate::plan::maelstrom::Maelstrom;
 use crate::secret;
 use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
 use crate::world::external::shell::Shell;
+use anyhow::Context;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_checkers::value::Value;
@@ -21,17 +22,18 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{ChildStdin, Command};
 use tokio::sync::mpsc::Receiver;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// How long a node may take to answer `init` or `topology`. On a busy machine, programs start
 /// slowly.
-const INIT_MAX: Duration = Duration::from_secs(30);
-/// How long other requests to a node are held back if it sends messages but does not answer `init`.
+pub(super) const INIT_MAX: Duration = Duration::from_secs(30);
+/// How long other nodes and faults wait for a node that sends messages but does not answer `init`.
 const HOLD_BACK_MAX: Duration = Duration::from_secs(3);
 /// The maximum size of one write to a node, if there are several messages.
 const WRITE_MAX: usize = 64 << 10;
 
 /// Starts the nodes.
+#[derive(Clone)]
 pub(super) struct Nodes {
     pub(super) network: Arc<SimulatedNetwork>,
     pub(super) plan: Maelstrom,
@@ -52,7 +54,7 @@ impl Launch for Nodes {
             let child = self.spawn(node)?;
             tokio::select! {
                 ended = child.end() => return child.ended_early(incarnation, ended),
-                initialized = self.initialize(node, incarnation) => initialized?,
+                initialized = self.initialize(node, incarnation > 1) => initialized?,
             }
             Ok(child)
         })
@@ -105,40 +107,49 @@ impl Nodes {
         self.plan.members.iter().position(|member| *member == node).unwrap_or(0) as u64
     }
 
-    async fn initialize(&self, node: NodeId, incarnation: u32) -> Result<(), ClusterError> {
+    /// Sends `init` and waits for the answer. A restarted node may need the end of another fault
+    /// first, so it continues in the background if it takes long.
+    async fn initialize(&self, node: NodeId, is_restart: bool) -> Result<(), ClusterError> {
         let names: Vec<String> = self.plan.members.iter().map(NodeId::to_string).collect();
         let id = Value::str(node.to_string());
         let fields = [("type", Value::str("init")), ("node_id", id), ("node_ids", names.into())];
-        // The node may need answers from other nodes, whose `init` is not complete either. If it
-        // has sent nothing, it may not have read `init` yet.
-        let release_requests = async {
-            while !self.network.has_spoken(node) {
+        let (nodes, init) = (self.clone(), Value::object(fields));
+        let limit = if is_restart { Duration::MAX } else { INIT_MAX };
+        let requests = tokio::spawn(async move {
+            nodes.request(node, "init", init, limit).await?;
+            // After a restart, clients are waiting. The node needs its neighbours to serve them.
+            if is_restart {
+                nodes.send_topology(node, limit).await?;
+            }
+            nodes.network.advance(node, StartStage::Ready);
+            Ok::<_, ClusterError>(())
+        });
+        let stalled = async {
+            let begun = Instant::now();
+            while !self.network.has_spoken(node) && begun.elapsed() < INIT_MAX {
                 sleep(HOLD_BACK_MAX / 10).await;
             }
             sleep(HOLD_BACK_MAX).await;
-            self.network.initialized(node);
-            std::future::pending::<()>().await;
-        };
-        let requests = async {
-            self.request(node, "init", Value::object(fields)).await?;
-            // After a restart, clients are waiting. The node needs its neighbours to serve them.
-            if incarnation > 1 { self.send_topology(node).await } else { Ok(()) }
+            self.network.advance(node, StartStage::Stalled);
+            is_restart
         };
         tokio::select! {
-            initialized = requests => initialized?,
-            () = release_requests => {}
+            answered = requests => answered.context("the start was abandoned")?,
+            true = stalled => Ok(()),
         }
-        self.network.initialized(node);
-        Ok(())
     }
 
     /// Sends a node its neighbours, if the workload has a topology.
-    pub(super) async fn send_topology(&self, node: NodeId) -> Result<(), ClusterError> {
+    pub(super) async fn send_topology(
+        &self,
+        node: NodeId,
+        limit: Duration,
+    ) -> Result<(), ClusterError> {
         if !self.has_topology {
             return Ok(());
         }
         let message = topology::message(self.plan.topology, &self.plan.members);
-        self.request(node, "topology", message).await
+        self.request(node, "topology", message, limit).await
     }
 
     /// Sends a node a message and checks that it confirms it.
@@ -147,13 +158,14 @@ impl Nodes {
         node: NodeId,
         what: &'static str,
         body: Value,
+        limit: Duration,
     ) -> Result<(), ClusterError> {
         let numbered = |msg_id: u64| {
             let number = (Value::str("msg_id"), Value::from(msg_id));
             let fields = body.as_map().unwrap_or_default().iter().cloned();
             Value::Map(fields.chain([number]).collect())
         };
-        let reply = self.network.ask(self.init_client(node), node, numbered, INIT_MAX).await;
+        let reply = self.network.ask(self.init_client(node), node, numbered, limit).await;
         let ok = format!("{what}_ok");
         let why = match reply {
             Ok(reply) if reply.get("type").and_then(Value::as_str) == Some(&ok) => return Ok(()),

@@ -80,22 +80,33 @@ struct State {
     next_wake: Nanos,
 }
 
+/// How far the start of a node has come. At each stage, it receives more messages.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum StartStage {
+    /// It may not have read `init` yet. Replies to its previous process must not come first.
+    Silent,
+    /// It has sent a message, and receives replies: it may call services before it answers.
+    Speaking,
+    /// It takes long, and receives the requests of other nodes, which may be starting too.
+    Stalled,
+    /// It has answered, and receives the requests of clients.
+    Ready,
+}
+
 /// The queue of messages for a node.
 struct Inbox {
     to: mpsc::Sender<Bytes>,
-    /// The client that initializes the node. Other requests wait until the node has answered it.
+    /// The client that initializes the node. Its requests never wait.
     init_client: u64,
-    /// Whether the node has sent a message.
-    has_spoken: bool,
-    /// The requests that wait for this answer; `None` once the node has answered.
-    held_back: Option<Vec<(u64, Bytes)>>,
+    stage: StartStage,
+    /// The messages that wait for a later stage, with their senders and numbers.
+    held_back: Vec<(Endpoint, u64, Bytes)>,
 }
 
 impl Inbox {
     /// Removes the message with this number if it still waits. Returns whether it did.
     fn withdraw(&mut self, number: u64) -> bool {
-        let Some(held_back) = &mut self.held_back else { return false };
-        held_back.extract_if(.., |(waiting, _)| *waiting == number).count() > 0
+        self.held_back.extract_if(.., |(_, waiting, _)| *waiting == number).count() > 0
     }
 }
 
@@ -144,7 +155,7 @@ impl SimulatedNetwork {
         let report =
             |why: String| state.report_message(protocol::MALFORMED_MESSAGE, node, &why, line);
         let Ok(envelope) = parsed.map_err(report) else { return false };
-        state.inboxes.entry(node).and_modify(|inbox| inbox.has_spoken = true);
+        state.inboxes.entry(node).and_modify(|it| it.stage = it.stage.max(StartStage::Speaking));
         state.send(envelope, now);
         if state.next_due(now) < state.next_wake {
             self.wake_up.notify_one();
@@ -169,29 +180,33 @@ impl SimulatedNetwork {
         }
     }
 
-    /// Opens the inbox of a node that was just started. Until [`SimulatedNetwork::initialized`] is
-    /// called, the node receives requests only from `init_client`. It also receives replies,
-    /// because it may call services before it answers.
+    /// Opens the inbox of a node that was just started.
     pub(super) fn open(&self, node: NodeId, init_client: u64) -> mpsc::Receiver<Bytes> {
         let (to, messages) = mpsc::channel(INBOX_MAX);
-        let inbox = Inbox { to, init_client, has_spoken: false, held_back: Some(Vec::new()) };
+        let inbox = Inbox { to, init_client, stage: StartStage::Silent, held_back: Vec::new() };
         self.lock().inboxes.insert(node, inbox);
         messages
     }
 
     /// Returns whether a node has sent a message since it was started.
     pub(super) fn has_spoken(&self, node: NodeId) -> bool {
-        self.lock().inboxes.get(&node).is_some_and(|inbox| inbox.has_spoken)
+        self.lock().inboxes.get(&node).is_some_and(|inbox| inbox.stage > StartStage::Silent)
     }
 
-    /// Delivers the requests that waited: the node has answered `init`, or had enough time to
-    /// read it.
-    pub(super) fn initialized(&self, node: NodeId) {
+    /// Advances the start of a node, and delivers the messages that waited for this stage.
+    pub(super) fn advance(&self, node: NodeId, stage: StartStage) {
         let (mut state, now) = (self.lock(), self.now());
-        let held_back = state.inboxes.get_mut(&node).and_then(|inbox| inbox.held_back.take());
-        for (number, line) in held_back.unwrap_or_default() {
-            state.write(node, number, line, now);
+        let Some(inbox) = state.inboxes.get_mut(&node) else { return };
+        inbox.stage = inbox.stage.max(stage);
+        let held_back = std::mem::take(&mut inbox.held_back);
+        for (from, number, line) in held_back {
+            state.deliver(from, node, number, line, now);
         }
+    }
+
+    /// Returns a node that runs but is not ready, if there is one.
+    pub(in crate::world) fn starting(&self) -> Option<NodeId> {
+        self.lock().inboxes.iter().find(|(_, it)| it.stage < StartStage::Ready).map(|(id, _)| *id)
     }
 
     /// Records that a node refused to start, which ends the run.
@@ -380,13 +395,16 @@ impl State {
             message.and_then(|message| message.get("body")?.get("in_reply_to").cloned()).is_some()
         };
         if let Some(inbox) = self.inboxes.get_mut(&node)
-            && let Some(held_back) = &mut inbox.held_back
             && from != Endpoint::Client(inbox.init_client)
-            // Replies to its previous process must not come before `init`.
-            && !(inbox.has_spoken && is_reply())
+            && match inbox.stage {
+                StartStage::Silent => true,
+                StartStage::Speaking => !is_reply(),
+                StartStage::Stalled => matches!(from, Endpoint::Client(_)),
+                StartStage::Ready => false,
+            }
         {
-            if held_back.len() < INBOX_MAX {
-                held_back.push((number, line));
+            if inbox.held_back.len() < INBOX_MAX {
+                inbox.held_back.push((from, number, line));
             }
             return;
         }
@@ -476,5 +494,11 @@ mod tests {
         let mut restarted = network.open(NodeId(2), 8);
         network.take(NodeId(1), r#"{"src":"n1","dest":"n2","body":{"in_reply_to":1}}"#);
         assert!(restarted.try_recv().is_err());
+        // A client waits until it has answered.
+        network.take(NodeId(1), r#"{"src":"c7","dest":"n2","body":{"msg_id":4}}"#);
+        for stage in [StartStage::Stalled, StartStage::Ready] {
+            network.advance(NodeId(2), stage);
+            assert_eq!(std::iter::from_fn(|| restarted.try_recv().ok()).count(), 1);
+        }
     }
 }
