@@ -1,5 +1,6 @@
 //! Asks the nodes for their statuses at regular intervals.
 
+use crate::plan::{Plan, nemesis};
 use crate::sync::locked;
 use crate::world;
 use crate::world::external::builtin;
@@ -8,6 +9,7 @@ use futures_util::future::join_all;
 use quorate_targets::client::Client;
 use quorate_targets::clock_fault::ClockFault;
 use quorate_targets::node::{NodeId, Status};
+use rand::seq::SliceRandom;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -31,8 +33,9 @@ const LEADER_RETRY: Duration = Duration::from_millis(50);
 pub(super) enum StatusSource {
     /// The nodes themselves, over HTTP.
     Nodes(Client),
-    /// The built-in client of an external database.
-    BuiltIn(builtin::Client),
+    /// The built-in client of an external database, and the nodes that faults hit in turn until
+    /// some node reports that it leads. A server need not report its role.
+    BuiltIn(Box<builtin::Client>, Mutex<Vec<NodeId>>),
     /// The `leader` command of a target file.
     Commands(Deployment),
     /// There is no source.
@@ -40,10 +43,31 @@ pub(super) enum StatusSource {
 }
 
 impl StatusSource {
+    /// Creates the source for a built-in client. If all faults are aimed at the leader, no other
+    /// node replaces it, because the run would pass without the test that the user asked for.
+    pub(super) fn built_in(client: builtin::Client, plan: &Plan) -> StatusSource {
+        let needs_leader = nemesis::is_aimed_at_leaders(&plan.schedule);
+        let mut substitutes = if needs_leader { Vec::new() } else { plan.members() };
+        substitutes.shuffle(&mut plan.seed.stream("nemesis/anybody"));
+        StatusSource::BuiltIn(Box::new(client), Mutex::new(substitutes))
+    }
+
+    /// Returns the next node to hit instead of the leader, if no leader has ever been known.
+    fn substitute(&self) -> Option<NodeId> {
+        let StatusSource::BuiltIn(_, substitutes) = self else { return None };
+        let mut substitutes = locked(substitutes);
+        let node = substitutes.pop()?;
+        substitutes.insert(0, node);
+        crate::errln!("a fault hits {node} instead of the leader: {}", self.no_leader());
+        Some(node)
+    }
+
     /// Explains why there is no leader that a fault could hit.
     pub(super) fn no_leader(&self) -> &'static str {
         match self {
-            StatusSource::Unavailable => "it needs a leader; add `leader` to the target file",
+            StatusSource::BuiltIn(..) => {
+                "no node reports that it is the leader; if none can, add `leader` to the file"
+            }
             StatusSource::Commands(_) => "the command `leader` failed or timed out on every node",
             _ => "no node reports that it is the leader",
         }
@@ -53,7 +77,13 @@ impl StatusSource {
     async fn status(&self, node: NodeId) -> Option<Status> {
         match self {
             StatusSource::Nodes(client) => client.status(node).await,
-            StatusSource::BuiltIn(client) => client.status(node).await,
+            StatusSource::BuiltIn(client, substitutes) => {
+                let status = client.status(node).await?;
+                if status.role == "leader" {
+                    locked(substitutes).clear();
+                }
+                Some(status)
+            }
             StatusSource::Commands(deployment) => deployment.status(node).await,
             StatusSource::Unavailable => None,
         }
@@ -114,13 +144,14 @@ pub(super) async fn leader(
     loop {
         let answers = query(source, members).await;
         let mut leader = world::leader_or_coordinator(&answers);
-        if leader.is_none() && source.is_slow() {
+        if leader.is_none() && (source.is_slow() || answers.is_empty()) {
+            let limit = if source.is_slow() { SLOW_RETRY_MAX } else { LEADER_MAX };
             let silent = running.iter().copied().filter(|node| !answers.contains_key(node));
-            let late = query_within(source, &silent.collect::<Vec<_>>(), SLOW_RETRY_MAX).await;
+            let late = query_within(source, &silent.collect::<Vec<_>>(), limit).await;
             leader = world::leader_or_coordinator(&late);
         }
         if leader.is_some() || Instant::now() >= until {
-            return leader;
+            return leader.or_else(|| source.substitute());
         }
         tokio::time::sleep(LEADER_RETRY).await;
     }

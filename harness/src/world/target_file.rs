@@ -165,7 +165,7 @@ fn start(
     }
     let client = builtin::Client::of(deployment, &members, keys.as_ref());
     let source = Arc::new(match client.map_err(StartError::FirstOperation)? {
-        Some(client) if !deployment.reports_leader() => StatusSource::BuiltIn(client),
+        Some(client) if !deployment.reports_leader() => StatusSource::built_in(client, plan),
         _ => StatusSource::Commands(deployment.clone()),
     });
     world.threads.runtime.spawn(statuses::poll(world.statuses.clone(), source.clone(), members));

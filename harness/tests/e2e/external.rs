@@ -143,6 +143,35 @@ fn a_target_file_can_start_bundled_nodes() {
     assert_eq!(verdict["anomaly_types"][0], "stale-read");
 }
 
+/// A server without `GET /status` that supports only reads.
+const WITHOUT_STATUS: &str = r#"
+import sys
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+class Server(BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["content-length"]))
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b'{"result":"value","value":null}')
+ThreadingHTTPServer((sys.argv[1], 4000), Server).serve_forever()
+"#;
+
+#[test]
+fn another_node_replaces_an_unknown_leader_unless_the_user_aims_at_it() {
+    let bench = Bench::new();
+    let file = "nodes = 2\nstart = 'python3 server.py {ip}'\nclient = 'http://{ip}:4000'
+        workload_options = { write = 0, cas = 0 }";
+    std::fs::write(bench.folder.path().join("a.toml"), file).unwrap();
+    std::fs::write(bench.folder.path().join("server.py"), WITHOUT_STATUS).unwrap();
+    for (aim, code, outcome) in [("any", 0, "installed"), ("leader", 2, "skipped")] {
+        let options = ["-t", "4", "--seed", "1", "--nemesis", "pause", "--nemesis-aim", aim];
+        run(&bench, "a.toml", &options).expect(code);
+        let pauses = bench.history().into_iter().filter(|event| event["f"] == "pause");
+        let mut aimed = pauses.skip_while(|event| event["value"]["aim"] != "leader");
+        assert_eq!(aimed.nth(1).unwrap()["outcome"], outcome);
+    }
+}
+
 /// Neither the transactions nor the messages of earlier runs may confuse a later one.
 #[test]
 fn runs_at_one_server_do_not_disturb_each_other() {
