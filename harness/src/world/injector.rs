@@ -232,14 +232,29 @@ fn no_network() -> FaultOutcome {
 fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> FaultOutcome {
     match result.error {
         Some(error) => {
+            let (why, done) = (with_sources(&error), nodes_json(&result.nodes));
             if let ClusterError::Harness(_) = error {
-                crate::errln!("{}", with_sources(&error));
-                let _ = events.send(WorldEvent::Aborted(with_sources(&error)));
+                crate::errln!("{why}");
+                // Several checkers repeat the reason, so it omits the log that may follow.
+                let _ = events.send(WorldEvent::Aborted(why.lines().take(1).collect()));
             }
-            let done = nodes_json(&result.nodes);
-            FaultOutcome::Indeterminate(format!("{}; succeeded on {done}", with_sources(&error)))
+            FaultOutcome::Indeterminate(format!("{why}; succeeded on {done}"))
         }
         None if result.nodes.is_empty() => FaultOutcome::Skipped(idle.into()),
         None => FaultOutcome::Installed(nodes_json(&result.nodes)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_is_in_the_outcome_but_not_in_the_reason_for_the_end_of_the_run() {
+        let (events, received) = std::sync::mpsc::channel();
+        let error = Some(anyhow::anyhow!("it crashed\nits log").into());
+        let outcome = outcome_of(&events, ActionResult { nodes: Vec::new(), error }, "");
+        assert!(matches!(outcome, FaultOutcome::Indeterminate(why) if why.contains("its log")));
+        assert!(matches!(received.try_recv(), Ok(WorldEvent::Aborted(why)) if why == "it crashed"));
     }
 }
