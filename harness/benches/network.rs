@@ -36,7 +36,10 @@ fn main() {
     let others = nodes[1..].to_vec();
     let cut: Grudge = nodes[1..].iter().map(|node| (*node, vec![nodes[0]])).collect();
     let cut = Grudge::from([(nodes[0], others)]).into_iter().chain(cut).collect();
-    let partition = || timed(|| switch.links().partition(&cut)) + timed(|| switch.links().heal());
+    let partition = || {
+        timed(|| switch.links().partition(&cut))
+            + timed(|| switch.links().partition(&Grudge::new()))
+    };
     let partition = median((0..1_000).map(|_| partition()).collect()) / 2;
     println!("cutting one node off, or healing         {partition:?}");
 

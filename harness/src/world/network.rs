@@ -85,11 +85,6 @@ impl Links {
         }
     }
 
-    /// Opens all links.
-    pub fn heal(&self) {
-        self.partition(&Grudge::new());
-    }
-
     /// Applies `shaping` to all messages from and to these nodes, and none to all other messages.
     pub fn shape(&self, nodes: &[NodeId], shaping: Packet) {
         for ((from, to), link) in &self.0 {

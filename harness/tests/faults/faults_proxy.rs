@@ -90,7 +90,7 @@ async fn a_cut_link_swallows_frames_and_keeps_both_ends_up() {
     send(&mut sender, "three").await;
     until(|| dropped(&network, FORWARD) == 2).await;
 
-    network.links().heal();
+    network.links().partition(&Grudge::new());
     send(&mut sender, "four").await;
     assert_eq!(receive(&mut receiver).await, "four", "on the same two connections");
 
@@ -111,7 +111,7 @@ async fn a_grudge_cuts_one_direction_alone() {
     assert_eq!(receive(&mut accept(&at_2).await).await, "heard");
     until(|| dropped(&network, (N2, N1)) == 1).await;
 
-    network.links().heal();
+    network.links().partition(&Grudge::new());
     send(&mut to_1, "at last").await;
     assert_eq!(receive(&mut accept(&at_1).await).await, "at last");
 }

@@ -152,17 +152,23 @@ impl MessageLog {
 
 /// Formats a message as truncated debug text.
 fn debug_text(message: &dyn Debug) -> String {
-    struct Truncated(String);
+    truncated(TEXT_MAX, |out| write!(out, "{message:?}"))
+}
+
+/// Returns the text that `format` writes, cut after `max` bytes.
+#[must_use]
+pub fn truncated(max: usize, format: impl FnOnce(&mut dyn Write) -> fmt::Result) -> String {
+    struct Truncated(String, usize);
     impl Write for Truncated {
         fn write_str(&mut self, part: &str) -> fmt::Result {
-            let end = part.floor_char_boundary(TEXT_MAX - self.0.len());
+            let end = part.floor_char_boundary(self.1 - self.0.len());
             self.0.push_str(&part[..end]);
             // After a cut, there is no need to format the rest.
             if end == part.len() { Ok(()) } else { Err(fmt::Error) }
         }
     }
-    let mut text = Truncated(String::new());
-    if write!(text, "{message:?}").is_err() {
+    let mut text = Truncated(String::new(), max);
+    if format(&mut text).is_err() {
         text.0.push('…');
     }
     text.0

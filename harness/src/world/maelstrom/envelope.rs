@@ -2,6 +2,7 @@
 
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
+use quorate_targets::sim::message_log::truncated;
 use std::fmt;
 
 quorate_checkers::named_enum! {
@@ -108,38 +109,16 @@ impl Envelope {
 
     /// Returns its content without type and message numbers, cut to a maximum length.
     pub(super) fn content(&self) -> String {
+        const BYTES_MAX: usize = 160;
         const HIDDEN: [&str; 3] = ["type", "msg_id", "in_reply_to"];
-        let mut out = Cut::default();
         let pairs = self.body.as_map().unwrap_or_default().iter();
         let pairs = pairs.filter_map(|(name, value)| Some((name.as_str()?, value)));
-        for (name, value) in pairs.filter(|(name, _)| !HIDDEN.contains(name)) {
-            let comma = if out.text.is_empty() { "" } else { ", " };
-            // An error means that the text is full.
-            if fmt::write(&mut out, format_args!("{comma}{name}: {value}")).is_err() {
-                break;
-            }
-        }
-        out.text
-    }
-}
-
-/// Keeps the beginning of a text. Stops the formatting of the rest, which may be long.
-#[derive(Default)]
-struct Cut {
-    text: String,
-}
-
-impl fmt::Write for Cut {
-    fn write_str(&mut self, more: &str) -> fmt::Result {
-        const MOST: usize = 160;
-        let room = MOST.saturating_sub(self.text.len());
-        if more.len() <= room {
-            self.text.push_str(more);
-            return Ok(());
-        }
-        self.text.push_str(&more[..more.floor_char_boundary(room)]);
-        self.text.push('…');
-        Err(fmt::Error)
+        let mut shown = pairs.filter(|(name, _)| !HIDDEN.contains(name)).enumerate();
+        truncated(BYTES_MAX, |out| {
+            shown.try_for_each(|(at, (name, value))| {
+                write!(out, "{}{name}: {value}", if at == 0 { "" } else { ", " })
+            })
+        })
     }
 }
 
