@@ -226,15 +226,11 @@ impl ClientFactory {
         match &mut client {
             Client::BuiltIn(client) => {
                 let first_operation = FirstOperation::of(deployment, node);
-                if let Some(why) = client.permanent_error(node).await {
-                    // A replica may not have the database that `bootstrap` has created yet.
-                    first_operation.retry((why, node == nodes[0])).await?;
-                }
                 let may_follow =
                     nodes.len() > 1 && deployment.client(node).starts_with(http::SCHEME);
                 let probe = &self.probe.request;
                 while let Err((mut why, is_denied)) = client.first(node, probe.clone()).await {
-                    // A user that `bootstrap` has created may not have reached the other nodes yet.
+                    // Other nodes may not have the user or the database of `bootstrap` yet.
                     let is_permanent = is_denied && node == nodes[0];
                     if may_follow && !is_denied {
                         why.push_str(FOLLOWER_HINT);

@@ -129,6 +129,16 @@ impl Bench {
     }
 }
 
+/// Returns the error of a first operation, which must be one that is not retried.
+async fn permanent_error(url: &str) -> String {
+    let mut bench = Bench::new(url, READY_MAX, "register");
+    let read = Invocation::new("read").key("k");
+    let read = bench.workload.encode(&read, Session { client: 1, seq: 1 });
+    let (why, is_permanent) = bench.client.first(N1, read).await.unwrap_err();
+    assert!(is_permanent, "{why}");
+    why
+}
+
 /// Returns the result of an operation as it is written in a case.
 fn result(done: &Completion) -> String {
     match done.kind {
@@ -238,8 +248,7 @@ fn redis() {
 async fn a_wrong_password_of_redis_is_permanent() {
     let Some(server) = Server::start("redis", 0) else { return };
     let url = server.url(server.port).replace("//", "//nobody:guess@");
-    let why = Bench::new(&url, READY_MAX, "register").client.permanent_error(N1).await;
-    assert!(why.unwrap().contains("WRONGPASS"));
+    assert!(permanent_error(&url).await.contains("WRONGPASS"));
 }
 
 #[test]

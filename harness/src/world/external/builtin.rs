@@ -162,19 +162,13 @@ impl Client {
         answer
     }
 
-    /// Returns the reason why a node can never serve, if one is known, such as a wrong password
-    /// or a missing database.
-    pub async fn permanent_error(&self, node: NodeId) -> Option<String> {
-        match self.connect(node, self.limit).await {
-            Err(error @ CallError::Permanent(_)) => Some(error.into()),
-            // A server that does not answer may still be starting, or speak another protocol.
-            _ => None,
-        }
-    }
-
     /// Sends a harmless request. The error says why it was not served, and whether it never will.
     pub async fn first(&mut self, node: NodeId, request: Request) -> Result<(), (String, bool)> {
-        match self.try_ask(node, request).await {
+        let answer = match self.connect(node, self.limit).await {
+            Ok(()) => self.try_ask(node, request).await,
+            Err(error) => Err(error),
+        };
+        match answer {
             Err(error @ CallError::Permanent(_)) => Err((error.into(), true)),
             Err(error) => Err((error.into(), false)),
             Ok(Response::Txn(txn::Response::Aborted { reason })) => Err((reason, false)),
