@@ -239,6 +239,14 @@ fn mariadb() {
     check("mariadb", &[WRITE, CAS, REFUSED_CAS, APPEND, ADD]);
 }
 
+#[tokio::test]
+async fn no_tables_are_created_on_a_replica() {
+    let Some(server) = Server::start("mariadb", 0) else { return };
+    let url = server.url(server.port) + "?writes=127.0.0.1:1";
+    let done = Bench::new(&url, READY_MAX, "register").run(WRITE.check, 1).await;
+    assert!(done.error.unwrap().to_string().contains("42S02"));
+}
+
 #[test]
 fn redis() {
     check("redis", &[WRITE, CAS, REFUSED_CAS, APPEND, ADD, COUNT, ACQUIRE, RELEASE]);

@@ -87,7 +87,7 @@ impl Client {
             schemes::REDIS => Box::new(super::redis::Client::open(url).await?),
             #[cfg(feature = "databases")]
             schemes::RABBITMQ => Box::new(super::rabbitmq::Client::open(url).await?),
-            _ => Box::new(sql::open(url, self.run_keys.as_ref()).await?),
+            _ => Box::new(sql::open(url, self.run_keys.as_ref(), self.writer(node) == node).await?),
         })
     }
 

@@ -153,6 +153,7 @@ pub async fn connect(url: &Url) -> Result<(Box<dyn Driver>, &'static Dialect), S
 pub(super) async fn open(
     url: &Url,
     keys: Option<&RunKeys>,
+    may_write: bool,
 ) -> Result<impl Connection + use<>, CallError> {
     let level = level(url.query().unwrap_or_default());
     let sql = Sql {
@@ -164,7 +165,7 @@ pub(super) async fn open(
         index: flag(url, "index")?,
         update: flag(url, "update")?,
     };
-    match Open::new(url, sql).await {
+    match Open::new(url, sql, may_write).await {
         Err(stop) if stop.is_permanent => Err(CallError::Permanent(stop.to_string())),
         opened => Ok(opened?),
     }

@@ -65,8 +65,9 @@ pub(super) struct Open {
 }
 
 impl Open {
-    /// Connects, and creates the tables if they do not exist.
-    pub(super) async fn new(url: &Url, sql: Sql) -> Result<Open, SqlError> {
+    /// Connects, and creates missing tables if it may write. A replica of `MySQL` lets
+    /// administrators create them, too, which can stop its replication.
+    pub(super) async fn new(url: &Url, sql: Sql, may_write: bool) -> Result<Open, SqlError> {
         // Another client is creating them right now, or this is a replica, which will receive
         // them: unique violation, duplicate table, read-only transaction, serialization failure.
         const ALREADY: [&str; 4] = ["23505", "42P07", "25006", "40001"];
@@ -74,7 +75,7 @@ impl Open {
         let (columns, level) = (sql.columns(dialect), sql.level.words());
         let mut open = Open { connection, dialect, sql, busy: false };
         open.connection.run(dialect.start).await?;
-        for table in open.sql.all() {
+        for table in if may_write { open.sql.all() } else { Vec::new() } {
             let create = format!("CREATE TABLE IF NOT EXISTS {table} ({columns})");
             if let Err(stop) = open.connection.run(&create).await {
                 let known = |state: &str| ALREADY.contains(&state);
