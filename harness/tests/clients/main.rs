@@ -14,6 +14,7 @@ mod skip;
 
 use cutter::Cutter;
 use quorate::world::external::builtin::Client;
+use quorate::world::external::sql;
 use quorate_checkers::history::EventType;
 use quorate_checkers::value::Value;
 use quorate_targets::api::kv::Session;
@@ -245,6 +246,17 @@ async fn no_tables_are_created_on_a_replica() {
     let url = server.url(server.port) + "?writes=127.0.0.1:1";
     let done = Bench::new(&url, READY_MAX, "register").run(WRITE.check, 1).await;
     assert!(done.error.unwrap().to_string().contains("42S02"));
+}
+
+#[tokio::test]
+async fn a_mariadb_that_only_reads_is_a_follower() {
+    let Some(server) = Server::start("mariadb", 0) else { return };
+    let url = server.url(server.port);
+    let client = Bench::new(&url, READY_MAX, "register").client;
+    assert_eq!(client.status(N1).await.unwrap().role, "leader");
+    let (mut admin, _) = sql::connect(&Url::parse(&url).unwrap()).await.unwrap();
+    admin.run("SET GLOBAL read_only = ON").await.unwrap();
+    assert_eq!(client.status(N1).await.unwrap().role, "follower");
 }
 
 #[test]

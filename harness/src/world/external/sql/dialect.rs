@@ -129,5 +129,6 @@ pub(super) const MYSQL: Dialect = Dialect {
     or_set: "ON DUPLICATE KEY UPDATE v =",
     or_nothing: "ON DUPLICATE KEY UPDATE v = v",
     new: "VALUES(v)",
-    follows: "SELECT IF(@@read_only, 'true', 'false')",
+    // The value is a word since MariaDB 12.
+    follows: "SELECT IF(@@read_only IN ('0', 'OFF'), 'false', 'true')",
 };
