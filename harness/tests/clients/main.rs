@@ -228,6 +228,11 @@ fn check(server: &str, cases: &[Case]) {
     for case in cases {
         runtime.block_on(check_case(&server, case));
     }
+    // Not a test of its own, because this server is slow to start.
+    if server.name == "rabbitmq" {
+        let url = server.url(server.port).replace("//", "//nobody:guess@");
+        assert!(runtime.block_on(permanent_error(&url)).contains("ACCESS_REFUSED"));
+    }
 }
 
 #[test]

@@ -139,6 +139,8 @@ fn errors_with_postgres_are_explained_and_leave_nothing_behind() {
     let server = Server::postgres(&bench);
     let words = ["password authentication failed", "does not exist", "permission denied"];
     says_what_is_wrong(&bench, &server, words);
+    let ran = run(&bench, &format!("postgres://me@127.0.0.1:{}/shop", server.port), &[]);
+    assert!(ran.expect(254).stderr.contains("does not work"), "{}", ran.stderr);
     // A time limit must not look like a level that prevents lost updates.
     let limit = "alter role me set lock_timeout = 20";
     let limit = format!("psql -h 127.0.0.1 -p {} -U me shop -c '{limit}'", server.port);

@@ -15,7 +15,7 @@ use lapin::options::{
     QueueDeclareOptions, QueueDeleteOptions,
 };
 use lapin::types::{AMQPValue, FieldTable};
-use lapin::{BasicProperties, Channel, Confirmation, ConnectionProperties};
+use lapin::{BasicProperties, Channel, Confirmation, ConnectionProperties, ErrorKind};
 use quorate_targets::api;
 use quorate_targets::api::queue::{Request, Response};
 use reqwest::Url;
@@ -73,7 +73,14 @@ impl Client {
     pub(super) async fn open(url: &Url) -> Result<Client, CallError> {
         let kind = common::word(url, "type", &["quorum", "classic"])?;
         let url = common::without_options(url);
-        let open = lapin::Connection::connect(url, ConnectionProperties::default()).await?;
+        let open = lapin::Connection::connect(url, ConnectionProperties::default()).await;
+        let open = open.map_err(|error| match error.kind() {
+            // The password or the virtual host is wrong.
+            ErrorKind::ProtocolError(why) if matches!(why.get_id(), 403 | 530) => {
+                CallError::Permanent(error.to_string())
+            }
+            _ => CallError::Refused(error.to_string()),
+        })?;
         let channel = open.create_channel().await?;
         channel.confirm_select(ConfirmSelectOptions::default()).await?;
         Ok(Client { channel, kind, known: BTreeSet::new(), is_settled: true, _connection: open })

@@ -43,7 +43,9 @@ async fn connect_to(url: String, must_write: bool) -> Result<Box<dyn Driver>, Sq
 impl From<tokio_postgres::Error> for SqlError {
     fn from(error: tokio_postgres::Error) -> SqlError {
         let Some(server_error) = error.as_db_error() else {
-            return SqlError::no_answer(crate::usage::with_sources(&error));
+            let why = crate::usage::with_sources(&error);
+            let is_permanent = why.ends_with("password missing");
+            return SqlError { is_permanent, ..SqlError::no_answer(why) };
         };
         let permanent = [
             SqlState::INVALID_PASSWORD,
