@@ -1,6 +1,6 @@
 //! HTTP servers that refuse requests, or pass them on.
 
-use crate::{APPEND, Bench, N1, READY_MAX, WRITE};
+use crate::{APPEND, Bench, N1, READY_MAX, WRITE, permanent_error};
 use quorate::secret;
 use quorate::world::external::builtin::Client;
 use quorate_checkers::history::EventType;
@@ -60,6 +60,22 @@ fn error_of_run(answer: (&'static str, &'static str)) -> String {
 fn a_wrong_password_is_reported_at_once() {
     let error = error_of_run(("401 Who", ""));
     assert!(error.contains("does not work: POST /kv got 401"), "{error}");
+}
+
+#[tokio::test]
+async fn clients_of_etcd_log_in_again_when_their_token_has_expired() {
+    let is_first = std::cell::Cell::new(true);
+    let etcd = serve(move |request| match request {
+        it if it.contains("a/b") && is_first.take() => ("200 OK", r#"{"header":{},"token":"t1"}"#),
+        it if it.contains("a/b") => ("200 OK", r#"{"header":{},"token":"t2"}"#),
+        it if it.contains(": t1") => ("401 Who", r#"{"code":16,"message":"invalid auth token"}"#),
+        it if it.contains("authorization: t2") => ("200 OK", r#"{"header":{"revision":"1"}}"#),
+        _ => ("400 No", r#"{"code":3,"message":"invalid user ID or password"}"#),
+    });
+    let mut bench = Bench::new(&format!("etcd://me:a%2Fb@{etcd}"), READY_MAX, "register");
+    assert_eq!(bench.run(WRITE.operation, 1).await.kind, EventType::Fail);
+    assert_eq!(bench.run(WRITE.operation, 1).await.kind, EventType::Ok);
+    assert!(permanent_error(&format!("etcd://me:x@{etcd}")).await.contains("password"));
 }
 
 #[test]

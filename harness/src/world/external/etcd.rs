@@ -56,6 +56,10 @@ impl Connection for Client {
             self.gateway.deadline = Some(deadline);
             let answer = self.serve(request).await;
             self.gateway.deadline = None;
+            // The token may have expired. The words for this depend on the version and the request.
+            if matches!(answer, Err(CallError::Refused(_) | CallError::Permanent(_))) {
+                self.gateway.token = None;
+            }
             answer
         })
     }
@@ -67,7 +71,10 @@ impl Connection for Client {
     fn delete<'a>(&'a mut self, keys: &'a RunKeys) -> Pending<'a, ()> {
         // "~" sorts after all characters that key names consist of.
         let end = format!("{}~", keys.prefix());
-        Box::pin(async move { self.gateway.delete(keys.prefix(), Some(&end)).await })
+        Box::pin(async move {
+            self.gateway.log_in().await?;
+            self.gateway.delete(keys.prefix(), Some(&end)).await
+        })
     }
 }
 
@@ -86,6 +93,7 @@ impl Client {
     }
 
     async fn serve(&mut self, request: api::Request) -> Result<Response, CallError> {
+        self.gateway.log_in().await?;
         Ok(match request {
             api::Request::Watch(request) => Response::Watch(self.changes(request).await?),
             api::Request::Lock(request) => Response::Lock(self.lock(request).await?),

@@ -1,5 +1,6 @@
 //! Calls to etcd's JSON gateway, and the classification of their errors.
 
+use crate::secret::decode;
 use crate::world::external::common::{CallError, parse, role, within};
 use crate::world::external::refusals;
 use base64::Engine;
@@ -13,11 +14,17 @@ use tokio::time::Instant;
 
 /// The default port of etcd.
 const PORT: u16 = 2379;
+/// The ends of the errors for a missing user, a wrong password and a missing role.
+const DENIED: [&str; 3] = ["user name is empty", "user ID or password", "permission denied"];
 
 /// The gateway of one node.
 pub(super) struct Gateway {
     http: reqwest::Client,
     server: String,
+    /// The name and the password of the user, if the URL has one.
+    user: Option<Value>,
+    /// The result of the login; empty if the server needs none.
+    pub(super) token: Option<String>,
     /// The common deadline for all requests of the current operation, if there is one.
     pub(super) deadline: Option<Instant>,
 }
@@ -53,6 +60,8 @@ struct Answer {
     /// In answers about leases.
     #[serde(rename = "ID")]
     id: String,
+    /// In answers to a login.
+    token: String,
     /// In errors.
     code: i64,
     message: String,
@@ -134,12 +143,30 @@ impl Gateway {
     pub(super) fn new(url: &Url) -> Result<Gateway, CallError> {
         let http = http_client().map_err(|error| CallError::Permanent(error.to_string()))?;
         let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
-        Ok(Gateway { http, server: format!("http://{host}:{port}/v3"), deadline: None })
+        let (name, password) = (decode(url.username()), url.password().map(decode));
+        let user = (!name.is_empty()).then(|| json!({"name": name, "password": password}));
+        let server = format!("http://{host}:{port}/v3");
+        Ok(Gateway { http, server, user, token: None, deadline: None })
+    }
+
+    /// Gets a token for the user, unless it has one.
+    pub(super) async fn log_in(&mut self) -> Result<(), CallError> {
+        let (Some(user), None) = (&self.user, &self.token) else { return Ok(()) };
+        let answer = self.post("auth/authenticate", user).await;
+        self.token = Some(match answer {
+            Err(CallError::Refused(why)) if why.ends_with("is not enabled") => String::new(),
+            answer => answer.map_err(CallError::into_refused)?.token,
+        });
+        Ok(())
     }
 
     /// Creates a request without a body.
     pub(super) fn request(&self, method: &str) -> reqwest::RequestBuilder {
-        self.http.post(format!("{}/{method}", self.server))
+        let request = self.http.post(format!("{}/{method}", self.server));
+        match self.token.as_deref() {
+            None | Some("") => request,
+            Some(token) => request.header("authorization", token),
+        }
     }
 
     async fn post(&self, method: &str, body: &impl serde::Serialize) -> Result<Answer, CallError> {
@@ -158,7 +185,9 @@ impl Gateway {
             match serde_json::from_slice::<Answer>(&body) {
                 Ok(answer) if status == StatusCode::OK && answer.header.is_some() => Ok(answer),
                 Ok(answer) if refusals::ETCD.contains(&answer.code) => {
-                    Err(CallError::Refused(answer.message))
+                    let why = answer.message;
+                    let is_denied = DENIED.iter().any(|end| why.ends_with(end));
+                    Err(if is_denied { CallError::Permanent(why) } else { CallError::Refused(why) })
                 }
                 _ => {
                     Err(CallError::Unknown(format!("{status}: {}", String::from_utf8_lossy(&body))))
