@@ -71,21 +71,16 @@ impl CallError {
 
 impl From<CallError> for String {
     fn from(error: CallError) -> String {
-        match error {
-            CallError::Refused(why) | CallError::Unknown(why) | CallError::Permanent(why) => {
-                secret::mask(&why)
-            }
-        }
+        let (CallError::Refused(why) | CallError::Unknown(why) | CallError::Permanent(why)) = error;
+        secret::mask(&why)
     }
 }
 
 impl From<CallError> for Outcome {
     fn from(error: CallError) -> Outcome {
         match error {
-            CallError::Refused(why) | CallError::Permanent(why) => {
-                Outcome::Refused(secret::mask(&why))
-            }
-            CallError::Unknown(why) => Outcome::Unknown(secret::mask(&why)),
+            CallError::Refused(_) | CallError::Permanent(_) => Outcome::Refused(error.into()),
+            CallError::Unknown(_) => Outcome::Unknown(error.into()),
         }
     }
 }

@@ -18,7 +18,7 @@ mod watch;
 use super::common::{CallError, Connection, Pending, flag, number};
 use super::run_keys::RunKeys;
 use futures_util::future::BoxFuture;
-use gateway::{Gateway, KeyValue, Txn, has_revision, has_value, name, text};
+use gateway::{Gateway, KeyValue, has_revision, has_value, name};
 use quorate_targets::api::{self, Response, kv, lock, store, txn, watch as changes};
 use quorate_targets::node::Status;
 use reqwest::Url;
@@ -120,9 +120,7 @@ impl Client {
                 }
                 let ended = || CallError::Refused("the watch has ended".into());
                 let (messages, over) = self.watch.as_mut().ok_or_else(ended)?.collect().await;
-                if over.is_some() {
-                    self.watch = None;
-                }
+                self.watch.take_if(|_| over.is_some());
                 match over {
                     Some(trouble) if messages.is_empty() => Err(trouble),
                     _ => Ok(changes::Response::Messages { messages }),
@@ -143,18 +141,11 @@ impl Client {
                 Ok(kv::Response::Done)
             }
             kv::Op::Cas { key, old, new } => {
-                let txn = Txn {
-                    compare: vec![has_value(&key, &old)],
-                    success: self.puts(&key, &key, &new),
-                    failure: vec![gateway::range(&key, false)],
-                };
-                match self.gateway.txn(&txn).await? {
-                    (true, _) => Ok(kv::Response::Done),
-                    (false, found) => {
-                        let seen = found.into_iter().next().map_or(Value::Null, |seen| seen.value);
-                        Ok(kv::Response::Mismatch { seen: Some(seen) })
-                    }
-                }
+                let (puts, read) = (self.puts(&key, &key, &new), gateway::range(&key, false));
+                let compare = has_value(&key, &old);
+                let (is_done, found) = self.gateway.txn(&[compare], &puts, &[read]).await?;
+                let seen = Some(found.into_iter().next().unwrap_or_default().value);
+                Ok(if is_done { kv::Response::Done } else { kv::Response::Mismatch { seen } })
             }
         }
     }
@@ -191,20 +182,18 @@ impl Client {
         }
         let mut keys: BTreeMap<String, KeyValue> =
             ops.iter().map(|op| (op.1.clone(), KeyValue::default())).collect();
-        let ranges = keys.keys().map(|key| gateway::range(key, self.serializable)).collect();
-        let reads = Txn { success: ranges, ..Txn::default() };
+        let reads: Vec<_> = keys.keys().map(|key| gateway::range(key, self.serializable)).collect();
         // This step only reads, so a failure has no effect.
-        let read = self.gateway.txn(&reads).await.map_err(CallError::into_refused);
+        let read = self.gateway.txn(&[], &reads, &[]).await.map_err(CallError::into_refused);
         for found in read?.1 {
             keys.insert(found.key.clone(), found);
         }
-        let compare = keys.iter().map(|(key, found)| has_revision(key, found.revision)).collect();
+        let compare: Vec<_> = keys.iter().map(|(key, it)| has_revision(key, it.revision)).collect();
         let mut written = BTreeMap::new();
         let done = ops.into_iter().map(|op| carry_out(op, &mut keys, &mut written)).collect();
         if !written.is_empty() {
-            let success = written.iter().map(|(key, value)| gateway::put(key, value)).collect();
-            let commit = Txn { compare, success, failure: Vec::new() };
-            if !self.gateway.txn(&commit).await?.0 {
+            let puts: Vec<_> = written.iter().map(|(key, it)| gateway::put(key, it)).collect();
+            if !self.gateway.txn(&compare, &puts, &[]).await?.0 {
                 return Ok(txn::Response::Aborted { reason: "a key had changed".into() });
             }
         }
@@ -223,23 +212,14 @@ impl Client {
                 }
                 let lease = self.gateway.lease(lease_ms.div_ceil(1000)).await;
                 let lease = lease.map_err(CallError::into_refused)?;
-                let take = Txn {
-                    compare: vec![has_revision(&key, 0)],
-                    success: vec![json!({"request_put": {
-                        "key": name(&key), "value": text(&holder.into()), "lease": lease
-                    }})],
-                    failure: Vec::new(),
-                };
-                let (taken, _) = self.gateway.txn(&take).await?;
+                let mut put = gateway::put(&key, &holder.into());
+                put["request_put"]["lease"] = lease.into();
+                let (taken, _) = self.gateway.txn(&[has_revision(&key, 0)], &[put], &[]).await?;
                 Ok(if taken { lock::Response::Done } else { lock::Response::Held })
             }
             lock::Request::Release { key, holder } => {
-                let give_back = Txn {
-                    compare: vec![has_value(&key, &holder.into())],
-                    success: vec![json!({"request_delete_range": {"key": name(&key)}})],
-                    failure: Vec::new(),
-                };
-                self.gateway.txn(&give_back).await?;
+                let delete = json!({"request_delete_range": {"key": name(&key)}});
+                self.gateway.txn(&[has_value(&key, &holder.into())], &[delete], &[]).await?;
                 Ok(lock::Response::Done)
             }
         }

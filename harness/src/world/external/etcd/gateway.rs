@@ -38,14 +38,6 @@ pub(super) struct KeyValue {
     pub(super) revision: i64,
 }
 
-/// A transaction of etcd.
-#[derive(Clone, Debug, Default, serde::Serialize)]
-pub(super) struct Txn {
-    pub(super) compare: Vec<Value>,
-    pub(super) success: Vec<Value>,
-    pub(super) failure: Vec<Value>,
-}
-
 /// The fields of all answers that this client reads.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -96,7 +88,7 @@ pub(super) fn name(key: &str) -> String {
 }
 
 /// Encodes a value for the gateway.
-pub(super) fn text(value: &Value) -> String {
+fn text(value: &Value) -> String {
     BASE64.encode(value.to_string())
 }
 
@@ -169,7 +161,7 @@ impl Gateway {
         }
     }
 
-    async fn post(&self, method: &str, body: &impl serde::Serialize) -> Result<Answer, CallError> {
+    async fn post(&self, method: &str, body: &Value) -> Result<Answer, CallError> {
         let request = self.request(method).json(body);
         let exchange = async {
             let sent = request.send().await;
@@ -216,8 +208,14 @@ impl Gateway {
     }
 
     /// Runs a transaction. Returns whether its comparisons succeeded, and the keys that it found.
-    pub(super) async fn txn(&self, txn: &Txn) -> Result<(bool, Vec<KeyValue>), CallError> {
-        let answer = self.post("kv/txn", txn).await?;
+    pub(super) async fn txn(
+        &self,
+        compare: &[Value],
+        success: &[Value],
+        failure: &[Value],
+    ) -> Result<(bool, Vec<KeyValue>), CallError> {
+        let txn = json!({"compare": compare, "success": success, "failure": failure});
+        let answer = self.post("kv/txn", &txn).await?;
         let ranges = answer.responses.iter().filter_map(|part| part.response_range.as_ref());
         let found = ranges.flat_map(|range| &range.kvs).map(Pair::decode);
         Ok((answer.succeeded, found.collect::<Result<_, _>>()?))
@@ -225,7 +223,7 @@ impl Gateway {
 
     /// Runs a transaction of writes and returns its revision.
     pub(super) async fn write(&self, puts: Vec<Value>) -> Result<u64, CallError> {
-        let answer = self.post("kv/txn", &Txn { success: puts, ..Txn::default() }).await?;
+        let answer = self.post("kv/txn", &json!({"success": puts})).await?;
         let malformed = |_| CallError::Unknown("etcd answered without a revision".into());
         answer.header.unwrap_or_default().revision.parse().map_err(malformed)
     }

@@ -206,6 +206,7 @@ impl Open {
         value: &Value,
     ) -> Result<Value, SqlError> {
         let Dialect { text, number, or_nothing, .. } = self.dialect;
+        let table = self.sql.table_of(key);
         match kind {
             Kind::R => self.read(key).await,
             Kind::W => self.write(key, value).await.map(|()| value.clone()),
@@ -220,9 +221,9 @@ impl Open {
             }
             Kind::Take => {
                 let take = format!(
-                    "UPDATE {} SET v = CAST(CAST(v AS {number}) - CAST(? AS {number}) AS {text}) \
-                     WHERE k = ? AND CAST(v AS {number}) >= CAST(? AS {number})",
-                    self.sql.table_of(key)
+                    "UPDATE {table} \
+                     SET v = CAST(CAST(v AS {number}) - CAST(? AS {number}) AS {text}) \
+                     WHERE k = ? AND CAST(v AS {number}) >= CAST(? AS {number})"
                 );
                 let amount = value.to_string();
                 if self.connection.change(&take, &[&amount, key, &amount]).await? == 0 {
@@ -231,10 +232,7 @@ impl Open {
                 self.read(key).await
             }
             Kind::Init => {
-                let insert = format!(
-                    "INSERT INTO {} (k, v) VALUES (?, ?) {or_nothing}",
-                    self.sql.table_of(key)
-                );
+                let insert = format!("INSERT INTO {table} (k, v) VALUES (?, ?) {or_nothing}");
                 self.connection.change(&insert, &[key, &value.to_string()]).await?;
                 self.read(key).await
             }
