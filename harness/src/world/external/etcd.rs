@@ -30,10 +30,7 @@ use watch::Watch;
 /// The start of its URLs.
 pub const SCHEME: &str = "etcd://";
 /// The options in the query of its URLs.
-pub const OPTIONS: &[(&str, &str)] = &[
-    ("serializable", "true: each node answers reads from its own state, which may be stale"),
-    ("ballast", "the number of extra keys in each write, which makes it a large transaction"),
-];
+pub const OPTIONS: &[&str] = &["serializable", "ballast"];
 /// Transactions of etcd have at most 128 operations by default.
 const BALLAST_MAX: u8 = 120;
 /// The supported workloads.

@@ -18,9 +18,9 @@ pub struct Scheme {
     pub about: &'static str,
     /// Returns whether it supports a workload.
     runs: fn(&registry::Entry) -> bool,
-    /// The options in the query of its URLs, each with a description. `None` if the query is
-    /// passed on to the server.
-    pub options: Option<&'static [(&'static str, &'static str)]>,
+    /// The options in the query of its URLs, which docs/targets.md describes. `None` if the query
+    /// is passed on to the server.
+    pub options: Option<&'static [&'static str]>,
 }
 
 /// The start of URLs for Redis.
@@ -67,13 +67,7 @@ pub const SCHEMES: [Scheme; 7] = [
         port: 6379,
         about: "Redis or Valkey",
         runs: |entry| REDIS_WORKLOADS.contains(&entry.name),
-        options: Some(&[
-            ("sentinel", "the name of the primary; the URL is then that of a sentinel"),
-            (
-                "wait",
-                "the number of replicas that must have a write before it is acknowledged (WAIT)",
-            ),
-        ]),
+        options: Some(&["sentinel", "wait"]),
     },
     Scheme {
         name: NATS,
@@ -81,7 +75,7 @@ pub const SCHEMES: [Scheme; 7] = [
         port: 4222,
         about: "NATS with JetStream",
         runs: |entry| ["queue", "log"].contains(&entry.name),
-        options: Some(&[("replicas", "the number of servers that store each message, 1 to 5")]),
+        options: Some(&["replicas"]),
     },
     Scheme {
         name: RABBITMQ,
@@ -89,7 +83,7 @@ pub const SCHEMES: [Scheme; 7] = [
         port: 5672,
         about: "RabbitMQ",
         runs: |entry| entry.name == "queue",
-        options: Some(&[("type", "quorum (default): queues are replicated with Raft; or classic")]),
+        options: Some(&["type"]),
     },
     Scheme {
         name: sql::POSTGRES,
@@ -160,7 +154,7 @@ impl Scheme {
     pub fn check_query(&self, url: &str) -> Result<(), UnknownName> {
         let Some(known) = self.options else { return Ok(()) };
         let query = url.split_once('?').map_or("", |(_, query)| query);
-        let known = || known.iter().map(|(name, _)| *name);
+        let known = || known.iter().copied();
         let mut names = query.split('&').filter_map(|pair| pair.split('=').next());
         let odd = names.find(|name| !name.is_empty() && !known().any(|known| known == *name));
         odd.map_or(Ok(()), |odd| Err(UnknownName::new("option", odd, known()).owned_by(self.name)))

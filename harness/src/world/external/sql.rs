@@ -46,19 +46,8 @@ pub const MYSQL: &str = "mysql://";
 /// The option with which a client of `PostgreSQL` follows the primary, named as in libpq.
 pub const SESSION_ATTRS: &str = "target_session_attrs";
 /// The options in the query of its URLs.
-pub const OPTIONS: &[(&str, &str)] = &[
-    (
-        "isolation",
-        "read-uncommitted, read-committed, repeatable-read or serializable (the default)",
-    ),
-    ("tables", "the number of tables for the keys, 1 to 9"),
-    ("writes", "HOST or HOST:PORT for all transactions that write, if the others only read"),
-    (SESSION_ATTRS, "read-write: connect to that of the hosts which accepts writes (PostgreSQL)"),
-    ("batch", "true: successive reads in a transaction are one SELECT"),
-    ("lock", "true: reads lock their rows (SELECT … FOR UPDATE)"),
-    ("index", "true: keys are found through an index other than the primary key"),
-    ("update", "true: writes are an UPDATE, followed by an INSERT if it found no row"),
-];
+pub const OPTIONS: &[&str] =
+    &["isolation", "tables", "writes", SESSION_ATTRS, "batch", "lock", "index", "update"];
 /// The supported workloads.
 pub const WORKLOADS: &[&str] = &[
     "append",
