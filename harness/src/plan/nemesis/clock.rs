@@ -53,22 +53,19 @@ impl Kind for Clock {
     }
 }
 
-/// A kind of clock error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum ClockErrorKind {
-    /// The clock jumps by 1.5^6 to 1.5^31 ms (11 ms to 288 s), forwards or backwards.
-    Jump,
-    /// The clock runs 0.1 % to 50 % too fast or too slow.
-    Drift,
-    /// The clock is off by 4 ms to 262 s in every other period. A period lasts 1 to 1024 ms.
-    Strobe,
+quorate_checkers::named_enum! {
+    /// A kind of clock error.
+    enum ClockErrorKind {
+        /// The clock jumps by 1.5^6 to 1.5^31 ms (11 ms to 288 s), forwards or backwards.
+        Jump = "jump",
+        /// The clock runs 0.1 % to 50 % too fast or too slow.
+        Drift = "drift",
+        /// The clock is off by 4 ms to 262 s in every other period. A period lasts 1 to 1024 ms.
+        Strobe = "strobe",
+    }
 }
 
 impl ClockErrorKind {
-    /// All kinds.
-    const ALL: [ClockErrorKind; 3] =
-        [ClockErrorKind::Jump, ClockErrorKind::Drift, ClockErrorKind::Strobe];
-
     /// Draws the parameters of the error. Small and large orders of magnitude are equally likely.
     fn fault(self, rng: &mut impl Rng) -> ClockFault {
         let sign = if rng.random() { 1 } else { -1 };

@@ -59,23 +59,20 @@ impl Kind for Disturbance {
 /// The assumed size of a message in the simulator, where messages have no size.
 const SIMULATED_BYTES: u64 = 500;
 
-/// The distribution of delays around their mean.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Distribution {
-    /// Normal; the jitter is the standard deviation.
-    #[default]
-    Normal,
-    /// Uniform, from the mean minus the jitter to the mean plus the jitter.
-    Uniform,
-    /// A Pareto distribution with shape 2: most messages are up to one jitter early, and a few
-    /// very late.
-    Pareto,
-}
-
-impl Distribution {
-    const ALL: [Distribution; 3] =
-        [Distribution::Normal, Distribution::Uniform, Distribution::Pareto];
+quorate_checkers::named_enum! {
+    /// The distribution of delays around their mean.
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(rename_all = "kebab-case")]
+    pub enum Distribution {
+        /// Normal; the jitter is the standard deviation.
+        #[default]
+        Normal = "normal",
+        /// Uniform, from the mean minus the jitter to the mean plus the jitter.
+        Uniform = "uniform",
+        /// A Pareto distribution with shape 2: most messages are up to one jitter early, and a few
+        /// very late.
+        Pareto = "pareto",
+    }
 }
 
 /// The effects on the messages of some nodes. A value of 0 disables an effect.
@@ -118,37 +115,27 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// A kind of disturbance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum PacketFault {
-    /// Messages are delayed by 50 ms, normally distributed with a standard deviation of 10 ms.
-    Delay,
-    /// 20 % of the messages are lost, in bursts.
-    Loss,
-    /// 20 % of the messages arrive twice.
-    Duplicate,
-    /// Messages are delayed as in [`PacketFault::Delay`], and later ones may overtake 20 % of them.
-    Reorder,
-    /// 20 % of the messages are corrupted.
-    Corrupt,
-    /// The bandwidth is limited to 1 Mbit/s.
-    Rate,
-    /// A random combination of the others, with any distribution of delays.
-    Mixed,
+quorate_checkers::named_enum! {
+    /// A kind of disturbance.
+    enum PacketFault {
+        /// Messages are delayed by 50 ms, normally distributed with a standard deviation of 10 ms.
+        Delay = "delay",
+        /// 20 % of the messages are lost, in bursts.
+        Loss = "loss",
+        /// 20 % of the messages arrive twice.
+        Duplicate = "duplicate",
+        /// Messages are delayed as in [`Self::Delay`], and later ones may overtake 20 % of them.
+        Reorder = "reorder",
+        /// 20 % of the messages are corrupted.
+        Corrupt = "corrupt",
+        /// The bandwidth is limited to 1 Mbit/s.
+        Rate = "rate",
+        /// A random combination of the others, with any distribution of delays.
+        Mixed = "mixed",
+    }
 }
 
 impl PacketFault {
-    /// All kinds.
-    const ALL: [PacketFault; 7] = [
-        PacketFault::Delay,
-        PacketFault::Loss,
-        PacketFault::Duplicate,
-        PacketFault::Reorder,
-        PacketFault::Corrupt,
-        PacketFault::Rate,
-        PacketFault::Mixed,
-    ];
-
     /// Returns its parameters.
     fn packet(self, rng: &mut impl Rng) -> Packet {
         let late = Packet {
