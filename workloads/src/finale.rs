@@ -234,11 +234,9 @@ impl FinalPhase {
         let silent = |(_, number): &(Nanos, usize)| {
             self.open.get(number).is_none_or(|open| open.quiet.is_none())
         };
-        let silent: Vec<(Nanos, usize)> = self.due.iter().copied().filter(silent).collect();
-        self.given_up += silent.len();
-        for entry in silent {
-            self.due.remove(&entry);
-            self.close(entry.1);
+        for (_, number) in self.due.extract_if(.., silent).collect::<Vec<_>>() {
+            self.given_up += 1;
+            self.close(number);
         }
     }
 

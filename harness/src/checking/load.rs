@@ -19,7 +19,7 @@ use quorate_checkers::invariants::feed;
 use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Verdict;
 use std::fs;
-use std::io::{self, BufRead, Read};
+use std::io::{self, BufRead, Read, Write};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
@@ -348,45 +348,36 @@ impl Source<'_> {
 struct Replay {
     input: Box<dyn Read + Send>,
     /// The bytes read so far, or `None` if there were more than [`TEXT_MAX`].
-    kept: Option<Vec<u8>>,
-    /// The position of the reader in the stream.
-    at: usize,
+    kept: Option<io::Cursor<Vec<u8>>>,
     /// Ends with the input.
     pause: Option<Pause>,
 }
 
 impl Replay {
     fn new(input: impl Read + Send + 'static, pause: Option<Pause>) -> Replay {
-        Replay { input: Box::new(input), kept: Some(Vec::new()), at: 0, pause }
+        Replay { input: Box::new(input), kept: Some(io::Cursor::default()), pause }
     }
 
     /// Rewinds to the beginning.
     fn rewind(&mut self) -> io::Result<&mut Replay> {
-        self.at = 0;
-        match self.kept {
-            Some(_) => Ok(self),
-            None => Err(io::Error::other(
-                "the input is too long to read twice; write it to a file first",
-            )),
-        }
+        let why = "the input is too long to read twice; write it to a file first";
+        self.kept.as_mut().ok_or_else(|| io::Error::other(why))?.set_position(0);
+        Ok(self)
     }
 }
 
 impl Read for Replay {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        if let Some(mut rest) = self.kept.as_ref().and_then(|kept| kept.get(self.at..))
-            && !rest.is_empty()
+        if let Some(kept) = &mut self.kept
+            && let count @ 1.. = kept.read(into)?
         {
-            let count = rest.read(into)?;
-            self.at += count;
             return Ok(count);
         }
         let count = self.input.read(into)?;
-        self.at += count;
         self.pause.take_if(|_| count == 0);
-        self.kept.take_if(|_| self.at > TEXT_MAX);
+        self.kept.take_if(|kept| kept.get_ref().len() + count > TEXT_MAX);
         if let Some(kept) = &mut self.kept {
-            kept.extend_from_slice(&into[..count]);
+            kept.write_all(&into[..count])?;
         }
         Ok(count)
     }

@@ -10,7 +10,7 @@ use crate::text;
 use crate::world::external::{schemes, sql};
 use crate::world::processes::StartError;
 use crate::{errln, outln, secret};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::verdict::Valid;
 use quorate_targets::names::UnknownName;
 use std::path::PathBuf;
@@ -63,9 +63,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
         return Err(not_sql(&args.target));
     };
     let (scheme, _) = target.file.client_url().unwrap_or_default();
-    if !schemes::is_sql(&scheme) {
-        return Err(not_sql(&target.argument));
-    }
+    ensure!(schemes::is_sql(&scheme), not_sql(&target.argument));
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let mut table = runtime.block_on(async {
         if !target.file.starts_nodes() {

@@ -5,6 +5,7 @@ use crate::checking;
 use crate::outln;
 use crate::plan::nemesis::FaultKind;
 use crate::plan::{catalog, known};
+use crate::run::results;
 use crate::terminal::out::{self, Style};
 use crate::world::external::file::TargetFile;
 use crate::world::external::{schemes, shell};
@@ -106,9 +107,7 @@ fn targets() -> Vec<Value> {
     });
     let mut real: Vec<Value> = known::ALL.iter().filter_map(known_database).collect();
     real.sort_by(|one, other| one["kind"].as_str().cmp(&other["kind"].as_str()));
-    let files = std::fs::read_dir(".").into_iter().flatten().flatten();
-    let mut files: Vec<_> = files.map(|file| file.path()).collect();
-    files.sort();
+    let files = results::list(".".as_ref()).unwrap_or_default();
     let files = files.iter().filter_map(|path| {
         let is_toml = path.extension().is_some_and(|extension| extension == "toml");
         let (file, _) = is_toml.then(|| TargetFile::read(path)).and_then(Result::ok)?;

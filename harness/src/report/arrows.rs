@@ -12,7 +12,7 @@ use crate::run::messages::{Fate, Message};
 use crate::why::explanation::Cause;
 use maud::{Markup, html};
 use quorate_checkers::history::{OpView, Process};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The space for names on the left.
 pub(super) const LEFT: f64 = 74.0;
@@ -237,13 +237,8 @@ pub(super) fn request_kind(kind: &str) -> &str {
 
 /// Returns the clients in the order of their first operations.
 fn clients(ops: &[OpView<'_>]) -> Vec<Process> {
-    let mut clients = Vec::new();
-    for op in ops {
-        if !clients.contains(&op.process()) {
-            clients.push(op.process());
-        }
-    }
-    clients
+    let mut seen = BTreeSet::new();
+    ops.iter().map(OpView::process).filter(|client| seen.insert(*client)).collect()
 }
 
 /// Draws the clients' operations from `top` downwards.

@@ -127,13 +127,10 @@ fn figure<'a>(
 /// Returns all nodes, and the other senders and receivers of these messages.
 fn participants(sources: &Sources<'_>, messages: &[&Message]) -> Vec<String> {
     let nodes = sources.plan.map(Plan::members).unwrap_or_default();
-    let mut parties: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-    for name in messages.iter().flat_map(|message| [&message.from, &message.to]) {
-        if !parties.contains(name) {
-            parties.push(name.clone());
-        }
-    }
-    parties
+    let others = messages.iter().flat_map(|message| [&message.from, &message.to]).cloned();
+    let mut seen = BTreeSet::new();
+    let all = nodes.iter().map(ToString::to_string).chain(others);
+    all.filter(|it| seen.insert(it.clone())).collect()
 }
 
 /// Returns the messages of a run. If there are too many, repetitions are omitted.

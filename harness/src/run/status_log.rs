@@ -7,13 +7,13 @@ use quorate_checkers::history::Nanos;
 use quorate_targets::node::{NodeId, Status};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 /// Writes the file.
 pub struct StatusLog {
     path: PathBuf,
-    out: BufWriter<File>,
+    out: File,
     /// The statuses of the last line.
     last: BTreeMap<NodeId, Status>,
     /// The number of exact changes that were written.
@@ -23,24 +23,19 @@ pub struct StatusLog {
 impl StatusLog {
     /// Creates the file.
     pub fn create(path: &Path) -> Result<StatusLog> {
-        let file =
+        let out =
             File::create(path).with_context(|| format!("cannot create {}", path.display()))?;
-        let out = BufWriter::new(file);
         Ok(StatusLog { path: path.into(), out, last: BTreeMap::new(), changes: 0 })
     }
 
     /// Writes a line if any role or term changed, or if a node stopped or resumed answering.
     pub fn write(&mut self, state: &State<'_>) -> Result<()> {
         self.write_changes(state)?;
-        let statuses = &state.statuses;
-        let same = statuses.len() == self.last.len()
-            && statuses.iter().zip(&self.last).all(|((one, now), (other, then))| {
-                (one, &now.role, now.term) == (other, &then.role, then.term)
-            });
-        if same {
+        let outline = |(node, it): (&NodeId, &Status)| (*node, it.role.clone(), it.term);
+        if state.statuses.iter().map(outline).eq(self.last.iter().map(outline)) {
             return Ok(());
         }
-        self.last.clone_from(statuses);
+        self.last.clone_from(&state.statuses);
         self.line(state.time)
     }
 
@@ -58,8 +53,7 @@ impl StatusLog {
         let nodes: BTreeMap<String, &Status> =
             self.last.iter().map(|(id, status)| (id.to_string(), status)).collect();
         let line = serde_json::json!({ "time": time.0, "nodes": nodes });
-        writeln!(self.out, "{line}")
-            .and_then(|()| self.out.flush())
-            .with_context(|| format!("cannot write {}", self.path.display()))
+        let written = self.out.write_all(format!("{line}\n").as_bytes());
+        written.with_context(|| format!("cannot write {}", self.path.display()))
     }
 }

@@ -2,7 +2,7 @@
 //! writable, a full disk, too few file descriptors.
 
 use super::node_folder;
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, anyhow, ensure};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::statvfs::statvfs;
 use quorate_targets::node::NodeId;
@@ -48,9 +48,7 @@ pub fn preflight(folder: &Path, members: &[NodeId], clients: usize) -> Result<()
     let _ = std::fs::remove_file(&probe);
     written.map_err(|error| to_error(folder, error))?;
     // If the file system does not report its free space, assume that there is enough.
-    if free_bytes(folder).is_ok_and(|free| free < SPACE_MIN) {
-        return Err(full(folder));
-    }
+    ensure!(!free_bytes(folder).is_ok_and(|free| free < SPACE_MIN), full(folder));
     open_files(members.len(), clients)
 }
 
@@ -81,12 +79,11 @@ fn open_files(nodes: usize, clients: usize) -> Result<()> {
     let wanted = hard.min(3 * needed);
     let is_raised = soft < wanted && setrlimit(Resource::RLIMIT_NOFILE, wanted, hard).is_ok();
     let limit = if is_raised { wanted } else { soft };
-    if limit < needed {
-        bail!(
-            "a run with {nodes} nodes needs {needed} open files, but the limit is {hard}; raise it \
-             with `ulimit -n {needed}`, or use fewer nodes"
-        );
-    }
+    ensure!(
+        limit >= needed,
+        "a run with {nodes} nodes needs {needed} open files, but the limit is {hard}; raise it \
+         with `ulimit -n {needed}`, or use fewer nodes"
+    );
     Ok(())
 }
 
