@@ -57,7 +57,7 @@ pub trait Generator: Send {
     /// Reports an invocation or completion on a thread, whichever generator it came from. The
     /// event has the process that invoked the operation, even if its `info` has already ended
     /// that process.
-    fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event);
+    fn update(&mut self, _context: &Context<'_>, _thread: usize, _event: &Event) {}
 }
 
 /// The answer of a generator.

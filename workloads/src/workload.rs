@@ -46,8 +46,7 @@ pub trait Workload: Send {
 
     /// Returns whether the database is prepared for the load after these events. Faults wait for
     /// that, because they could keep the load from ever beginning.
-    fn is_prepared(&self, events: Events<'_>) -> bool {
-        let _ = events;
+    fn is_prepared(&self, _events: Events<'_>) -> bool {
         true
     }
 
@@ -74,9 +73,7 @@ pub trait Workload: Send {
 
     /// Informs the workload of an outcome before the operation is completed, if later requests
     /// depend on earlier answers. `client` is the number of the session.
-    fn learn(&mut self, client: u64, outcome: &Outcome) {
-        let _ = (client, outcome);
-    }
+    fn learn(&mut self, _client: u64, _outcome: &Outcome) {}
 
     /// Converts the outcome of a request to the completion of the operation.
     fn decode(&self, invocation: &Invocation, outcome: Outcome) -> Completion {

@@ -7,7 +7,7 @@
 
 use crate::plan::nemesis::names::list as node_names;
 use quorate_checkers::final_phase;
-use quorate_checkers::history::{Event, EventType, EventView, History, Nanos, Process};
+use quorate_checkers::history::{EventType, EventView, History, Nanos, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::{Context, Generator, Invocation, Next};
@@ -109,6 +109,4 @@ impl Generator for ScriptGenerator {
             None => Next::Pending(Some(Nanos(begin.0 + due.min(end)))),
         }
     }
-
-    fn update(&mut self, _: &Context<'_>, _: usize, _: &Event) {}
 }

@@ -32,8 +32,7 @@ pub(crate) trait Caller: Send + 'static {
 
     /// Gets ready for the next operation, so that the time for this, for example to connect again,
     /// does not count as part of an operation.
-    fn prepare(&mut self, node: NodeId) -> impl Future<Output = ()> + Send {
-        let _ = node;
+    fn prepare(&mut self, _node: NodeId) -> impl Future<Output = ()> + Send {
         std::future::ready(())
     }
 }

@@ -60,8 +60,7 @@ pub trait Launch: Send + Sync {
 
     /// Discards the data that a node had written but not synced when it was killed. By default,
     /// nothing is discarded.
-    fn lose_unsynced(&self, node: NodeId) -> BoxFuture<'_, anyhow::Result<()>> {
-        let _ = node;
+    fn lose_unsynced(&self, _node: NodeId) -> BoxFuture<'_, anyhow::Result<()>> {
         Box::pin(async { Ok(()) })
     }
 }

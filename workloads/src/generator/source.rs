@@ -4,7 +4,6 @@
 //! using the first one would send all requests to one node. This needs no random numbers.
 
 use super::{Context, Generator, Invocation, Next};
-use quorate_checkers::history::Event;
 
 /// Chooses threads in turn: the next free one after the one that was chosen last.
 #[derive(Clone, Debug, Default)]
@@ -55,8 +54,6 @@ where
         self.done = invocation.is_none();
         invocation.map_or(Next::Done, |invocation| Next::Op { thread, invocation })
     }
-
-    fn update(&mut self, _: &Context<'_>, _: usize, _: &Event) {}
 }
 
 /// Repeats the same operation forever.

@@ -5,7 +5,6 @@
 use super::shop::{ServiceChoice, Shop};
 use crate::generator::source::RoundRobin;
 use crate::generator::{Context, Generator, Next};
-use quorate_checkers::history::Event;
 
 /// The assignment of clients, which repeats after five.
 const CHOICES: [ServiceChoice; 5] = [
@@ -54,6 +53,4 @@ impl Generator for ClientAssignment {
         self.of_accounts += u64::from(service == Some(ServiceChoice::Accounts));
         Next::Op { thread, invocation: self.shop.draw(service) }
     }
-
-    fn update(&mut self, _: &Context<'_>, _: usize, _: &Event) {}
 }

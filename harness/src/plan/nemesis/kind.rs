@@ -40,16 +40,14 @@ pub trait Kind: Clone + PartialEq + Serialize + DeserializeOwned {
     }
 
     /// Aims the fault at this node if it was aimed at the leader.
-    fn replace_leader_target(&mut self, node: NodeId, members: &[NodeId]) {
-        let _ = members;
+    fn replace_leader_target(&mut self, node: NodeId, _members: &[NodeId]) {
         if let Some(aim @ Aim::Leader) = self.aim() {
             *aim = Aim::Nodes(vec![node]);
         }
     }
 
     /// Returns smaller variants for shrinking, each without one node or some links.
-    fn simpler(&self, members: &[NodeId]) -> Vec<Self> {
-        let _ = members;
+    fn simpler(&self, _members: &[NodeId]) -> Vec<Self> {
         let Some(Aim::Nodes(nodes)) = self.clone().aim().cloned() else { return Vec::new() };
         let without = |out: &NodeId| {
             let mut simpler = self.clone();
@@ -120,8 +118,7 @@ pub trait FaultActions {
     async fn set_clocks(&mut self, nodes: &[NodeId], fault: ClockFault) -> FaultOutcome;
 
     /// Makes nodes `factor` times slower than usual, if they have service times.
-    fn slow_down(&mut self, nodes: &[NodeId], factor: u64) -> FaultOutcome {
-        let _ = (nodes, factor);
+    fn slow_down(&mut self, _nodes: &[NodeId], _factor: u64) -> FaultOutcome {
         FaultOutcome::Skipped("only simulated nodes can be slowed down".into())
     }
 
