@@ -64,6 +64,13 @@ pub(crate) fn error(
     failed(sent, kind, label, why)
 }
 
+/// Completes an operation on a log or a queue that the node answered with an error.
+pub(crate) fn broker_error(sent: &Invocation, sure: bool, why: String) -> Completion {
+    let (kind, label) =
+        if sure { (EventType::Fail, "refused") } else { (EventType::Info, "indeterminate") };
+    failed(sent, kind, label, why)
+}
+
 /// Returns the completion for a request without a response that fits it.
 pub(crate) fn unanswered(sent: &Invocation, uncertain: EventType, outcome: Outcome) -> Completion {
     match outcome {

@@ -15,7 +15,7 @@
 
 mod finale;
 
-use crate::completion::{error, failed, mismatch, ok, unanswered};
+use crate::completion::{broker_error, failed, mismatch, ok, unanswered};
 use crate::finale::FinalPhase;
 use crate::generator::source::RoundRobin;
 use crate::generator::{Combine, Context, Generator, Invocation, Next};
@@ -211,12 +211,7 @@ impl Workload for Log {
             (Response::Aborted { reason }, _) => {
                 failed(invocation, EventType::Fail, "aborted", reason)
             }
-            (Response::Error { definite: true, reason }, _) => {
-                failed(invocation, EventType::Fail, "refused", reason)
-            }
-            (Response::Error { reason, .. }, _) => {
-                error(invocation, EventType::Info, false, reason)
-            }
+            (Response::Error { definite, reason }, _) => broker_error(invocation, definite, reason),
             _ => mismatch(invocation, EventType::Info),
         }
     }

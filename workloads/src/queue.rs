@@ -15,7 +15,7 @@
 //! operation is `fail`. If it has a message but does not know whether the queue will deliver it
 //! again, the operation is `info` with the message.
 
-use crate::completion::{error, failed, mismatch, ok, unanswered};
+use crate::completion::{broker_error, failed, mismatch, ok, unanswered};
 use crate::finale::{FinalPhase, Progress, Task};
 use crate::generator::source::from_fn;
 use crate::generator::{Combine, Generator, Invocation};
@@ -138,12 +138,7 @@ impl Workload for Queue {
                 let unsettled = failed(invocation, EventType::Info, "indeterminate", why);
                 Completion { value: value.into(), ..unsettled }
             }
-            (Response::Error { definite: true, reason }, _) => {
-                failed(invocation, EventType::Fail, "refused", reason)
-            }
-            (Response::Error { reason, .. }, _) => {
-                error(invocation, EventType::Info, false, reason)
-            }
+            (Response::Error { definite, reason }, _) => broker_error(invocation, definite, reason),
             _ => mismatch(invocation, EventType::Info),
         }
     }

@@ -107,14 +107,11 @@ pub(super) fn storms(runs: Vec<Run>, output: &Output) -> Result<ExitCode> {
 /// Prints a comparison, and writes its page to `file`.
 fn show(columns: Vec<Column>, file: Option<&Path>, format: Format) -> Result<ExitCode> {
     let comparison = Comparison::of(columns);
-    if file == Some(Path::new(output::STDOUT)) {
-        out::bytes(page::render(&comparison).as_bytes());
-        return Ok(ExitCode::SUCCESS);
-    }
     if let Some(file) = file {
         output::write(file, |out| Ok(write!(out, "{}", page::render(&comparison))?))?;
     }
     match format {
+        _ if file == Some(Path::new(output::STDOUT)) => {}
         Format::Json => out::json(&comparison.to_json())?,
         Format::Text => {
             text::print(&comparison);

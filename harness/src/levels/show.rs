@@ -33,17 +33,13 @@ fn prevented_by(cell: &Cell) -> &'static str {
 pub fn text(table: &Table) -> String {
     let mut out = format!("{}: which anomalies each isolation level allows\n\n", table.database);
     let columns: &[Cell] = table.levels.first().map_or(&[], |level| &level.anomalies);
-    let _ = write!(out, "{:16}", "");
-    for column in columns {
-        let _ = write!(out, " {:>width$}", column.anomaly, width = column.anomaly.len().max(4));
-    }
-    out.push('\n');
+    let mut row = |name: &str, cells: &[Cell], text: fn(&Cell) -> &str| {
+        let cell = |it: &Cell| format!(" {:>width$}", text(it), width = it.anomaly.len().max(4));
+        let _ = writeln!(out, "{name:16}{}", cells.iter().map(cell).collect::<String>());
+    };
+    row("", columns, |cell| cell.anomaly.as_str());
     for level in &table.levels {
-        let _ = write!(out, "{:16}", level.name);
-        for cell in &level.anomalies {
-            let _ = write!(out, " {:>width$}", mark(cell), width = cell.anomaly.len().max(4));
-        }
-        out.push('\n');
+        row(&level.name, &level.anomalies, mark);
     }
     out.push('\n');
     for column in columns {

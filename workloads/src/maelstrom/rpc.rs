@@ -85,10 +85,8 @@ impl Rpc {
             ("read", _) => ("read", vec![], Form::Number("value")),
             ("write", _) => ("write", vec![key(), ("value", value())], Form::Done),
             ("cas", _) => {
-                let part =
-                    |at: usize| invocation.value.as_list().and_then(|pair| pair.get(at).cloned());
-                let (from, to) = (part(0).unwrap_or_default(), part(1).unwrap_or_default());
-                ("cas", vec![key(), ("from", from), ("to", to)], Form::Done)
+                let (from, to) = invocation.value.as_pair().unwrap_or((&Value::Null, &Value::Null));
+                ("cas", vec![key(), ("from", from.clone()), ("to", to.clone())], Form::Done)
             }
             ("send", _) => {
                 let step = invocation.value.as_list().and_then(|steps| steps.first()?.as_list());

@@ -52,12 +52,10 @@ pub trait Kind: Clone + PartialEq + Serialize + DeserializeOwned {
         let without = |out: &NodeId| {
             let mut simpler = self.clone();
             let rest = nodes.iter().copied().filter(|node| node != out).collect();
-            if let Some(aim) = simpler.aim() {
-                *aim = Aim::Nodes(rest);
-            }
-            simpler
+            *simpler.aim()? = Aim::Nodes(rest);
+            Some(simpler)
         };
-        if nodes.len() < 2 { Vec::new() } else { nodes.iter().map(without).collect() }
+        if nodes.len() < 2 { Vec::new() } else { nodes.iter().filter_map(without).collect() }
     }
 
     /// Removes the nodes after the first `size`. Returns whether the fault still hits any node.
