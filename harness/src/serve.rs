@@ -53,7 +53,6 @@ type State = axum::extract::State<Arc<Shared>>;
 pub struct Server {
     listener: TcpListener,
     router: Router,
-    address: SocketAddr,
     url: String,
 }
 
@@ -74,12 +73,7 @@ impl Server {
         let address = listener.local_addr().context("the listener has no address")?;
         let guard = Guard::of(address);
         let url = format!("http://{address}/?token={}", guard.token());
-        Ok(Server { listener, router: router(Arc::new(shared), guard), address, url })
-    }
-
-    /// Returns the address that the server listens on.
-    pub fn address(&self) -> SocketAddr {
-        self.address
+        Ok(Server { listener, router: router(Arc::new(shared), guard), url })
     }
 
     /// Returns the URL to open, which contains the token.

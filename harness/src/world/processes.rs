@@ -25,7 +25,7 @@ use quorate_checkers::history::Nanos;
 use quorate_checkers::protocol;
 use quorate_checkers::value::Value;
 use quorate_targets::caller::Policy;
-use quorate_targets::client::{AddressBook, Client, ClientError};
+use quorate_targets::client::{AddressBook, Client};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -43,10 +43,7 @@ pub enum StartError {
     /// The threads or signal handlers could not be created.
     #[error("cannot start the threads that drive the run")]
     Runtime(#[from] io::Error),
-    /// The HTTP client could not be created.
-    #[error(transparent)]
-    Client(#[from] ClientError),
-    /// The machine is not suitable for the run.
+    /// The machine is not suitable for the run, or a part of the harness has failed.
     #[error(transparent)]
     Machine(#[from] anyhow::Error),
     /// The cluster did not start.
@@ -58,9 +55,6 @@ pub enum StartError {
     /// The user interrupted the start.
     #[error("interrupted before the load began")]
     Interrupted,
-    /// An internal task ended early.
-    #[error("the start was abandoned")]
-    Abandoned,
 }
 
 /// The kind of nodes, with the state that only this kind has.
@@ -127,10 +121,11 @@ impl Processes {
         let book = AddressBook::default();
         let (exits, exit_events) = mpsc::unbounded_channel();
         let cluster = world.launch(Cluster::start(setup, network, book.clone(), exits))??;
+        let client = || Client::new(book.clone(), Policy::default()).map_err(anyhow::Error::new);
         for _ in 0..plan.concurrency {
-            world.threads.add([Client::new(book.clone(), Policy::default())?]);
+            world.threads.add([client()?]);
         }
-        let source = Arc::new(StatusSource::Nodes(Client::new(book, Policy::default())?));
+        let source = Arc::new(StatusSource::Nodes(client()?));
         let polling = statuses::poll(Arc::clone(&world.statuses), Arc::clone(&source), members);
         world.threads.runtime.spawn(polling);
         world.control(cluster, exit_events, source);
@@ -143,9 +138,10 @@ impl Processes {
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, StartError> {
+        let abandoned = |_| StartError::Machine(anyhow::anyhow!("the start was abandoned"));
         self.threads.runtime.block_on(async {
             tokio::select! {
-                started = tokio::spawn(task) => started.map_err(|_| StartError::Abandoned),
+                started = tokio::spawn(task) => started.map_err(abandoned),
                 () = interrupt::requested() => Err(StartError::Interrupted),
             }
         })

@@ -48,7 +48,7 @@ impl Bench {
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
         let loopback = "127.0.0.1:0".parse().unwrap();
         let server = runtime.block_on(Server::bind(&results, loopback)).unwrap();
-        let address = server.address();
+        let address: SocketAddr = server.url().split('/').nth(2).unwrap().parse().unwrap();
         let token = server.url().split_once("?token=").unwrap().1;
         let cookie = format!("cookie: other=x; quorate-{}={token}", address.port());
         runtime.spawn(server.run());
