@@ -146,11 +146,8 @@ pub(super) fn claims_at(entry: &Entry, options: &Options) -> Claims {
                 claims.transactions =
                     Some(Options { workload: Some(*workload), ..options.clone() });
             }
-            Check::At(models, checker) if models.iter().any(is_promised) => {
-                claims.guarantees.push(checker);
-            }
-            Check::At(..) => {}
-            Check::By(checker) => claims.guarantees.push(checker),
+            Check::At(models, _) if !models.iter().any(is_promised) => {}
+            Check::At(_, checker) | Check::By(checker) => claims.guarantees.push(checker),
         }
     }
     claims

@@ -66,11 +66,11 @@ pub fn main(args: &Args) -> Result<ExitCode> {
     ensure!(schemes::is_sql(&scheme), not_sql(&target.argument));
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let mut table = runtime.block_on(async {
+        let options = target.file.with_options(&options).map_err(usage_error_from)?;
         if !target.file.starts_nodes() {
-            let options = target.file.with_options(&options).map_err(usage_error_from)?;
             return measure(args, &secret::hide(&target.file.client_with(&options)), None).await;
         }
-        let server = Server::start(&target, &options).await?;
+        let server = Server::start(&target, options).await?;
         let table = measure(args, &server.url(), Some(target.file.ready_max())).await;
         server.stop().await?;
         table

@@ -2,6 +2,7 @@
 
 use super::{usage_error, usage_error_from};
 use crate::plan::catalog;
+use crate::plan::nemesis::names;
 use anyhow::{Result, ensure};
 use quorate_targets::host::{self, HostOptions};
 use quorate_targets::node::NodeId;
@@ -59,11 +60,8 @@ pub struct Args {
 }
 
 fn node_id(text: &str) -> Result<NodeId, String> {
-    text.strip_prefix('n')
-        .and_then(|number| number.parse().ok())
-        .filter(|number| *number > 0)
-        .map(NodeId)
-        .ok_or_else(|| format!("{text:?} is not a valid node name: use n1, n2, n3 and so on"))
+    let node = names::node(text).filter(|node| node.0 > 0);
+    node.ok_or_else(|| format!("{text:?} is not a valid node name: use n1, n2, n3 and so on"))
 }
 
 fn peer(text: &str) -> Result<(NodeId, SocketAddr), String> {

@@ -22,6 +22,7 @@ use quorate_checkers::history::Nanos;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use quorate_targets::sim::{self, Conditions, Delay, Detail};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -280,13 +281,11 @@ impl Shrinker<'_> {
     /// Reduces the client threads to those in use, or fewer.
     fn clients(&mut self) {
         let Some(script) = &self.best.script else { return };
-        let mut used: Vec<usize> = script.operations.iter().map(|next| next.thread).collect();
-        used.sort_unstable();
-        used.dedup();
+        let used: BTreeSet<usize> = script.operations.iter().map(|next| next.thread).collect();
         for threads in (1..self.best.concurrency).take(used.len().max(1)) {
             let mut plan = Plan { concurrency: threads, ..self.best.clone() };
             for next in plan.script.iter_mut().flat_map(|script| &mut script.operations) {
-                next.thread = used.binary_search(&next.thread).unwrap_or(0) % threads;
+                next.thread = used.range(..next.thread).count() % threads;
             }
             if self.attempt(plan) {
                 return;

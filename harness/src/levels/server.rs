@@ -24,9 +24,8 @@ impl Server {
     /// Starts the first node of a target file.
     pub async fn start(
         target: &ExternalTarget,
-        options: &BTreeMap<String, String>,
+        options: BTreeMap<String, String>,
     ) -> Result<Server> {
-        let options = target.file.with_options(options).map_err(crate::usage::usage_error_from)?;
         let folder = Scratch::new()?;
         std::fs::create_dir_all(node_folder(folder.path(), NodeId(1)))?;
         let deployment =

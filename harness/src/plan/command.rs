@@ -42,13 +42,12 @@ impl Plan {
         if self.time_limit != defaults::TIME_LIMIT + self.nemesis_min {
             flag("--time-limit", duration::format(self.time_limit));
         }
-        let faults: Vec<&str> = self.nemesis.iter().map(String::as_str).collect();
         let are_default =
-            faults == defaults::faults(external.is_none()) && !file_sets(external, "nemesis");
-        if faults.is_empty() && self.has_nodes() {
+            self.nemesis == defaults::faults(external.is_none()) && !file_sets(external, "nemesis");
+        if self.nemesis.is_empty() && self.has_nodes() {
             flag("--nemesis", "none".into());
-        } else if !are_default && !faults.is_empty() {
-            flag("--nemesis", faults.join(","));
+        } else if !are_default && !self.nemesis.is_empty() {
+            flag("--nemesis", self.nemesis.join(","));
         }
         if self.nemesis_interval != defaults::INTERVAL {
             flag("--nemesis-interval", duration::format(self.nemesis_interval));

@@ -5,7 +5,7 @@
 //! starts as soon as the thread is free. So a recorded script repeats its run, and a script from
 //! which operations were removed stays as close to the run as possible.
 
-use crate::plan::nemesis::names::list as node_names;
+use crate::plan::nemesis::names;
 use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, Nanos, Process};
 use quorate_checkers::value::Value;
@@ -39,7 +39,7 @@ pub struct TimedOperation {
     #[serde(default, skip_serializing_if = "serde_json::Value::is_null")]
     pub value: serde_json::Value,
     /// The node that it is sent to, as a list of at most one.
-    #[serde(with = "node_names")]
+    #[serde(with = "names::list")]
     pub at: Vec<NodeId>,
 }
 
@@ -62,14 +62,13 @@ impl Script {
         let is_main = |event: &EventView<'_>| end.is_none_or(|end| event.index < end);
         let operation = |event: EventView<'_>| {
             let Process::Client(process) = event.process() else { return None };
-            let node = event.node().and_then(|name| name.strip_prefix('n')?.parse().ok());
             Some(TimedOperation {
                 at_ns: event.time().0.saturating_sub(begin.0),
                 thread: (process % concurrency.max(1) as u64) as usize,
                 f: event.f().to_string(),
                 key: event.key().map(serde_json::Value::from),
                 value: serde_json::Value::from(event.value()),
-                at: node.map(NodeId).into_iter().collect(),
+                at: event.node().and_then(names::node).into_iter().collect(),
             })
         };
         let invoked = history.events().iter().filter(|event| event.kind() == EventType::Invoke);

@@ -165,12 +165,11 @@ fn between_nodes(messages: &[Message]) -> Vec<&Message> {
 
 /// Returns the messages that do not just repeat an earlier one on their link.
 fn without_repetitions<'a>(sources: &Sources<'_>, messages: &[&'a Message]) -> Vec<&'a Message> {
-    let mut changes = changes(sources);
-    changes.reverse();
+    let mut changes = changes(sources).into_iter().peekable();
     let mut shown: BTreeMap<(&str, &str), BTreeSet<String>> = BTreeMap::new();
     let mut distinct = Vec::new();
     for message in messages {
-        while let Some((_, node)) = changes.pop_if(|(time, _)| *time <= message.sent) {
+        while let Some((_, node)) = changes.next_if(|(time, _)| *time <= message.sent) {
             shown.retain(|(from, to), _| *from != node && *to != node);
         }
         let words = message.text.chars().filter(|c| !c.is_ascii_digit());

@@ -4,6 +4,7 @@ use super::axis::{self, Frame, n, percent};
 use super::{Sources, parts, text};
 use crate::plan::nemesis::windows::Window;
 use crate::run::link_traffic::LinkTraffic;
+use crate::world::network::flow::merge_pairs;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
@@ -123,11 +124,7 @@ fn pieces(link: &LinkTraffic, end: u64) -> Vec<Piece> {
     }
     pieces.retain(|piece| piece.begin < end);
     if pieces.len() > PIECES_MAX {
-        let sum = |pair: &[[u32; 2]]| {
-            [0, 1].map(|at| pair.iter().fold(0_u32, |sum, counts| sum.saturating_add(counts[at])))
-        };
-        let (span, counts) =
-            (link.span.saturating_mul(2), link.counts.chunks(2).map(sum).collect());
+        let (span, counts) = (link.span.saturating_mul(2), merge_pairs(&link.counts));
         return self::pieces(&LinkTraffic { span, counts, ..link.clone() }, end);
     }
     pieces

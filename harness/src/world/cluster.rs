@@ -147,9 +147,7 @@ impl ActionResult {
     }
 
     fn fail(&mut self, result: Result<(), ClusterError>) {
-        if let Err(error) = result {
-            self.error.get_or_insert(error);
-        }
+        self.error = self.error.take().or(result.err());
     }
 }
 

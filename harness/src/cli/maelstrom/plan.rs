@@ -126,8 +126,7 @@ fn members(args: &Test) -> Result<Vec<NodeId>> {
 }
 
 fn node(name: &str) -> Result<NodeId> {
-    let number = name.strip_prefix('n').and_then(|digits| digits.parse().ok());
-    number.map(NodeId).filter(|node| node.to_string() == name).ok_or_else(|| {
+    nemesis::names::node(name).filter(|node| node.to_string() == name).ok_or_else(|| {
         usage_error(format!("`{name}` is not a valid node name: use n1, n2, n3 and so on"))
     })
 }

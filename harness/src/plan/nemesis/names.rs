@@ -7,11 +7,12 @@ use quorate_targets::node::NodeId;
 use serde::de::Error;
 
 /// Parses a name such as `n17`.
+pub(crate) fn node(name: &str) -> Option<NodeId> {
+    name.strip_prefix('n')?.parse().ok().map(NodeId)
+}
+
 fn parse<E: Error>(name: &str) -> Result<NodeId, E> {
-    name.strip_prefix('n')
-        .and_then(|digits| digits.parse().ok())
-        .map(NodeId)
-        .ok_or_else(|| E::custom(format!("`{name}` is not a node: expected n1, n2, ...")))
+    node(name).ok_or_else(|| E::custom(format!("`{name}` is not a node: expected n1, n2, ...")))
 }
 
 /// Serializes a list of nodes.

@@ -60,18 +60,15 @@ impl Clients {
     pub(super) fn new(plan: &Plan) -> Clients {
         let (count, mut nodes) = (plan.concurrency, plan.members().into_iter().cycle());
         let mut node = || nodes.next().unwrap_or(NodeId(1));
-        let slot = |process| {
-            let others = BTreeMap::new();
-            Slot {
-                node: node(),
-                process,
-                others,
-                newest: process,
-                seq: 0,
-                open: None,
-                is_renewed: false,
-                is_refused: false,
-            }
+        let slot = |process| Slot {
+            node: node(),
+            process,
+            others: BTreeMap::new(),
+            newest: process,
+            seq: 0,
+            open: None,
+            is_renewed: false,
+            is_refused: false,
         };
         Clients {
             threads: (0..count as u64).map(Process::Client).collect(),

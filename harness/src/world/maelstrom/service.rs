@@ -56,9 +56,7 @@ impl Services {
             Service::LwwKv => self.eventual(&request),
             _ => {
                 let (reply, change) = request.on(self.linear.get(request.key));
-                if let Some(value) = change {
-                    self.linear.insert(request.key.clone(), value.clone());
-                }
+                self.linear.extend(change.map(|value| (request.key.clone(), value.clone())));
                 reply
             }
         }

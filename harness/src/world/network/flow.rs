@@ -46,14 +46,15 @@ impl Flow {
     }
 
     fn widen(&mut self) {
-        let sum = |pair: &[[u32; 2]]| {
-            pair.iter().fold([0; 2], |[a, b]: [u32; 2], [c, d]| {
-                [a.saturating_add(*c), b.saturating_add(*d)]
-            })
-        };
-        self.counts = self.counts.chunks(2).map(sum).collect();
+        self.counts = merge_pairs(&self.counts);
         self.span *= 2;
     }
+}
+
+/// Returns the counts for intervals that are twice as long.
+pub(crate) fn merge_pairs(counts: &[[u32; 2]]) -> Vec<[u32; 2]> {
+    let add = |[a, b]: [u32; 2], [c, d]: &[u32; 2]| [a.saturating_add(*c), b.saturating_add(*d)];
+    counts.chunks(2).map(|pair| pair.iter().fold([0; 2], add)).collect()
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@
 //! Only an orderly end copies the data into the run folder.
 
 use crate::world::external::shell::nobody;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
@@ -98,9 +98,8 @@ impl Drop for Image {
 
 fn run(command: &mut Command) -> Result<()> {
     let ended = command.output().with_context(|| format!("cannot run {command:?}"))?;
-    if !ended.status.success() {
-        bail!("{command:?}: {}", String::from_utf8_lossy(&ended.stderr).trim());
-    }
+    let errors = String::from_utf8_lossy(&ended.stderr);
+    ensure!(ended.status.success(), "{command:?}: {}", errors.trim());
     Ok(())
 }
 
