@@ -171,9 +171,6 @@ impl Column {
         if time.undecided > 0 {
             late.push(format!("unknown ({})", keys(time.undecided)));
         }
-        if late.is_empty() {
-            late.push("none".to_owned());
-        }
         Some((behind, late.join(", ")))
     }
 
