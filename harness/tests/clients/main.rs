@@ -264,6 +264,26 @@ async fn a_mariadb_that_only_reads_is_a_follower() {
     assert_eq!(client.status(N1).await.unwrap().role, "follower");
 }
 
+#[tokio::test]
+async fn clients_log_in_to_etcd() {
+    let Some(server) = Server::start("etcd", 0) else { return };
+    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    for (method, body) in [
+        ("user/add", r#"{"name":"root","password":"a/b"}"#),
+        ("role/add", r#"{"name":"root"}"#),
+        ("user/grant", r#"{"user":"root","role":"root"}"#),
+        ("enable", "{}"),
+    ] {
+        let request = http.post(format!("http://127.0.0.1:{}/v3/auth/{method}", server.port));
+        request.body(body).send().await.unwrap().error_for_status().unwrap();
+    }
+    let url = |user| server.url(server.port).replace("//", user);
+    let mut bench = Bench::new(&url("//root:a%2Fb@"), READY_MAX, "register");
+    assert_eq!(bench.run(WRITE.operation, 1).await.kind, EventType::Ok);
+    assert!(permanent_error(&url("//root:guess@")).await.contains("password"));
+    assert!(permanent_error(&url("//")).await.contains("user name is empty"));
+}
+
 #[test]
 fn redis() {
     check("redis", &[WRITE, CAS, REFUSED_CAS, APPEND, ADD, COUNT, ACQUIRE, RELEASE]);
