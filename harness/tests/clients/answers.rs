@@ -78,6 +78,21 @@ async fn clients_of_etcd_log_in_again_when_their_token_has_expired() {
     assert!(permanent_error(&format!("etcd://me:x@{etcd}")).await.contains("password"));
 }
 
+#[tokio::test]
+async fn clients_of_etcd_share_one_login() {
+    let is_first = std::cell::Cell::new(true);
+    let etcd = serve(move |request| match request {
+        it if it.contains("a/b") && is_first.take() => ("200 OK", r#"{"header":{},"token":"t1"}"#),
+        it if it.contains("authorization: t1") => ("200 OK", r#"{"header":{"revision":"1"}}"#),
+        _ => ("503 Busy", ""),
+    });
+    let bench = || Bench::new(&format!("etcd://me:a%2Fb@{etcd}"), READY_MAX, "register");
+    let (mut one, mut other) = (bench(), bench());
+    let both = tokio::join!(one.run(WRITE.operation, 1), other.run(WRITE.operation, 1));
+    let later = bench().run(WRITE.operation, 1).await;
+    assert_eq!([both.0.kind, both.1.kind, later.kind], [EventType::Ok; 3]);
+}
+
 #[test]
 fn followers_that_refuse_reads_are_explained() {
     let refusal = r#"{"result":"error","definite":true,"reason":"not leader"}"#;

@@ -54,9 +54,7 @@ impl Connection for Client {
             let answer = self.serve(request).await;
             self.gateway.deadline = None;
             // The token may have expired. The words for this depend on the version and the request.
-            if matches!(answer, Err(CallError::Refused(_) | CallError::Permanent(_))) {
-                self.gateway.token = None;
-            }
+            self.gateway.needs_token = !matches!(answer, Ok(_) | Err(CallError::Unknown(_)));
             answer
         })
     }

@@ -1,6 +1,7 @@
 //! Calls to etcd's JSON gateway, and the classification of their errors.
 
 use crate::secret::decode;
+use crate::sync::locked;
 use crate::world::external::common::{CallError, parse, role, within};
 use crate::world::external::refusals;
 use base64::Engine;
@@ -10,6 +11,8 @@ use quorate_targets::node::Status;
 use reqwest::{StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, Weak};
 use tokio::time::Instant;
 
 /// The default port of etcd.
@@ -17,14 +20,20 @@ const PORT: u16 = 2379;
 /// The ends of the errors for a missing user, a wrong password and a missing role.
 const DENIED: [&str; 3] = ["user name is empty", "user ID or password", "permission denied"];
 
+/// The clients of a URL share their login. It is so expensive that many at once would all time out.
+static LOGINS: Mutex<BTreeMap<Url, Weak<Login>>> = Mutex::new(BTreeMap::new());
+type Login = tokio::sync::Mutex<Result<String, CallError>>;
+
 /// The gateway of one node.
 pub(super) struct Gateway {
     http: reqwest::Client,
     server: String,
     /// The name and the password of the user, if the URL has one.
     user: Option<Value>,
+    login: Arc<Login>,
+    pub(super) needs_token: bool,
     /// The result of the login; empty if the server needs none.
-    pub(super) token: Option<String>,
+    token: String,
     /// The common deadline for all requests of the current operation, if there is one.
     pub(super) deadline: Option<Instant>,
 }
@@ -137,28 +146,34 @@ impl Gateway {
         let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
         let (name, password) = (decode(url.username()), url.password().map(decode));
         let user = (!name.is_empty()).then(|| json!({"name": name, "password": password}));
-        let server = format!("http://{host}:{port}/v3");
-        Ok(Gateway { http, server, user, token: None, deadline: None })
+        let (server, token) = (format!("http://{host}:{port}/v3"), String::new());
+        let mut logins = locked(&LOGINS);
+        let login = logins.get(url).and_then(Weak::upgrade);
+        let login = login.unwrap_or_else(|| Arc::new(Login::new(Ok(String::new()))));
+        logins.insert(url.clone(), Arc::downgrade(&login));
+        Ok(Gateway { http, server, user, login, needs_token: true, token, deadline: None })
     }
 
-    /// Gets a token for the user, unless it has one.
+    /// Gets a token if it needs one. Logs in unless another client does so, or has a newer token.
     pub(super) async fn log_in(&mut self) -> Result<(), CallError> {
-        let (Some(user), None) = (&self.user, &self.token) else { return Ok(()) };
-        let answer = self.post("auth/authenticate", user).await;
-        self.token = Some(match answer {
-            Err(CallError::Refused(why)) if why.ends_with("is not enabled") => String::new(),
-            answer => answer.map_err(CallError::into_refused)?.token,
-        });
+        let (Some(user), true) = (&self.user, self.needs_token) else { return Ok(()) };
+        let old = std::mem::take(&mut self.token);
+        if let Ok(mut login) = self.login.try_lock()
+            && !matches!(&*login, Ok(token) if *token != old)
+        {
+            *login = match self.post("auth/authenticate", user).await {
+                Err(CallError::Refused(why)) if why.ends_with("not enabled") => Ok(String::new()),
+                answer => answer.map(|it| it.token).map_err(CallError::into_refused),
+            };
+        }
+        self.token = self.login.lock().await.clone()?;
         Ok(())
     }
 
     /// Creates a request without a body.
     pub(super) fn request(&self, method: &str) -> reqwest::RequestBuilder {
         let request = self.http.post(format!("{}/{method}", self.server));
-        match self.token.as_deref() {
-            None | Some("") => request,
-            Some(token) => request.header("authorization", token),
-        }
+        if self.token.is_empty() { request } else { request.header("authorization", &self.token) }
     }
 
     async fn post(&self, method: &str, body: &Value) -> Result<Answer, CallError> {
