@@ -91,6 +91,7 @@ async fn clients_of_etcd_share_one_login() {
     let both = tokio::join!(one.run(WRITE.operation, 1), other.run(WRITE.operation, 1));
     let later = bench().run(WRITE.operation, 1).await;
     assert_eq!([both.0.kind, both.1.kind, later.kind], [EventType::Ok; 3]);
+    assert!(bench().client.status(N1).await.is_some());
 }
 
 #[test]

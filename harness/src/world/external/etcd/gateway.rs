@@ -249,7 +249,11 @@ impl Gateway {
         self.post("lease/grant", &grant).await.map(|answer| answer.id)
     }
 
-    pub(super) async fn status(&self) -> Result<Status, CallError> {
+    pub(super) async fn status(&mut self) -> Result<Status, CallError> {
+        // etcd 3.6 needs a token for this. A login of its own would take too long.
+        if let Ok(Ok(token)) = self.login.try_lock().as_deref() {
+            self.token.clone_from(token);
+        }
         let answer = self.post("maintenance/status", &json!({})).await?;
         let header = answer.header.unwrap_or_default();
         Ok(Status {
