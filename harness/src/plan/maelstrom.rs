@@ -6,6 +6,11 @@ use crate::plan::duration;
 use quorate_targets::node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
+use std::time::Duration;
+
+/// How long a node may take to answer `init` or `topology`. On a busy machine, programs start
+/// slowly.
+pub(crate) const INIT_MAX: Duration = Duration::from_secs(30);
 
 /// Maelstrom's defaults.
 pub mod defaults {

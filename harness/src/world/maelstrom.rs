@@ -15,7 +15,7 @@ mod topology;
 mod transmission;
 
 use crate::plan::Plan;
-use crate::plan::maelstrom::Maelstrom;
+use crate::plan::maelstrom::{INIT_MAX, Maelstrom};
 use crate::sync::locked;
 use crate::world::cluster::{Cluster, ClusterError, preflight};
 use crate::world::network::Links;
@@ -24,7 +24,7 @@ use crate::world::statuses::StatusSource;
 use crate::world::{World, WorldEvent};
 use client::Client;
 use futures_util::future::try_join_all;
-use node::{INIT_MAX, Nodes};
+use node::Nodes;
 use quorate_checkers::history::Nanos;
 use quorate_checkers::protocol;
 use quorate_targets::node::Status;

@@ -169,6 +169,13 @@ def serve(answer=lambda body: {'type': 'echo_ok', 'echo': body['echo']}, times=1
     let program = script(&bench, "stuck.py", &format!("{SERVE}{stuck}\n"));
     let restarted = start(&bench, "echo", &program, "--node-count 1 --nemesis kill");
     let runs = runs.chain([(&stuck, &1, &"after a restart", restarted)]);
+    // A restart may take as long as the first start.
+    let slow = "import os\nif not os.listdir(): os.mkdir('lock'); serve()\n\
+                late = {'src': 'n0', 'dest': 'c0', 'body': {'in_reply_to': 0}}\n\
+                print(json.dumps(late), flush=True); time.sleep(28); serve()";
+    let program = script(&bench, "slow.py", &format!("{SERVE}{slow}\n"));
+    let restarted = start(&bench, "echo", &program, "--node-count 1 --nemesis kill");
+    let runs = runs.chain([(&slow, &0, &"", restarted)]);
     for (code, exit, words, run) in runs.collect::<Vec<_>>() {
         let verdict = end(run).expect(*exit).verdict().to_string();
         assert!(verdict.contains(words), "{code}: {verdict}");

@@ -3,7 +3,7 @@
 use super::Test;
 use crate::cli::run::concurrency;
 use crate::errln;
-use crate::plan::maelstrom::{Log, Maelstrom, Network, members_by_default};
+use crate::plan::maelstrom::{INIT_MAX, Log, Maelstrom, Network, members_by_default};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::{Limits, Plan, catalog};
 use crate::run::Run;
@@ -66,7 +66,7 @@ pub(super) fn of(args: &Test) -> Result<Run> {
         nemesis_interval: args.nemesis_interval,
         seed,
         workload_options,
-        limits: Limits { recovery: args.recovery, ..Limits::default() },
+        limits: Limits { startup: INIT_MAX, recovery: args.recovery, ..Limits::default() },
         ..Plan::new(&catalog::folder_name(&name), workload.name, nodes)
     };
     let faults = faults(args)?;

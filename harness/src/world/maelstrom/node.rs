@@ -5,7 +5,7 @@ use super::simulated_network::{SimulatedNetwork, StartStage};
 use super::topology;
 use crate::errln;
 use crate::plan::command::quote;
-use crate::plan::maelstrom::Maelstrom;
+use crate::plan::maelstrom::{INIT_MAX, Maelstrom};
 use crate::secret;
 use crate::world::cluster::{Child, ClusterError, Launch, SignalScope, logs, node_folder};
 use crate::world::external::shell::Shell;
@@ -24,9 +24,6 @@ use tokio::process::{ChildStdin, Command};
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{Instant, sleep};
 
-/// How long a node may take to answer `init` or `topology`. On a busy machine, programs start
-/// slowly.
-pub(super) const INIT_MAX: Duration = Duration::from_secs(30);
 /// How long other nodes and faults wait for a node that sends messages but does not answer `init`.
 const HOLD_BACK_MAX: Duration = Duration::from_secs(3);
 /// The maximum size of one write to a node, if there are several messages.
