@@ -383,6 +383,7 @@ mod tests {
         let kinds = |lines: &str| guess(&jsonl::read(lines.as_bytes(), "test").unwrap());
         assert_eq!(kinds(lines), [Mutex, OwnedLock, Semaphore]);
         assert_eq!(kinds(&lines.replacen('7', "8", 2)), [Semaphore]);
-        assert_eq!(kinds(&lines.replacen('7', r#"true,"synthetic":true"#, 1)), [Semaphore]);
+        // Without that invocation, this is an excerpt, which may begin while a lock is held.
+        assert_eq!(kinds(&lines.replacen('7', r#"true,"synthetic":true"#, 1)), [Mutex, Semaphore]);
     }
 }
