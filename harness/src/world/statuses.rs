@@ -66,7 +66,8 @@ impl StatusSource {
     pub(super) fn no_leader(&self) -> &'static str {
         match self {
             StatusSource::BuiltIn(..) => {
-                "no node reports that it is the leader; if none can, add `leader` to the file"
+                "no node reports that it is the leader; if none can, add `leader` to the target \
+                 file (an HTTP service can answer `GET /status` instead)"
             }
             StatusSource::Commands(_) => "the command `leader` failed or timed out on every node",
             _ => "no node reports that it is the leader",
