@@ -63,14 +63,7 @@ pub fn main(args: &Args) -> Result<ExitCode> {
 fn rows(topic: Topic) -> Vec<Value> {
     match topic {
         Topic::Targets => targets(),
-        Topic::Workloads => registry::WORKLOADS
-            .iter()
-            .map(|entry| {
-                let options: Vec<String> =
-                    entry.options.iter().map(|option| format!("{}={}", option.name, option.default)).collect();
-                json!({"name": entry.name, "description": entry.about, "api": entry.api, "options": options})
-            })
-            .collect(),
+        Topic::Workloads => registry::WORKLOADS.iter().map(workload).collect(),
         Topic::Faults => FaultKind::ALL.iter().map(|it| row(it.name(), it.describe())).collect(),
         Topic::Models => checking::models().iter().map(|(name, text)| row(name, text)).collect(),
         Topic::Checkers => checking::checkers().map(|it| row(it.name, it.about)).collect(),
@@ -91,6 +84,18 @@ fn rows(topic: Topic) -> Vec<Value> {
 
 fn row(name: &str, description: &str) -> Value {
     json!({"name": name, "description": description})
+}
+
+fn workload(entry: &registry::Entry) -> Value {
+    let options = entry.options.iter().map(|it| (format!("{}={}", it.name, it.default), it.about));
+    let (options, descriptions): (Vec<_>, Vec<_>) = options.unzip();
+    json!({
+        "name": entry.name,
+        "description": entry.about,
+        "api": entry.api,
+        "options": options,
+        "option-descriptions": descriptions,
+    })
 }
 
 /// Returns the bundled targets, the known databases, the target files in the current folder, and
@@ -164,12 +169,16 @@ fn print(title: &str, rows: &[Value]) {
             outln!(" {}", style.bold(&format!("{}:", text(row, "kind"))));
         }
         outln!("  {:width$}  {}", text(row, "name"), text(row, "description"));
-        let extras: Vec<String> = ["target", "anomaly", "needs", "workloads", "api", "options"]
+        let extras: Vec<String> = ["target", "anomaly", "needs", "workloads", "api"]
             .iter()
             .filter_map(|field| shown(&row[*field]).map(|value| format!("{field}: {value}")))
             .collect();
         if !extras.is_empty() {
             outln!("  {:width$}  {}", "", style.dim(&extras.join("; ")));
+        }
+        let texts = |field: &str| row[field].as_array().into_iter().flatten().filter_map(shown);
+        for (option, about) in texts("options").zip(texts("option-descriptions")) {
+            outln!("  {:width$}  {}", "", style.dim(&format!("{option:21}  {about}")));
         }
     }
 }

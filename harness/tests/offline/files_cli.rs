@@ -328,6 +328,13 @@ fn a_full_disk_fails_the_command_but_a_closed_pipe_does_not() {
     }
 }
 
+#[test]
+fn the_list_of_workloads_explains_their_options() {
+    let text = expect(&quorate(bench().path(), &["list", "workloads"]), 0);
+    let line = text.lines().find(|line| line.contains("accounts=8")).unwrap();
+    assert!(line.ends_with("  number of accounts"), "{line}");
+}
+
 /// Simulates a run and returns its folder.
 fn run(bench: &Path) -> std::path::PathBuf {
     let sim = ["sim", "raft-kv", "--seed", "1", "-t", "500ms", "--nemesis", "none", "-q"];
