@@ -6,9 +6,9 @@
 //! lock stays until its last `write` ended, or began if the client crashed then. An expired lease
 //! does not end the section, because the client cannot know that it has expired.
 //!
-//! A service may refuse the writes of a holder whose lease has expired (fencing). So if a write
-//! fails and no later one succeeds, the section is certain only until the last one that succeeded.
-//! If another client gets the lock in the rest of the section, the verdict is unknown.
+//! A service may refuse the writes of a holder whose lease has expired (fencing). If a write fails,
+//! or times out after the lock was granted again, and no later one succeeds, the section is certain
+//! only until the last one that succeeded. A second holder after that makes the verdict unknown.
 //!
 //! A process holds a lock once at a time. A client that crashed may go on under another process
 //! number, so an operation of a process that does not hold the lock belongs to the last process
@@ -40,17 +40,20 @@ struct Section<'a> {
     last: Option<OpView<'a>>,
     /// The last write that succeeded.
     accepted: Option<OpView<'a>>,
-    /// Whether a write failed after that.
+    /// Whether a write may have been refused after that.
     is_refused: bool,
+    /// The last event of the last write, unless that succeeded.
+    gave_up: Option<OpIndex>,
 }
 
 impl<'a> Section<'a> {
     fn new(acquire: OpView<'a>) -> Self {
-        Section { acquire, last: None, accepted: None, is_refused: false }
+        Section { acquire, last: None, accepted: None, is_refused: false, gave_up: None }
     }
 
     fn write(&mut self, op: OpView<'a>) {
         self.last = Some(op);
+        self.gave_up = (op.outcome != EventType::Ok).then(|| op.end().unwrap_or(op.invoke.index));
         self.is_refused |= op.outcome == EventType::Fail;
         if op.outcome == EventType::Ok {
             (self.accepted, self.is_refused) = (Some(op), false);
@@ -116,6 +119,9 @@ pub fn check(history: &History) -> CheckerReport {
     for (lock, mut sections) in sections(history, &mut findings) {
         held += sections.len();
         sections.sort_by_key(|section| section.span()[0].index);
+        for at in 1..sections.len() {
+            sections[at - 1].is_refused |= sections[at - 1].gave_up > sections[at].acquire.end();
+        }
         let name = || lock.map_or_else(String::new, |lock| format!(" {lock}"));
         for [before, section] in overlaps(sections.iter().map(|section| section.certain())) {
             with_two_holders.insert(lock);
@@ -131,8 +137,8 @@ pub fn check(history: &History) -> CheckerReport {
                 let (name, [old, new]) = (name(), pair.map(|it| it.acquire.process()));
                 format!(
                     "client {new} got the lock{name} before client {old} released it, but the last \
-                     writes of client {old} failed, so it may have been fenced. If locks expire, \
-                     make their leases longer than any fault"
+                     writes of client {old} did not succeed, so it may have been fenced. If locks \
+                     expire, make their leases longer than any fault"
                 )
             });
         }

@@ -317,6 +317,7 @@ fn got(op: &OpView<'_>) -> bool {
 
 /// Returns the event until which a client holds a lock: its release, or else its last write. If the
 /// service `fences`, and the last answer to a write was a failure, it is its last successful write.
+/// The same holds if its last write timed out after the lock was granted again.
 fn section_end(history: &History, acquire: &OpView<'_>, fences: bool) -> u32 {
     let same = |op: &OpView<'_>| op.key() == acquire.key() && op.process() == acquire.process();
     let later = history.ops().skip(acquire.position + 1).filter(same);
@@ -325,7 +326,13 @@ fn section_end(history: &History, acquire: &OpView<'_>, fences: bool) -> u32 {
     let is_write = |op: &OpView<'_>| op.f().as_str() == "write";
     own.truncate(own.iter().take_while(|op| is_write(op)).count() + 1);
     let is_answer = |op: &OpView<'_>| is_write(op) && op.outcome != EventType::Info;
-    if fences && own.iter().rfind(|op| is_answer(op)).is_some_and(|op| op.output().is_none()) {
+    let has_failed = own.iter().rfind(|op| is_answer(op)).is_some_and(|op| op.output().is_none());
+    let is_late = own.last().filter(|op| is_write(op) && !is_answer(op)).is_some_and(|op| {
+        let end = op.end().or(Some(op.invoke.index));
+        let mut grants = history.ops().filter(|it| got(it) && it.key() == acquire.key());
+        grants.any(|it| acquire.end() < it.end() && it.end() < end)
+    });
+    if fences && (has_failed || is_late) {
         own.retain(|op| is_write(op) && op.outcome == EventType::Ok);
         return own.last().map_or(0, |op| interval(op).0);
     }
@@ -337,10 +344,10 @@ fn mutual_exclusion() {
     let random = |rng: &mut ChaCha8Rng| {
         let draw_op = |rng: &mut ChaCha8Rng| {
             let f = ["acquire", "acquire", "write", "release"][rng.random_range(0..4)];
-            (f, Some(int(i64::from(rng.random_ratio(1, 8)))), Value::Null)
+            (f, Some(int(i64::from(rng.random_ratio(1, 16)))), Value::Null)
         };
         overlapping(rng, draw_op, |rng, (f, ..)| match *f {
-            "acquire" if rng.random_bool(0.2) => Value::Bool(false),
+            "acquire" if rng.random_bool(0.1) => Value::Bool(false),
             _ => Value::Null,
         })
     };
