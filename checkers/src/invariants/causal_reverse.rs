@@ -65,22 +65,18 @@ pub fn check(history: &History, are_current: bool) -> CheckerReport {
     for (read, rows) in results(history.ops(), "read") {
         reads += 1;
         let index = read.invoke.index;
-        let rows: BTreeSet<&Value> = match rows.as_items() {
-            Some(rows) => rows.iter().collect(),
-            None if rows.is_null() => BTreeSet::new(),
-            None => {
-                findings
-                    .undecided(|| format!("the read at event {index} returned no list of rows"));
-                continue;
-            }
+        let Some(all) = rows.as_items().or(rows.is_null().then_some(&[])) else {
+            findings.undecided(|| format!("the read at event {index} returned no list of rows"));
+            continue;
         };
+        let rows: BTreeSet<&Value> = all.iter().collect();
         let initial = BTreeSet::from_iter(findings.initial_items(history, read.key()));
         if let Some(row) = initial.difference(&rows).next() {
             let explain = || format!("{} lacks the initial row {row}.", reader(&read));
             findings.add("lost", [read], explain);
         }
         let table = tables.entry(read.key()).or_default();
-        if read.output().and_then(Value::as_items).is_some_and(|all| all.len() > rows.len()) {
+        if all.len() > rows.len() {
             check_copies(history, table, read, &mut findings);
         }
         let added = rows.difference(&initial);

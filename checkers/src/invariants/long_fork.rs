@@ -27,8 +27,8 @@ pub fn check(history: &History) -> CheckerReport {
     let mut keys: BTreeMap<&Value, (u32, Option<&Value>)> = BTreeMap::new();
     let mut reads: Vec<(OpView<'_>, Vec<MicroOp<'_>>)> = Vec::new();
     for op in history.ops() {
-        let done = op.output().filter(|output| !output.is_null()).unwrap_or(op.input());
-        let Some(done) = micro_ops(done) else {
+        let result = op.output().filter(|output| !output.is_null());
+        let Some(done) = micro_ops(result.unwrap_or(op.input())) else {
             let index = op.invoke.index;
             findings.undecided(|| format!("event {index} has no list of reads and writes"));
             continue;
@@ -41,10 +41,7 @@ pub fn check(history: &History) -> CheckerReport {
                 return CheckerReport::unknown(why);
             }
         }
-        if op.output().is_some_and(|output| !output.is_null())
-            && done.len() > 1
-            && done.iter().all(|(kind, ..)| *kind == "r")
-        {
+        if result.is_some() && done.len() > 1 && done.iter().all(|(kind, ..)| *kind == "r") {
             reads.push((op, done));
         }
     }
