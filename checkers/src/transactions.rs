@@ -51,7 +51,6 @@ pub use check::{check, check_causal_lists, check_until};
 pub(crate) use cycles::cycles_of_reads;
 pub use dependencies::{DEPENDENCIES_MAX, Dependency, NoDependencies, dependencies};
 pub use graph::DependencyKind;
-pub use intern::Interner;
 pub use kind::{AnomalyKind, KindSet};
 pub use options::{CHECKER, IfOrderUnknown, KeyRules, MixedWorkloads, Options, Workload};
 pub use parse::{Malformed, best_event, is_transactional, request, steps};

@@ -14,7 +14,7 @@ const SLOTS_PER_VALUE: usize = 8;
 
 /// The values seen so far, each with its number. A lookup costs O(1).
 #[derive(Clone, Debug, Default)]
-pub struct Interner {
+pub(super) struct Interner {
     values: Vec<Value>,
     /// The numbers of integers from 0 on, or `ABSENT`.
     small: Vec<u32>,
@@ -24,7 +24,7 @@ pub struct Interner {
 impl Interner {
     /// Returns the number of `value`, and assigns a new one on first sight.
     #[inline]
-    pub fn number(&mut self, value: &Value) -> u32 {
+    pub(super) fn number(&mut self, value: &Value) -> u32 {
         let slot = if let Value::Int(n) = value { usize::try_from(*n).ok() } else { None };
         let known = slot.and_then(|slot| self.small.get(slot));
         known.copied().filter(|number| *number != ABSENT).unwrap_or_else(|| self.look_up(value))
@@ -52,23 +52,18 @@ impl Interner {
     }
 
     /// Returns the value with this number.
-    pub fn value(&self, number: u32) -> &Value {
+    pub(super) fn value(&self, number: u32) -> &Value {
         &self.values[number as usize]
     }
 
     /// Returns all values in the order of their numbers.
-    pub fn values(&self) -> impl ExactSizeIterator<Item = &Value> {
+    pub(super) fn values(&self) -> impl ExactSizeIterator<Item = &Value> {
         self.values.iter()
     }
 
     /// Returns the number of values.
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.values.len()
-    }
-
-    /// Returns whether there are no values.
-    pub fn is_empty(&self) -> bool {
-        self.values.is_empty()
     }
 
     /// Returns the index of an integer in the array, which is extended if necessary and allowed.

@@ -5,7 +5,7 @@
 //! arrays in place of hash maps. A micro-operation takes 12 bytes, a transaction 28, and a list 8.
 //! An element takes 4, and lists that share their items in the history share their elements too.
 
-use super::Interner;
+use super::intern::Interner;
 use crate::FxMap;
 use crate::grouped::Grouped;
 use crate::history::OpIndex;
