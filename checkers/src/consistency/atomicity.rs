@@ -87,9 +87,7 @@ impl Atomicity {
 
     /// Returns the result as JSON, for reports.
     pub fn to_json(&self) -> Json {
-        let keys = self.keys.iter().map(|(key, versions)| {
-            json!([key.as_ref().map_or(Json::Null, Json::from), versions.to_json()])
-        });
+        let keys = self.keys.iter().map(|(key, k)| json!([Json::from(key.as_ref()), k.to_json()]));
         json!({"worst": self.worst().to_json(), "keys": keys.collect::<Vec<_>>()})
     }
 }

@@ -204,8 +204,7 @@ impl Explainer<'_, '_> {
     fn describe_ops(&self, ops: &[MicroOp]) -> String {
         let table = self.registers.table();
         let text = |op: &MicroOp| {
-            let key = table.key(op.key);
-            let key = if key.is_null() { "the register".to_owned() } else { key.to_string() };
+            let key = self.registers.key_text(op.key.0);
             match op.action {
                 Action::Read(value) => format!("reads {key} = {}", table.value(value)),
                 Action::Write(value) => format!("writes {key} = {}", table.value(value)),

@@ -135,8 +135,7 @@ impl Operations {
             let table = &mut self.table;
             let session = table.session(process);
             // A crashed operation has no end, even if it is known to have taken effect.
-            let complete = op.complete.filter(|_| op.outcome != EventType::Info);
-            let complete = complete.map(|event| event.index);
+            let complete = op.end().filter(|_| op.outcome != EventType::Info);
             table.begin(session, row.outcome, Some(op.invoke.index), complete);
             let (read, write) = (row.read.map(Action::Read), row.write.map(Action::Write));
             // The value that a failed operation saw has a row of its own, if it is known.

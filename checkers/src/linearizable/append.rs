@@ -112,14 +112,13 @@ fn by_reads(context: &mut KeyContext<'_, '_>) -> Result<KeyReport, Unknown> {
 
 /// Adds the read that shows the last append of an anomaly, which alone fits any list.
 fn add_read(context: &KeyContext<'_, '_>, found: &mut Anomaly) -> Option<()> {
-    let named = found.ops.iter().filter_map(|at| context.history.op_at(*at));
-    let append = named.max_by_key(|op| op.position).filter(|op| op.verb() == "append")?;
-    let element = append.input();
+    let named = context.history.ops_at(&found.ops);
+    let element = named.last().filter(|op| op.verb() == "append")?.input();
     let mut reads = context.group.ops().filter(|op| op.verb() == "read");
     let read = reads.find(|op| op.output().and_then(items).is_some_and(|l| l.contains(element)))?;
     let text = format!(" The {} shows to which list {element} was appended.", describe(&read));
     found.explanation.push_str(&text);
-    found.ops = events(found.ops.iter().filter_map(|at| context.history.op_at(*at)).chain([read]));
+    found.ops = events(named.into_iter().chain([read]));
     Some(())
 }
 

@@ -396,12 +396,11 @@ pub(super) fn infer<T>(
     stop: &Stop<'_>,
     then: impl FnOnce(&Inference<'_>, Edges) -> T,
 ) -> T {
-    let nothing = Edges::between(0);
+    let (nothing, facts) = (Edges::between(0), OnceCell::new());
     match workload {
         Workload::Append => {
             let mut lists = list_append::infer(table, stop);
             let edges = std::mem::replace(&mut lists.edges, nothing);
-            let facts = OnceCell::new();
             let inference = Inference {
                 committed: &lists.committed,
                 findings: &lists.findings,
@@ -414,7 +413,6 @@ pub(super) fn infer<T>(
         Workload::Register => {
             let mut registers = rw_register::infer(table, options, ranks, stop);
             let edges = std::mem::replace(&mut registers.edges, nothing);
-            let facts = OnceCell::new();
             let inference = Inference {
                 committed: &registers.committed,
                 findings: &registers.findings,

@@ -176,9 +176,7 @@ fn sort<'a>(items: &[&'a Value], calls: &mut [ContainerCall]) -> Vec<&'a Value> 
 /// Returns whether a take failed because the container was empty. This is an observation, unlike
 /// other failures.
 fn found_empty(op: &OpView<'_>) -> bool {
-    let error = op.complete.and_then(EventView::error);
-    let first = error.and_then(Value::as_list).and_then(<[Value]>::first).or(error);
-    first.and_then(Value::as_str) == Some("empty")
+    op.complete.and_then(EventView::error_label).and_then(Value::as_str) == Some("empty")
 }
 
 /// Returns the position of an operation whose result was never added, and may mean "no item", as -1

@@ -138,9 +138,8 @@ fn refused<'a>(names: &mut Numbers<'a>, op: &OpView<'a>) -> Result<Option<Action
 /// for another reason, and the inner one if it did not report the value.
 pub fn refusal<'a>(op: &OpView<'a>) -> Option<Option<&'a Value>> {
     const REASON: &str = "precondition-failed";
-    let error = op.complete?.error();
-    let items = error.and_then(Value::as_list).unwrap_or_default();
-    let reason = items.first().or(error).and_then(Value::as_str);
+    let items = op.complete?.error().and_then(Value::as_list).unwrap_or_default();
+    let reason = op.complete?.error_label().and_then(Value::as_str);
     // A text or a map is a message, unless the register holds such values.
     let arguments = op.input().as_list().unwrap_or_default();
     let words = |value: &Value| value.as_str().map(|text| text.split_whitespace().take(2).count());

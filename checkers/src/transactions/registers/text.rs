@@ -116,9 +116,7 @@ impl ReadsFrom<'_> {
             Action::Read(value) => format!("r {key} {}", self.table.value(value)),
             Action::Write(value) => format!("w {key} {}", self.table.value(value)),
             Action::ReadUnknown => format!("r {key} ?"),
-            Action::ReadList(_) => format!("r {key} (a list)"),
-            Action::Append(value) => format!("append {key} {}", self.table.value(value)),
-            _ => format!("(not a register operation) {key}"),
+            other => self.table.op_text(op.key, other),
         }
     }
 
