@@ -8,6 +8,9 @@ use crate::linearizable::describe::describe;
 use crate::linearizable::key::{KeyContext, Violation};
 use crate::verdict::Anomaly;
 
+/// Describes a call, or its item.
+type Text<'a> = &'a dyn Fn(u32) -> String;
+
 /// Turns a contradiction in a container into an anomaly.
 pub(super) fn explain(
     context: &KeyContext<'_, '_>,
@@ -69,7 +72,7 @@ pub(super) fn explain(
 }
 
 /// Each of the items must come before the other, directly or through others.
-fn cycle(one: &Lifetime, other: &Lifetime, item: &impl Fn(u32) -> String) -> Violation {
+fn cycle(one: &Lifetime, other: &Lifetime, item: Text<'_>) -> Violation {
     let text = format!(
         "The items cannot be put into one order: together with others, {} and {} must each come \
          before the other, because of the order in which they were added, seen and taken.",
@@ -84,8 +87,8 @@ fn order(
     first: &Lifetime,
     second: &Lifetime,
     kind: ModelKind,
-    words: &impl Fn(u32) -> String,
-    item: &impl Fn(u32) -> String,
+    words: Text<'_>,
+    item: Text<'_>,
 ) -> Violation {
     let calls = calls_of(first).chain(calls_of(second)).collect();
     let (one, other) = (item(first.add), item(second.add));
@@ -110,12 +113,7 @@ fn order(
 }
 
 /// Between the two items the stack was never empty, but no item can have been at the bottom.
-fn no_bottom(
-    first: &Lifetime,
-    last: &Lifetime,
-    end: u32,
-    words: &impl Fn(u32) -> String,
-) -> Violation {
+fn no_bottom(first: &Lifetime, last: &Lifetime, end: u32, words: Text<'_>) -> Violation {
     let calls = calls_of(first).chain(calls_of(last)).collect();
     let until = match last.take {
         NONE if last.take_after < end => "a take of unknown outcome may have emptied it".into(),
@@ -131,12 +129,7 @@ fn no_bottom(
 }
 
 /// The first item was taken although a greater one was present.
-fn outranked(
-    taken: &Lifetime,
-    greater: &Lifetime,
-    words: &impl Fn(u32) -> String,
-    item: &impl Fn(u32) -> String,
-) -> Violation {
+fn outranked(taken: &Lifetime, greater: &Lifetime, words: Text<'_>, item: Text<'_>) -> Violation {
     let calls = calls_of(taken).chain(calls_of(greater)).collect();
     let text = format!(
         "{} found {}, but whenever it could have done so, there was a greater item, at first {}.",
