@@ -25,7 +25,7 @@ struct Reader {
     missing: BTreeSet<(Value, Value)>,
     /// The client that has assigned itself these logs.
     client: Option<Process>,
-    /// The number of empty polls in a row.
+    /// The number of polls in a row that were empty, or only repeated messages.
     empty: u32,
 }
 
@@ -77,9 +77,10 @@ impl Task for Reader {
         }
         self.empty += 1;
         for Message { key, offset, value, .. } in messages(&event.value) {
-            self.empty = 0;
-            self.missing.remove(&(key.clone(), value.clone()));
             let next = self.next.entry(key.clone()).or_default();
+            if self.missing.remove(&(key.clone(), value.clone())) || offset >= *next {
+                self.empty = 0;
+            }
             *next = offset.saturating_add(1).max(*next);
         }
         match self.empty {

@@ -192,6 +192,21 @@ fn every_written_key_is_read_in_the_end() {
     }
 }
 
+#[test]
+fn a_log_that_repeats_its_last_message_is_not_polled_forever() {
+    let json = |text: &str| Value::from_json(text).unwrap();
+    let mut log = Answers(|sent: &Invocation| match sent.f.as_str() {
+        "poll" => Some(json(r#"[["poll",{"a":[[0,7]]}]]"#)),
+        _ => Some(sent.value.clone()),
+    });
+    let setup = Setup { operations_max: 20, ..Setup::clients(1) };
+    let mut send = Some(Invocation::new("send").value(json(r#"[["send","a",7]]"#)));
+    let main = simulate(&mut from_fn(move |_, _| send.take()), &setup, &mut log);
+    let mut finale = construct("log", &[], &[NodeId(1)]).finale(recorded(&main).events());
+    assert!(!simulate(&mut finale, &setup, &mut log).is_empty());
+    assert_eq!(finale.unfinished(), None);
+}
+
 /// A cluster in which all requests to n2 time out.
 struct Hangs;
 
