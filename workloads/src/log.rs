@@ -62,23 +62,10 @@ const PART: usize = 10;
 /// The log workload.
 #[derive(Debug)]
 pub struct Log {
-    seed: Seed,
+    load: Load,
     nodes: Vec<NodeId>,
-    keys: KeyOptions,
-    /// How many logs are read together.
-    part: usize,
-    mode: Mode,
     /// The state of each client.
     clients: BTreeMap<u64, Client>,
-}
-
-/// How clients use the logs.
-#[derive(Clone, Copy, Debug, Default)]
-struct Mode {
-    /// Whether they read all logs as members of a group, instead of one log each.
-    subscribe: bool,
-    /// Whether some of their operations are transactions.
-    txn: bool,
 }
 
 /// The state of a client.
@@ -99,9 +86,10 @@ impl Log {
     pub fn new(options: &Options, seed: Seed, nodes: &[NodeId]) -> Result<Log, OptionError> {
         let writes = options.number(&WRITES, 1, 1_000_000)? as i64;
         let keys = KeyOptions::from_options(options)?.with_writes(writes);
-        let subscribe = options.number(&SUBSCRIBE, 0, 1)? == 1;
-        let txn = options.number(&TXN, 0, 1)? == 1;
-        Ok(Log { mode: Mode { subscribe, txn }, ..Log::of(keys, 1, seed, nodes) })
+        let mut log = Log::of(keys, 1, seed, nodes);
+        log.load.subscribe = options.number(&SUBSCRIBE, 0, 1)? == 1;
+        log.load.txn = options.number(&TXN, 0, 1)? == 1;
+        Ok(log)
     }
 
     /// Creates the workload for nodes that speak Maelstrom's protocol.
@@ -110,8 +98,9 @@ impl Log {
     }
 
     fn of(keys: KeyOptions, part: usize, seed: Seed, nodes: &[NodeId]) -> Log {
-        let (nodes, clients) = (nodes.to_vec(), BTreeMap::new());
-        Log { seed, nodes, keys, part, mode: Mode::default(), clients }
+        let (keys, rng, turn) = (Keys::new(keys), seed.stream("main"), RoundRobin::default());
+        let load = Load { keys, rng, turn, assigned: vec![], part, subscribe: false, txn: false };
+        Log { load, nodes: nodes.to_vec(), clients: BTreeMap::new() }
     }
 
     /// Converts a send or poll of a client to a request.
@@ -152,13 +141,11 @@ fn poll() -> Invocation {
 
 impl Workload for Log {
     fn main(&mut self) -> Box<dyn Generator> {
-        let (keys, rng) = (Keys::new(self.keys), self.seed.stream("main"));
-        let (turn, assigned, one) = (RoundRobin::default(), Vec::new(), self.part == 1);
-        Load { keys, rng, turn, assigned, one, mode: self.mode }.boxed()
+        self.load.clone().boxed()
     }
 
     fn finale(&mut self, main: Events<'_>) -> FinalPhase {
-        finale::finale(main, self.part, &self.nodes)
+        finale::finale(main, self.load.part, &self.nodes)
     }
 
     fn probe(&self) -> Invocation {
@@ -328,16 +315,19 @@ fn send(keys: &mut Keys, rng: &mut ChaCha8Rng) -> Value {
 }
 
 /// The generator of the main phase, which never ends.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Load {
     keys: Keys,
     rng: ChaCha8Rng,
     turn: RoundRobin,
     /// For each thread, the process that has already chosen its logs.
     assigned: Vec<Option<Process>>,
-    /// Whether clients read one log at a time.
-    one: bool,
-    mode: Mode,
+    /// How many logs are read together in the final phase. With 1, clients always read only one.
+    part: usize,
+    /// Whether clients read all logs as members of a group instead.
+    subscribe: bool,
+    /// Whether some of their operations are transactions.
+    txn: bool,
 }
 
 impl Generator for Load {
@@ -349,18 +339,18 @@ impl Generator for Load {
         let assigns = drawn(&mut self.rng, ASSIGN_ONE_IN) || self.assigned[thread] != process;
         let invocation = if assigns {
             self.assigned[thread] = process;
-            let keys: Vec<Value> = if self.one && !self.mode.subscribe {
+            let keys: Vec<Value> = if self.part == 1 && !self.subscribe {
                 vec![name(self.keys.at(self.keys.draw(&mut self.rng)))]
             } else {
                 self.keys.active().map(name).collect()
             };
-            let f = if self.mode.subscribe { "subscribe" } else { "assign" };
+            let f = if self.subscribe { "subscribe" } else { "assign" };
             Invocation::new(f).value(Value::list(keys))
-        } else if !self.one && drawn(&mut self.rng, CRASH_ONE_IN) {
+        } else if self.part > 1 && drawn(&mut self.rng, CRASH_ONE_IN) {
             Invocation::new("crash")
-        } else if self.mode.txn && drawn(&mut self.rng, TXN_ONE_IN) {
+        } else if self.txn && drawn(&mut self.rng, TXN_ONE_IN) {
             // Messages that were read as a member of the group cannot be part of a transaction.
-            let polls = !self.mode.subscribe && drawn(&mut self.rng, 2);
+            let polls = !self.subscribe && drawn(&mut self.rng, 2);
             let sends = self.rng.random_range(1..=TXN_SENDS_MAX);
             let steps = polls.then(poll_step).into_iter();
             let sends = (0..sends).map(|_| send(&mut self.keys, &mut self.rng));
