@@ -3,7 +3,7 @@
 
 use super::super::Findings;
 use super::offsets::Offsets;
-use super::steps::{Message, Steps};
+use super::steps::{Message, Steps, assigned_logs};
 use super::{TRANSACTIONS, describe, name};
 use crate::FxMap;
 use crate::final_phase;
@@ -209,8 +209,7 @@ fn unclear_assign(op: &OpView<'_>, what: &str) -> String {
 /// Returns what an `assign` lacks: a list or a map, or a later start that only its result has.
 fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
     let (keys, result) = (op.input(), op.output().and_then(Value::as_map).unwrap_or_default());
-    let asked = keys.as_map().unwrap_or_default();
-    let is_asked = |log: &Value| asked.iter().any(|(key, from)| key == log && !from.is_null());
+    let is_asked = |log: &Value| assigned_logs(keys).any(|(key, at)| key == log && !at.is_null());
     let is_late = |(log, from): &(Value, Value)| {
         let is_word = |it: &str| matches!(&*it.to_lowercase(), "ok" | "success" | "assigned");
         let is_status = matches!(from, Value::Bool(_)) || from.as_str().is_some_and(is_word);
@@ -226,8 +225,7 @@ fn lacks(steps: &Steps<'_>, op: &OpView<'_>) -> Option<&'static str> {
 /// with `{"topic":"a","offset":1}`. A number is the name of an empty log if others have numbers,
 /// and otherwise it may be a partition or an offset.
 fn has_unclear_names(steps: &Steps<'_>, keys: &Value, used: &BTreeSet<u32>) -> bool {
-    let mapped = keys.as_map().unwrap_or_default().iter().map(|(key, _)| key);
-    let names = keys.as_items().unwrap_or_default().iter().chain(mapped);
+    let names = assigned_logs(keys).map(|(key, _)| key);
     let is_used = |name: &Value| steps.known_key(name).is_some_and(|key| used.contains(&key));
     let is_number = |name: &Value| final_phase::key_text(name).parse::<i64>().is_ok();
     let has_log = names.clone().any(is_used);
@@ -263,17 +261,18 @@ impl<'a> Consumers<'_, 'a> {
         let by = op.position as u32;
         (client.subscribed, client.assigned) = (false, Some(by));
         let before = std::mem::take(&mut client.positions);
-        let mut keep = |key: &Value, from: Option<i64>| {
-            let Some(key) = self.steps.known_key(key) else { return };
-            let Some(from) = from else {
+        for (key, from) in assigned_logs(op.input()) {
+            let Some(key) = self.steps.known_key(key) else { continue };
+            let Some(from) = start(from).or(to_beginning.then_some(i64::MIN)) else {
                 let before = before.get(&key).filter(|_| !self.groups);
                 client.positions.extend(before.map(|position| (key, *position)));
-                return client.readings.extend(open.remove_entry(&key));
+                client.readings.extend(open.remove_entry(&key));
+                continue;
             };
             let highest = self.highest.entry(key).or_insert(from);
             *highest = from.max(*highest);
             if from == ANYWHERE {
-                return;
+                continue;
             }
             let offset = from.saturating_sub(1);
             client.positions.insert(key, Position { offset, from, since: by, by });
@@ -284,13 +283,6 @@ impl<'a> Consumers<'_, 'a> {
                     Reading { key, begin, from, last: by, is_empty: true, ..Reading::default() };
                 self.readings.all.push(reading);
             }
-        };
-        let keys = op.input();
-        for key in keys.as_items().unwrap_or_default() {
-            keep(key, to_beginning.then_some(i64::MIN));
-        }
-        for (key, from) in keys.as_map().unwrap_or_default() {
-            keep(key, start(from).or(to_beginning.then_some(i64::MIN)));
         }
     }
 

@@ -119,8 +119,7 @@ impl<'a> Steps<'a> {
     fn add_initial(&mut self, findings: &mut Findings) {
         let history = self.history;
         for op in history.ops().filter(|op| op.f().as_str() == "assign") {
-            let named = op.input().as_map().unwrap_or_default().iter().map(|(key, _)| key);
-            for key in op.input().as_items().unwrap_or_default().iter().chain(named) {
+            for (key, _) in assigned_logs(op.input()) {
                 self.key(key);
             }
         }
@@ -280,6 +279,12 @@ impl<'a> Steps<'a> {
         }
         Some(())
     }
+}
+
+/// Returns the logs in the argument of an `assign`, each with its start or `null`.
+pub(super) fn assigned_logs(keys: &Value) -> impl Iterator<Item = (&Value, &Value)> + Clone {
+    let listed = keys.as_items().unwrap_or_default().iter().map(|key| (key, &Value::Null));
+    listed.chain(keys.as_map().unwrap_or_default().iter().map(|(key, from)| (key, from)))
 }
 
 /// Returns the integer that a key spells, if it does: `"1"` and 1 are the same key, because JSON
