@@ -176,8 +176,7 @@ impl<'a> Set<'a> {
             phase: KeyPhase::of(group, begin),
         };
         for value in findings.initial_items(history, group.key) {
-            let number = set.number(value);
-            set.elements[number].is_initial = true;
+            set.element(value).is_initial = true;
         }
         let has_count = |op: OpView<'_>| {
             op.output().is_some_and(|result| result.as_int().is_some() && result != op.input())
@@ -185,20 +184,14 @@ impl<'a> Set<'a> {
         let echo = !group.ops().any(has_count);
         for op in group.ops() {
             match op.f().as_str() {
-                "add" | "broadcast" => {
-                    let number = set.number(op.input());
-                    set.elements[number].added(op);
-                }
+                "add" | "broadcast" => set.element(op.input()).added(op),
                 "remove" if op.input().is_null() && op.outcome != EventType::Fail => {
                     findings.give_up(format!(
                         "the remove at event {} names no element; record it in the invocation",
                         op.invoke.index
                     ));
                 }
-                "remove" => {
-                    let number = set.number(op.input());
-                    set.elements[number].removed(op, echo);
-                }
+                "remove" => set.element(op.input()).removed(op, echo),
                 _ => {}
             }
         }
@@ -219,22 +212,23 @@ impl<'a> Set<'a> {
         set
     }
 
-    fn number(&mut self, value: &'a Value) -> usize {
+    fn element(&mut self, value: &'a Value) -> &mut Element<'a> {
         let (next, elements) = (self.elements.len(), &mut self.elements);
-        *self.numbers.entry(value).or_insert_with(|| {
+        let number = *self.numbers.entry(value).or_insert_with(|| {
             elements.push(Element { value, ..Element::default() });
             next
-        })
+        });
+        &mut self.elements[number]
     }
 
     fn read(&mut self, read: Read<'a>) {
         let place = self.reads.len();
         for value in read.elements {
-            let number = self.number(value);
-            if self.elements[number].read_by.last() == Some(&place) {
-                self.twice.insert((place, number));
+            let element = self.element(value);
+            if element.read_by.last() == Some(&place) {
+                self.twice.insert((place, self.numbers[value]));
             } else {
-                self.elements[number].seen(place, read.op);
+                element.seen(place, read.op);
             }
         }
         self.reads.push(read);

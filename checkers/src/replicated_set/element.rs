@@ -99,10 +99,7 @@ impl<'a> Element<'a> {
     }
 
     fn known_at(&mut self, event: Option<EventView<'a>>) {
-        let Some(event) = event else { return };
-        if self.known.is_none_or(|known| event.index < known.index) {
-            self.known = Some(event);
-        }
+        self.known = self.known.into_iter().chain(event).min_by_key(|event| event.index);
     }
 
     pub(super) fn is_in(&self, read: usize) -> bool {
