@@ -66,7 +66,8 @@ fn random(level: &Level) -> String {
             let each = found.iter().map(|(name, count)| format!("{name} ({count})"));
             each.collect::<Vec<_>>().join(", ")
         }
-        _ => "nothing".to_owned(),
+        Some(StressResult::Found(_)) => "nothing".to_owned(),
+        None => "no result: interrupted".to_owned(),
     }
 }
 
@@ -184,5 +185,17 @@ fn transcript(script_result: &ScriptResult) -> Markup {
                 }
             }
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_level_without_random_transactions_has_no_result() {
+        let level = |random| Level { name: String::new(), anomalies: Vec::new(), random };
+        assert_eq!(random(&level(None)), "no result: interrupted");
+        assert_eq!(random(&level(Some(StressResult::Found([].into())))), "nothing");
     }
 }
