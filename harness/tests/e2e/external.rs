@@ -9,7 +9,7 @@ use quorate::plan::known;
 use quorate::world::external::file::TargetFile;
 use serde_json::Value;
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::fs::chown;
+use std::os::unix::fs::{PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -62,6 +62,26 @@ fn the_example_store_is_valid_and_its_stale_mode_is_not() {
     let again = bench.quorate(&["check", "results/latest"]);
     again.expect(1);
     expect_nothing_left(&bench);
+}
+
+#[test]
+fn a_series_that_is_interrupted_between_runs_is_not_valid() {
+    let bench = with_example();
+    let path = |name: &str| bench.folder.path().join(name);
+    let file = std::fs::read_to_string(path("store.toml")).unwrap();
+    // The node may run as another user.
+    std::fs::set_permissions(path(""), std::fs::Permissions::from_mode(0o777)).unwrap();
+    let start = "mkdir first || (touch second; sleep 86400); python3 store.py";
+    std::fs::write(path("store.toml"), file.replace("python3 store.py", start)).unwrap();
+    let line =
+        "run store.toml -n 1 -c 2 -t 2 --nemesis none --repeat 2 --junit r.xml --format json";
+    let child = bench.spawn(&line.split(' ').collect::<Vec<_>>());
+    wait_for("the second run", || path("second").exists());
+    kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM).unwrap();
+    let verdict = Ran::from(child.wait_with_output().unwrap()).expect(2).verdict();
+    assert_eq!(verdict["runs"][0]["valid"], true);
+    assert_eq!(verdict["valid"], "unknown");
+    assert!(std::fs::read_to_string(path("r.xml")).unwrap().contains("<failure"));
 }
 
 #[test]

@@ -4,6 +4,7 @@
 
 use super::plan::random_seed;
 use super::{Args, Format};
+use crate::checking::undecided;
 use crate::cli::exit_code;
 use crate::outln;
 use crate::run::FinishedRun;
@@ -13,7 +14,7 @@ use crate::terminal::{ci, interrupt};
 use crate::text;
 use crate::usage::usage_error;
 use crate::world::processes::StartError;
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use quorate_checkers::verdict::{Valid, Verdict};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -92,6 +93,8 @@ impl Tally {
         let description = self.describe();
         results.note(&description);
         let worst = self.worst.ok_or(StartError::Interrupted)?;
+        let is_cut = worst.valid == Valid::True && interrupt::is_requested();
+        let worst = if is_cut { undecided(StartError::Interrupted.to_string()) } else { worst };
         match format {
             Format::Text => outln!("{description}"),
             Format::Json => {
@@ -100,8 +103,8 @@ impl Tally {
                 out::json(&verdict)?;
             }
         }
-        let unfinished = if interrupt::is_requested() { Valid::Unknown } else { Valid::True };
-        Ok(exit_code(worst.valid.and(unfinished)))
+        ensure!(!is_cut, StartError::Interrupted);
+        Ok(exit_code(worst.valid))
     }
 
     /// Describes the results: `14 runs: 13 valid and 1 invalid, in 288 s (stale-read: 1 of 14)`.
