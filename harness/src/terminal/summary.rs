@@ -212,7 +212,9 @@ fn print_figures(figures: &Figures, row: &dyn Fn(&str, String)) {
 fn print_service(verdict: &Verdict, service: &Availability, row: &dyn Fn(&str, String)) {
     let ms = |ms: Option<f64>| ms.map_or_else(|| "—".into(), |ms| text::span((ms * 1e6) as u64));
     let operations = text::count(service.operations, "operation");
-    row("available", format!("{:.2} % of {operations} succeeded", 100.0 * service.share));
+    // Rounded down as in the verdict. The small addition makes up for the error of the division.
+    let percent = (1e4 * service.share + 1e-9).floor() / 100.0;
+    row("available", format!("{percent:.2} % of {operations} succeeded"));
     for (f, latency) in &service.latencies {
         let [median, late, most] = [latency.p50, latency.p99, latency.max].map(ms);
         row("latency", format!("{f} {median} (median), {late} (p99), {most} (max)"));
@@ -375,4 +377,19 @@ pub fn wrap(text: &str, indent: usize) -> String {
         }
     }
     lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn availability_is_rounded_down() {
+        let verdict = crate::checking::undecided(String::new());
+        for (share, shown) in [(0.999_99, "99.99 %"), (0.57, "57.00 %"), (1.0, "100.00 %")] {
+            let latencies = BTreeMap::new();
+            let service = Availability { operations: 100_000, share, latencies, messages: None };
+            print_service(&verdict, &service, &|_, row| assert!(row.starts_with(shown), "{row}"));
+        }
+    }
 }
