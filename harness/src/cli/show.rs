@@ -91,7 +91,8 @@ fn print_verdict(args: &Args, loaded: &load::LoadedHistory) -> Result<()> {
     if args.format == Format::Json {
         return out::json(&verdict);
     }
-    summary::print(&verdict, &loaded.history, loaded.run(), &[], usize::MAX);
+    let requested = args.input.initial.as_ref().map(|_| "other options".to_owned());
+    summary::print(&verdict, &loaded.history, loaded.run(), requested.as_slice(), usize::MAX);
     Ok(())
 }
 

@@ -240,6 +240,9 @@ fn other_checks_of_a_run_say_nothing_about_its_promise() {
     let sim = run("sim raft-kv -w append -t 1 -r 60 -n 1 --nemesis none --seed 1");
     assert!(expect(&sim, 0).contains(promise));
     assert!(!expect(&run("check results/latest --anomaly G1a"), 0).contains(promise));
+    expect(&run("sim raft-kv -t 1 -n 1 --nemesis none --seed 1"), 0);
+    let shown = expect(&run("show --initial 3"), 0);
+    assert!(shown.contains("INVALID") && !shown.contains("raft-kv violated"), "{shown}");
 }
 
 #[test]
