@@ -288,7 +288,8 @@ pub fn find(results: &Path, named: Option<&Path>) -> Result<PathBuf> {
         let Ok(full) = fs::canonicalize(&path) else { return Ok(path) };
         // A path below the current directory is returned relative to it.
         let here = std::env::current_dir().unwrap_or_default();
-        return Ok(full.strip_prefix(here).unwrap_or(&full).to_owned());
+        let below = full.strip_prefix(&here).ok().filter(|_| full != here);
+        return Ok(below.unwrap_or(&full).to_owned());
     }
     match named {
         Some(_) => {

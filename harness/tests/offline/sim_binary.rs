@@ -246,6 +246,15 @@ fn other_checks_of_a_run_say_nothing_about_its_promise() {
 }
 
 #[test]
+fn a_run_is_named_from_inside_its_folder() {
+    let bench = tempfile::tempdir().unwrap();
+    let sim = ["sim", "raft-kv", "--bug", "follower-read", "-t", "1", "--seed", "1"];
+    expect(&quorate(bench.path(), &sim), 1);
+    let text = expect(&quorate(&bench.path().join("results/latest"), &["check", "."]), 1);
+    assert!(text.contains("quorate why ") && !text.contains("quorate why ''"), "{text}");
+}
+
+#[test]
 fn mistakes_are_named_without_passwords() {
     let bench = tempfile::tempdir().unwrap();
     let stderr = |line: &str| {
