@@ -9,7 +9,7 @@ use crate::run::results;
 use crate::terminal::out::{self, Style};
 use crate::terminal::summary;
 use crate::text;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use quorate_checkers::history::{EventType, EventView, History, OpIndex, jsonl};
 use quorate_checkers::value::Value;
 use std::path::PathBuf;
@@ -80,10 +80,9 @@ fn print_verdict(args: &Args, loaded: &load::LoadedHistory) -> Result<()> {
     let request = checking::Request::choose(&loaded.history, loaded.plan.as_ref(), None, &options)?;
     // The stored verdict does not know `--initial`.
     let folder = loaded.folder.as_ref().filter(|_| args.input.initial.is_none());
-    let text = folder.map(|folder| folder.join(results::file::VERDICT));
-    if let (Format::Json, Some(path)) = (args.format, text.as_ref().filter(|path| path.is_file())) {
-        let text = std::fs::read_to_string(path)
-            .with_context(|| format!("cannot read {}", path.display()))?;
+    if let (Format::Json, Some(folder)) = (args.format, folder)
+        && let Some(text) = results::read_optional(&folder.join(results::file::VERDICT))?
+    {
         out::json_line(&text);
         return Ok(());
     }

@@ -149,11 +149,7 @@ impl Began {
     /// Reads the beginning of the run in this folder, if the file exists.
     pub fn read(folder: &Path) -> Result<Option<Began>> {
         let path = folder.join(file::BEGAN);
-        if !path.is_file() {
-            return Ok(None);
-        }
-        let text =
-            fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        let Some(text) = read_optional(&path)? else { return Ok(None) };
         serde_json::from_str(&text).map(Some).with_context(|| {
             format!("{} does not contain the start time of the run", path.display())
         })
@@ -260,6 +256,12 @@ pub fn read(path: &Path) -> io::Result<String> {
     Ok(text)
 }
 
+/// Reads a file that not every run has.
+pub fn read_optional(path: &Path) -> Result<Option<String>> {
+    let text = path.is_file().then(|| open(path).and_then(io::read_to_string));
+    text.transpose().with_context(|| format!("cannot read {}", path.display()))
+}
+
 /// Parses the plan that was read from a path, and the target file as it was when the plan was made.
 /// Errors name the path.
 pub fn parse_plan(path: &Path, text: io::Result<String>) -> Result<Plan> {
@@ -322,11 +324,7 @@ pub fn write_text(path: &Path, text: &impl std::fmt::Display) -> Result<()> {
 /// exist. Skips an incomplete last line, which a crashed run may leave. `what` describes a line
 /// for error messages.
 pub fn read_lines<T: DeserializeOwned>(path: &Path, what: &str) -> Result<Vec<T>> {
-    if !path.is_file() {
-        return Ok(Vec::new());
-    }
-    let message = || format!("cannot read {}", path.display());
-    let text = open(path).and_then(io::read_to_string).with_context(message)?;
+    let text = read_optional(path)?.unwrap_or_default();
     let mut values = Vec::new();
     let mut lines = text.lines().enumerate().peekable();
     while let Some((at, line)) = lines.next() {
