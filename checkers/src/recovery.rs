@@ -242,12 +242,11 @@ fn unanswered_anomaly(history: &History, unanswered: &[&Request<'_>]) -> Option<
     let mut nodes: Vec<&str> = unanswered.iter().map(|request| request.node).collect();
     nodes.dedup();
     nodes.retain(|node| !node.is_empty());
-    let last = nodes.pop().unwrap_or_default();
+    let last = nodes.pop().unwrap_or("the cluster");
     let names = match nodes.as_slice() {
         [] => last.to_owned(),
         others => format!("{} and {last}", others.join(", ")),
     };
-    let names = if names.is_empty() { "the cluster" } else { &names };
     let had_faults = history.nemesis().any(|event| !final_phase::is_phase(event));
     let error = history.op_at(first.last).and_then(|op| op.complete?.error_line());
     let error = error.map(|error| format!(" Its last error: {error:.200}")).unwrap_or_default();

@@ -74,10 +74,6 @@ pub fn json_line(json: &str) {
     bytes(format!("{}\n", visible_json(json.trim_end())).as_bytes());
 }
 
-fn is_dumb() -> bool {
-    std::env::var_os("TERM").is_some_and(|term| term == "dumb")
-}
-
 /// Replaces the marks by our own colours, and makes all other text visible.
 fn shown(text: &str) -> String {
     // Marks come in pairs, with the code of a colour between them.
@@ -99,7 +95,8 @@ impl Style {
     /// Creates the style that fits stdout.
     pub fn stdout() -> Style {
         let is_allowed = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-        Style { colour: is_allowed && !is_dumb() && io::stdout().is_terminal() }
+        let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+        Style { colour: is_allowed && !is_dumb && io::stdout().is_terminal() }
     }
 
     fn paint(self, code: &str, text: &str) -> String {
