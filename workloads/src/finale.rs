@@ -105,12 +105,14 @@ struct OpenTask {
     failing: BTreeMap<Request, Nanos>,
     /// If it asks all clients: when each thread last tried it, unless that brought news.
     asked: BTreeMap<usize, Nanos>,
+    /// The number of answers in the quiet time.
+    answers: usize,
 }
 
 impl OpenTask {
     fn new(task: Box<dyn Task>, now: Nanos) -> OpenTask {
         let (failing, asked) = (BTreeMap::new(), BTreeMap::new());
-        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked }
+        OpenTask { task, quiet: None, tried: now, ended: now, failing, asked, answers: 0 }
     }
 
     /// Processes the end of an attempt. The quiet time begins anew after news, and after a request
@@ -305,7 +307,7 @@ impl Generator for FinalPhase {
         Next::Pending(next.into_iter().chain(late).min())
     }
 
-    fn update(&mut self, _: &Context<'_>, thread: usize, event: &Event) {
+    fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event) {
         if event.kind == EventType::Invoke {
             return;
         }
@@ -326,13 +328,17 @@ impl Generator for FinalPhase {
                 pause(self.progress, now)
             }
             Progress::Same | Progress::Partial => {
+                open.answers = if open.quiet.is_some() { open.answers + 1 } else { 1 };
                 let since = *open.quiet.get_or_insert(now);
                 let is_answered = progress == Progress::Same && open.failing.is_empty();
                 // A database that works off a backlog may reach the key of this task last.
-                if is_answered && after(since.max(self.progress), self.recovery) <= now {
+                let is_over = is_answered && after(since.max(self.progress), self.recovery) <= now;
+                // Two rounds, because a client may be busy when it is its turn.
+                let rounds = if open.task.asks_all_clients() { 2 } else { 0 };
+                if is_over && open.answers >= rounds * context.threads.len() {
                     return self.close(number);
                 }
-                pause(since, now)
+                if is_over { Duration::ZERO } else { pause(since, now) }
             }
         };
         // While the clock is stopped, a few random failures must not add up to the recovery time.

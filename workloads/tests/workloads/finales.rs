@@ -93,9 +93,9 @@ impl System for Prefetched {
 
 #[test]
 fn each_client_is_asked_for_a_missing_message() {
-    for holder in 0..8 {
+    for (holder, count) in (0..8).flat_map(|at| [(at, 8), (at * 25, 200)]) {
         let mut workload = construct("queue", &[], &[NodeId(1), NodeId(2), NodeId(3)]);
-        let (mut queue, setup) = (Prefetched(Some(Process::Client(holder))), Setup::clients(8));
+        let (mut queue, setup) = (Prefetched(Some(Process::Client(holder))), Setup::clients(count));
         let mut sent = Some(Invocation::new("enqueue").key("q0").value(7));
         let main = simulate(&mut from_fn(move |_, _| sent.take()), &setup, &mut queue);
         simulate(&mut workload.finale(recorded(&main).events()), &setup, &mut queue);
