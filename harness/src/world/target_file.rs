@@ -277,7 +277,9 @@ struct FirstOperation {
 impl FirstOperation {
     fn of(deployment: &Deployment, node: NodeId) -> FirstOperation {
         let file = deployment.file();
-        let usual = if file.is_running() { FIRST_MAX_RUNNING } else { FIRST_MAX };
+        // A replica gets the tables of the run only after its lag.
+        let may_lag = deployment.client(node).contains("writes=");
+        let usual = if file.is_running() && !may_lag { FIRST_MAX_RUNNING } else { FIRST_MAX };
         // A slow server may open its port long before it serves.
         let limit = file.ready_timeout.unwrap_or_default().max(usual);
         FirstOperation { node, limit, begun: Instant::now() }

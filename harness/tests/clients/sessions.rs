@@ -73,6 +73,25 @@ fn isolation_leaves_the_tables_of_the_user_alone_behind_a_pooler() {
     assert_eq!(run(&direct, "select * from test, other").unwrap(), [["7", "8"]]);
 }
 
+/// The first attempt takes six seconds. Other running servers would not get a second one.
+#[test]
+fn a_replica_gets_more_time_for_the_first_operation() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("mysql://me@127.0.0.1:1/test?writes={}", silent.local_addr().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let mut run = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    run.args(["run", &url, "-w", "append", "-c", "1", "--timeout", "6s"]).current_dir(&folder);
+    std::thread::spawn(move || {
+        let _first = silent.accept();
+        // Error 1045 ends the run at once.
+        for mut stream in silent.incoming().flatten() {
+            let _ = stream.write_all(b"\x0f\0\0\0\xff\x15\x04#28000denied");
+        }
+    });
+    let ran = run.output().unwrap();
+    assert!(String::from_utf8_lossy(&ran.stderr).contains("does not work"), "{ran:?}");
+}
+
 #[test]
 fn isolation_gives_up_if_the_server_never_answers() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
