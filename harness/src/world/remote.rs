@@ -33,6 +33,6 @@ pub fn count_nodes(site: &Site) -> anyhow::Result<usize> {
     match site {
         Site::Ssh { hosts } => Ok(hosts.len()),
         Site::Compose { file, services } => compose::check(file, services).map(|()| services.len()),
-        Site::Kubernetes { namespace, set } => kubernetes::replicas(namespace, set),
+        Site::Kubernetes { namespace, set } => kubernetes::spec(namespace, set, "replicas"),
     }
 }

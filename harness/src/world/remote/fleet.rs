@@ -90,10 +90,11 @@ impl Fleet {
             Site::Compose { file, services } => {
                 compose::open(file, services).map(|(all, at_end)| (Ok(all), Some(at_end)))?
             }
-            Site::Kubernetes { namespace, set } => (
-                (0..members.len()).map(|at| kubernetes::access(namespace, set, at)).collect(),
-                None,
-            ),
+            Site::Kubernetes { namespace, set } => {
+                let first = kubernetes::spec(namespace, set, "ordinals.start")?;
+                let ordinals = first..first + members.len();
+                (ordinals.map(|at| kubernetes::access(namespace, set, at)).collect(), None)
+            }
         };
         let (mut nodes, mut tasks) = (BTreeMap::new(), JoinSet::new());
         for (node, access) in members.iter().zip(accesses?) {

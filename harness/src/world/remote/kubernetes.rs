@@ -21,11 +21,12 @@ fn kubectl(namespace: &str) -> String {
     format!("kubectl --namespace {}", quote(namespace))
 }
 
-/// Returns the number of pods.
-pub(super) fn replicas(namespace: &str, set: &str) -> Result<usize> {
+/// Returns a number in the `spec` of a set; 0 if it is missing.
+pub(super) fn spec(namespace: &str, set: &str, field: &str) -> Result<usize> {
     let get = format!("{} get statefulset {}", kubectl(namespace), quote(set));
-    let replicas = output(&format!("{get} --output 'jsonpath={{.spec.replicas}}'"))?;
-    replicas.parse().with_context(|| format!("{set} has {replicas:?} replicas"))
+    let number = output(&format!("{get} --output 'jsonpath={{.spec.{field}}}'"))?;
+    let number = if number.is_empty() { "0" } else { number.as_str() };
+    number.parse().with_context(|| format!("`{field}` of {set} is {number:?}"))
 }
 
 /// Returns the commands for the pod with this ordinal.
