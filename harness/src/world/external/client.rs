@@ -18,7 +18,7 @@ mod logs;
 
 use super::common::REFUSED_FOR;
 use super::deployment::Deployment;
-use super::run_keys::{RunKeys, restored};
+use super::run_keys::RunKeys;
 use super::shell::NOT_FOUND;
 use super::supervise::Supervised;
 use crate::secret;
@@ -84,7 +84,7 @@ enum Kind {
 pub struct CommandClient {
     deployment: Deployment,
     /// Renames keys if the database may contain old data.
-    run_keys: Option<RunKeys>,
+    run_keys: RunKeys,
     /// The name of the workload, which determines the form of results.
     workload: String,
     /// The harmless operation for new processes.
@@ -231,7 +231,7 @@ impl CommandClient {
             patience: deployment.file().timeout,
             startup: None,
             deployment,
-            run_keys,
+            run_keys: run_keys.unwrap_or_default(),
             workload,
             probe,
             running: BTreeMap::new(),
@@ -249,10 +249,9 @@ impl CommandClient {
     /// Runs an operation. A process that fails to answer is stopped.
     async fn try_call(&mut self, job: &Operation) -> Result<Answer, CommandError> {
         let (node, mut sent) = (job.node, job.clone());
-        match (&self.run_keys, &job.request) {
-            (Some(keys), Request::Log(_)) => sent.request = keys.request(sent.request),
-            (Some(keys), _) => sent.invocation = keys.operation(&job.invocation),
-            (None, _) => {}
+        match job.request {
+            Request::Log(_) => sent.request = self.run_keys.request(sent.request),
+            _ => sent.invocation = self.run_keys.operation(&job.invocation),
         }
         let Some(operation) = wire(&sent) else {
             return Ok(logs::local_answer(&job.request));
@@ -279,8 +278,7 @@ impl CommandClient {
             self.running.insert(node, running);
         }
         let read = if let Request::Log(sent) = &sent.request {
-            logs::outcome(sent, answer)
-                .map(|outcome| Answer::Outcome(restored(self.run_keys.as_ref(), outcome)))
+            logs::outcome(sent, answer, &self.run_keys).map(Answer::Outcome)
         } else {
             completion(&self.workload, &sent.invocation, &job.invocation, answer)
                 .map(Answer::Completion)

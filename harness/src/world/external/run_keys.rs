@@ -5,7 +5,7 @@
 
 use crate::sync::locked;
 use quorate_checkers::value::Value;
-use quorate_targets::api::{Outcome, Request, Response, kv, lock, log, queue, store, txn, watch};
+use quorate_targets::api::{Request, Response, kv, lock, log, queue, store, txn, watch};
 use quorate_workloads::generator::Invocation;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const KEYS_PER_RUN: i64 = 1_000_000;
 
 /// The prefix and the offset that make the keys of a run unique. Clones share the set of used
-/// keys.
+/// keys. The default renames nothing.
 #[derive(Clone, Debug, Default)]
 pub struct RunKeys {
     /// Precedes the names of keys.
@@ -183,14 +183,6 @@ impl RunKeys {
         if let Some(name) = key.strip_prefix(&self.prefix) {
             *key = name.to_owned();
         }
-    }
-}
-
-/// Gives the keys in an outcome the names that the history has, if `keys` has renamed them.
-pub(super) fn restored(keys: Option<&RunKeys>, outcome: Outcome) -> Outcome {
-    match (keys, outcome) {
-        (Some(keys), Outcome::Answered(response)) => Outcome::Answered(keys.response(response)),
-        (_, outcome) => outcome,
     }
 }
 

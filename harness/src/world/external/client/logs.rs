@@ -7,7 +7,7 @@
 //! | `poll` | the log | the first offset that the client has not seen | `[[offset,message],...]` |
 //! | `txn` | `null` | `[["poll",log,offset],["send",log,message],...]` | the same with these results |
 
-use super::{Kind, Reply, WireOperation};
+use super::{Kind, Reply, RunKeys, WireOperation};
 use crate::world::Answer;
 use quorate_targets::api::log::{Request, Response};
 use quorate_targets::api::{self, Outcome};
@@ -39,14 +39,14 @@ pub(super) fn local_answer(request: &api::Request) -> Answer {
 }
 
 /// Converts a reply to the outcome of a request. The error describes the right form of the result.
-pub(super) fn outcome(request: &Request, mut answer: Reply) -> Result<Outcome, String> {
-    let [value, error] =
-        ["value", "error"].map(|name| answer.fields.remove(name).unwrap_or_default());
+pub(super) fn outcome(request: &Request, answer: Reply, keys: &RunKeys) -> Result<Outcome, String> {
+    let Reply { kind, mut fields } = answer;
+    let [value, error] = ["value", "error"].map(|name| fields.remove(name).unwrap_or_default());
     let why = || error.as_str().map_or_else(|| error.to_string(), str::to_owned);
-    Ok(match answer.kind {
+    Ok(match kind {
         Kind::Fail => Outcome::Refused(why()),
         Kind::Info => Outcome::Unknown(why()),
-        Kind::Ok => Outcome::Answered(api::Response::Log(response(request, value)?)),
+        Kind::Ok => Outcome::Answered(keys.response(api::Response::Log(response(request, value)?))),
     })
 }
 
@@ -86,7 +86,7 @@ mod tests {
     use quorate_targets::api::kv::Session;
 
     fn answer(request: &Request, line: &str) -> Result<Response, String> {
-        match outcome(request, parse(line).unwrap())? {
+        match outcome(request, parse(line).unwrap(), &RunKeys::default())? {
             Outcome::Answered(api::Response::Log(response)) => Ok(response),
             other => Err(format!("{other:?}")),
         }
