@@ -173,7 +173,7 @@ fn print_comparison(comparison: &Comparison, plan: &Plan) {
     };
     outln!("{}", wrap(&format!("{reason} {advice}"), 0));
     let command = plan.command.replace(&format!(" --seed {}", plan.seed.0), "");
-    if plan.is_maelstrom() {
+    if plan.is_maelstrom() || command.starts_with("quorate regress ") {
         outln!("  for run in $(seq 50); do {command}; done");
     } else {
         outln!("  {command} --repeat 50 --all");

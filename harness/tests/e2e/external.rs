@@ -109,6 +109,8 @@ fn repeated_runs_stop_at_the_first_violation() {
     // The plan is repeated with the current target file. It is invalid until the store is fixed.
     let regress = || bench.quorate(&["regress", "findings", "--quiet"]);
     assert!(regress().expect(1).stdout.contains("rerun   quorate regress findings/store-register"));
+    let why = bench.quorate(&["why"]).stdout;
+    assert!(why.contains("; do quorate regress findings/"), "{why}");
     let store = bench.folder.path().join("store.py");
     let fixed =
         std::fs::read_to_string(&store).unwrap().replace(r#" and options.reads == "primary""#, "");
