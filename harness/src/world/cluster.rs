@@ -28,10 +28,10 @@ use quorate_targets::client::AddressBook;
 use quorate_targets::node::NodeId;
 use quorate_targets::seed::Seed;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, mem};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
 
@@ -167,6 +167,8 @@ impl fmt::Debug for Cluster {
 struct Member {
     child: Child,
     paused: bool,
+    /// A node that is down keeps its unsynced data until its power is cut.
+    has_power: bool,
     /// How many processes this node has had, including the current one.
     incarnation: u32,
 }
@@ -209,7 +211,7 @@ impl Cluster {
         let started = self.launch.start(node, incarnation).await;
         let mut child = started.inspect_err(|_| self.launch.forget(node))?;
         child.report_exit(self.exits.clone());
-        Ok(Member { child, paused: false, incarnation })
+        Ok(Member { child, paused: false, has_power: true, incarnation })
     }
 
     /// Returns all nodes.
@@ -252,9 +254,12 @@ impl Cluster {
         result
     }
 
-    /// Cuts the power of nodes: kills them, then discards their unsynced data.
+    /// Cuts the power of nodes: kills those that still run, then discards the unsynced data of all.
     pub async fn cut_power(&mut self, nodes: &[NodeId]) -> ActionResult {
         let mut result = self.kill(nodes).await;
+        let switch_off = |it: &mut Member| it.child.has_ended() && mem::take(&mut it.has_power);
+        result.nodes = nodes.to_vec();
+        result.nodes.retain(|node| self.nodes.get_mut(node).is_some_and(switch_off));
         let lost = result.nodes.iter().map(|node| self.launch.lose_unsynced(*node));
         for (node, lost) in result.nodes.clone().iter().zip(join_all(lost).await) {
             let why = format!("cannot cut the power of node {node}");

@@ -217,6 +217,18 @@ fn a_crashed_node_is_reported_and_can_be_restarted() {
 }
 
 #[test]
+fn a_killed_node_can_still_lose_power() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut world = start(folder.path());
+    let aim = Aim::Nodes(vec![NodeId(2)]);
+    for _ in 0..2 {
+        assert_eq!(inject(&mut world, &Kill { aim: aim.clone() }.into()), Ok(json!(["n2"])));
+        assert_eq!(inject(&mut world, &Power { aim: aim.clone() }.into()), Ok(json!(["n2"])));
+        assert_eq!(inject(&mut world, &Action::End(FaultKind::Power)), Ok(json!(["n2"])));
+    }
+}
+
+#[test]
 fn a_dropped_world_leaves_no_processes() {
     let folder = tempfile::tempdir().unwrap();
     drop(start(folder.path()));
