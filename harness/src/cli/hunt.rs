@@ -274,7 +274,7 @@ pub(super) fn reduce(
     let mut shrunk = shrink::shrink(plan, shrink::Budget::default(), interrupt, &mut report)?;
     progress.finish();
     let path = folder.join(file::MINIMAL);
-    shrunk.plan.command = command::simulate(&path);
+    shrunk.plan.command = command::about("sim --plan", &path);
     results::write_json(&path, &shrunk.plan)?;
     results::write_text(&folder.join(file::EVENTS), &events::of_plan(&shrunk.plan)?)?;
     // The smaller plan gets a complete run folder of its own, above all for the report.

@@ -89,7 +89,7 @@ fn read(path: &Path) -> Result<Run> {
     // would not simulate it.
     if !plan.is_simulated() {
         plan.conditions = Some(default_conditions());
-        plan.command = command::simulate(path);
+        plan.command = command::about("sim --plan", path);
     }
     Run::new(plan, None).map_err(|error| usage_error(format!("{}: {error:#}", path.display())))
 }

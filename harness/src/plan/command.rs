@@ -111,14 +111,9 @@ impl Remote {
     }
 }
 
-/// Returns the command line that simulates the plan in a file.
-pub(crate) fn simulate(path: &std::path::Path) -> String {
-    format!("quorate sim --plan {}", quote(&path.to_string_lossy()))
-}
-
-/// Returns the command line that applies a subcommand to the run in a folder.
-pub(crate) fn about(subcommand: &str, folder: &std::path::Path) -> String {
-    format!("quorate {subcommand} {}", quote(&folder.to_string_lossy()))
+/// Returns the command line that applies a subcommand to a run folder or a plan file.
+pub(crate) fn about(subcommand: &str, path: &std::path::Path) -> String {
+    format!("quorate {subcommand} {}", quote(&path.to_string_lossy()))
 }
 
 /// Quotes a word for a shell, if necessary.
