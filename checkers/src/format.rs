@@ -234,8 +234,7 @@ pub fn write(
     let mut output = io::BufWriter::new(output);
     match format {
         Format::Jsonl => jsonl::write(&mut output, history.events())?,
-        Format::Edn => maps::write_edn(&mut output, history)?,
-        Format::ElleJson => maps::write_json(&mut output, history)?,
+        Format::Edn | Format::ElleJson => maps::write(&mut output, format, history)?,
         Format::JepsenLog => log::write(&mut output, history)?,
         Format::KvLog => log::write_kv(&mut output, history)?,
         _ => {

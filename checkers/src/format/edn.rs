@@ -152,6 +152,7 @@ impl<'a> Scanner<'a> {
     /// Parses a form that begins with `#`, except discarded forms.
     fn dispatch(&mut self, depth: usize) -> Result<Value, EdnError> {
         let begin = self.at;
+        let fail = |problem| Err(EdnError { at: begin, problem });
         self.at += 1;
         match self.text.as_bytes().get(self.at) {
             Some(b'{') => {
@@ -165,9 +166,7 @@ impl<'a> Scanner<'a> {
                     "NaN" => Ok(Value::Float(f64::NAN)),
                     "Inf" => Ok(Value::Float(f64::INFINITY)),
                     "-Inf" => Ok(Value::Float(f64::NEG_INFINITY)),
-                    other => {
-                        Err(EdnError { at: begin, problem: format!("`##{other}` is not a number") })
-                    }
+                    other => fail(format!("`##{other}` is not a number")),
                 }
             }
             Some(b'<') => {
@@ -195,7 +194,7 @@ impl<'a> Scanner<'a> {
             _ => {
                 let tag = self.token();
                 if !is_symbol(tag) {
-                    return Err(EdnError { at: begin, problem: format!("`#{tag}` is not a tag") });
+                    return fail(format!("`#{tag}` is not a tag"));
                 }
                 let tag = self.names.get(tag);
                 self.check_depth(depth)?;

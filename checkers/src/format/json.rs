@@ -210,8 +210,7 @@ impl<'a> Scanner<'a> {
     /// Consumes the opening bracket of a list or an object that is nested in `depth` others.
     fn nest(&mut self, depth: usize) -> Result<(), JsonError> {
         if depth >= DEPTH_MAX {
-            let problem = Problem::Broken("nested too deeply");
-            return Err(JsonError { at: self.at, problem });
+            return Err(text::broken(self.at, "nested too deeply"));
         }
         self.at += 1;
         Ok(())

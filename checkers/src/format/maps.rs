@@ -100,16 +100,21 @@ fn json_fault(error: json::JsonError) -> (usize, ReadErrorKind) {
     (error.at, fault)
 }
 
-/// Writes one map per line.
-pub(super) fn write_edn(output: &mut impl Write, history: &History) -> io::Result<()> {
+/// Writes one map per line: in EDN, or in JSON as the objects of one list.
+pub(super) fn write(output: &mut impl Write, format: Format, history: &History) -> io::Result<()> {
     let no_tuples = jepsen_maps::seems_to_have_tuples(history);
+    let is_json = format == Format::ElleJson;
+    let [open, between, close] = if is_json { ["[", ",\n", "]\n"] } else { [""; 3] };
+    let write_line = if is_json { json_line } else { edn_line };
     let mut line = String::new();
+    output.write_all(open.as_bytes())?;
     for event in history.events() {
         line.clear();
-        edn_line(&mut line, event, &fields(event, no_tuples)).map_err(io::Error::other)?;
+        line.push_str(if event.index.0 > 0 { between } else { "" });
+        write_line(&mut line, event, &fields(event, no_tuples)).map_err(io::Error::other)?;
         output.write_all(line.as_bytes())?;
     }
-    Ok(())
+    output.write_all(close.as_bytes())
 }
 
 fn edn_line(out: &mut String, event: EventView<'_>, fields: &[(&str, Value)]) -> std::fmt::Result {
@@ -127,20 +132,6 @@ fn edn_line(out: &mut String, event: EventView<'_>, fields: &[(&str, Value)]) ->
     }
     out.push_str("}\n");
     Ok(())
-}
-
-/// Writes one list with one object per line.
-pub(super) fn write_json(output: &mut impl Write, history: &History) -> io::Result<()> {
-    let no_tuples = jepsen_maps::seems_to_have_tuples(history);
-    let mut line = String::new();
-    output.write_all(b"[")?;
-    for event in history.events() {
-        line.clear();
-        line.push_str(if event.index.0 > 0 { ",\n" } else { "" });
-        json_line(&mut line, event, &fields(event, no_tuples)).map_err(io::Error::other)?;
-        output.write_all(line.as_bytes())?;
-    }
-    output.write_all(b"]\n")
 }
 
 fn json_line(out: &mut String, event: EventView<'_>, fields: &[(&str, Value)]) -> std::fmt::Result {

@@ -27,7 +27,6 @@ pub(super) fn sort_for_display(history: &History, anomalies: &mut [Anomaly]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_checkers::evidence::Evidence;
     use quorate_checkers::history::{OpIndex, jsonl};
 
     #[test]
@@ -37,12 +36,8 @@ mod tests {
         };
         let text = [line(0), line(10), line(90)].join("\n");
         let history = jsonl::read(text.as_bytes(), "test").unwrap();
-        let anomaly = |kind: &str, ops: &[u32]| Anomaly {
-            kind: kind.into(),
-            checker: String::new(),
-            explanation: String::new(),
-            ops: ops.iter().copied().map(OpIndex).collect(),
-            evidence: Evidence::default(),
+        let anomaly = |kind: &str, ops: &[u32]| {
+            Anomaly::of("", kind, String::new(), ops.iter().copied().map(OpIndex).collect())
         };
         let mut anomalies = [
             anomaly("none", &[]),

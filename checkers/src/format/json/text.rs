@@ -33,9 +33,7 @@ pub(crate) fn escape(scanner: &mut Scanner<'_>) -> Result<char, JsonError> {
         return Err(scanner.expected("an escape"));
     };
     let plain = match kind {
-        b'"' => '"',
-        b'\\' => '\\',
-        b'/' => '/',
+        b'"' | b'\\' | b'/' => char::from(*kind),
         b'b' => '\u{8}',
         b'f' => '\u{c}',
         b'n' => '\n',
@@ -80,6 +78,6 @@ fn hex4(scanner: &mut Scanner<'_>) -> Result<u16, JsonError> {
     Ok(code as u16)
 }
 
-fn broken(at: usize, what: &'static str) -> JsonError {
+pub(super) fn broken(at: usize, what: &'static str) -> JsonError {
     JsonError { at, problem: Problem::Broken(what) }
 }
