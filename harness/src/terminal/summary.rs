@@ -43,7 +43,7 @@ pub fn print(
         outln!("{}", title(plan, style));
         outln!();
     }
-    print_counts(history, style);
+    print_counts(history, run.map(|(plan, _)| plan), style);
     print_checkers(verdict, style);
     // The files of a run, and the commands that read them, are about its own checks.
     let own = run.filter(|_| requested.is_empty());
@@ -113,7 +113,7 @@ pub fn reason(verdict: &Verdict, plan: Option<&Plan>) -> String {
     unknown.unwrap_or_else(|| headline::sentence(verdict, plan))
 }
 
-fn print_counts(history: &History, style: Style) {
+fn print_counts(history: &History, plan: Option<&Plan>, style: Style) {
     let total = history.operations().len();
     // Count from the first operation on: before it, the database starts.
     let mut clients = history.events().iter().filter(|event| event.process() != Process::Nemesis);
@@ -142,6 +142,10 @@ fn print_counts(history: &History, style: Style) {
         *faults.entry(window.kind).or_default() += 1;
     }
     if !faults.is_empty() {
+        // One fault is enough for a verdict, so show which of the planned kinds never happened.
+        for scheduled in plan.iter().flat_map(|plan| &plan.schedule) {
+            faults.entry(scheduled.action.kind().name().to_owned()).or_default();
+        }
         let counts: Vec<String> = faults.iter().map(|(f, n)| format!("{f} ×{n}")).collect();
         let shares = during_and_after_faults(history).map(|share| share.answered_share());
         let shares = ["during faults", "after them"].iter().zip(shares);

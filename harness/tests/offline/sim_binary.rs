@@ -246,6 +246,15 @@ fn other_checks_of_a_run_say_nothing_about_its_promise() {
 }
 
 #[test]
+fn a_planned_fault_that_never_happened_is_shown() {
+    let bench = tempfile::tempdir().unwrap();
+    // The only node is already down when it should be paused.
+    let sim = "sim raft-kv -n 1 -t 2 -r 50 --nemesis kill,pause --seed 4";
+    let text = expect(&quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>()), 0);
+    assert!(text.contains("kill ×1, pause ×0"), "{text}");
+}
+
+#[test]
 fn a_run_is_named_from_inside_its_folder() {
     let bench = tempfile::tempdir().unwrap();
     let sim = ["sim", "raft-kv", "--bug", "follower-read", "-t", "1", "--seed", "1"];
