@@ -1,5 +1,6 @@
 //! Sends a run as a zip file, which is compressed while it is being sent.
 
+use super::files::DEPTH_MAX;
 use super::{State, problem};
 use crate::run::results;
 use axum::body::{Body, Bytes};
@@ -16,8 +17,6 @@ use zip::{CompressionMethod, ZipWriter};
 
 /// The size of a chunk in bytes.
 const CHUNK: usize = 256 << 10;
-/// The maximum depth of nested folders; a run has `nodes/n1/data`.
-const DEPTH_MAX: usize = 8;
 /// Larger files may need more than 32 bits for their size.
 const LARGE: u64 = 0xffff_0000;
 

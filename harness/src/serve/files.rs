@@ -20,8 +20,8 @@ const REPORT_POLICY: &str = "sandbox allow-scripts allow-downloads; default-src 
 /// The policy for all other files, which allows nothing.
 const FILE_POLICY: &str = "sandbox; default-src 'none'; frame-ancestors 'none'";
 
-/// The maximum depth of folders in a run, including the folder of the shrunk run.
-const DEPTH_MAX: usize = 10;
+/// The maximum depth of folders in a run, including those in the data of its nodes.
+pub(super) const DEPTH_MAX: usize = 64;
 
 /// The results folder. Nothing outside it is ever opened.
 #[derive(Debug)]

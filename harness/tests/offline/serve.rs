@@ -269,6 +269,22 @@ fn a_run_can_be_downloaded_as_a_zip() {
     assert_eq!(bench.get("/zip/raft-kv-register").status(), 404, "that is no run");
 }
 
+#[test]
+fn runs_with_deep_data_folders_are_checked_and_downloaded_completely() {
+    let bench = Bench::new();
+    let run = bench.simulate();
+    let queue = "nodes/n1/data/db/rabbit/msg_stores/vhosts/a/queues/b";
+    let folder = bench.results().join(&run).join(queue);
+    std::fs::create_dir_all(&folder).unwrap();
+    std::fs::write(folder.join("0.idx"), "messages").unwrap();
+    let own = format!("origin: http://{}", bench.address);
+    let check = format!("POST /check/{run}");
+    assert_eq!(bench.ask(&check, &[&bench.host(), &own, "content-length: 0"]).status(), 303);
+    let answer = bench.get(&format!("/zip/{run}"));
+    let mut zip = zip::ZipArchive::new(Cursor::new(answer.body)).unwrap();
+    assert!(zip.by_name(&format!("{}/{queue}/0.idx", run.replace('/', "_"))).is_ok());
+}
+
 /// Copies a run to another name.
 fn copy(results: &Path, run: &str, name: &str) {
     let to = results.join(name);
