@@ -49,6 +49,7 @@ pub(crate) fn check_anomaly(exercise: &Exercise, verdict: &StoredVerdict, name: 
     let why = match (right, meaning("transactions", name)) {
         (true, _) if name == NONE => "This run violated no guarantee.".to_owned(),
         (true, Some(meaning)) => format!("{name}: {meaning}."),
+        (true, None) if !is_reported => format!("The report of the first run shows it: {name}."),
         (true, None) => format!("The report shows it: {name}."),
         (false, _) if exercise.anomaly == NONE => {
             "Read the verdict at the top of the report again.".to_owned()
@@ -119,5 +120,8 @@ mod tests {
         assert!(check_anomaly(&fine, &StoredVerdict::default(), "none").right);
         assert!(!check_anomaly(&fine, &StoredVerdict::default(), "stale-read").right);
         assert_eq!(Question::of(&fine).len(), 2);
+        let split = exercise::find("both-ways").unwrap().unwrap();
+        let rerun = check_anomaly(&split, &StoredVerdict::default(), "one-outcome");
+        assert!(rerun.right && rerun.why.contains("first run"), "{rerun:?}");
     }
 }
