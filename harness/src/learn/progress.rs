@@ -31,12 +31,9 @@ impl Progress {
     /// Reads the progress from this folder; it is empty if there is no file.
     pub fn read(folder: &Path) -> Result<Progress> {
         let path = folder.join(FILE);
-        match std::fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes)
-                .with_context(|| format!("{} is not a list of exercises", path.display())),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Progress::default()),
-            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
-        }
+        let Some(text) = results::read_optional(&path)? else { return Ok(Progress::default()) };
+        serde_json::from_str(&text)
+            .with_context(|| format!("{} is not a list of exercises", path.display()))
     }
 
     /// Writes the file. Its folder exists, because it contains a run or the earlier file.

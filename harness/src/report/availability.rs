@@ -50,7 +50,7 @@ pub(super) fn figure(history: &History, windows: &[Window], end: u64) -> Markup 
         figure {
             figcaption { "Availability" (parts::key([("served", "answers"), ("unserved", "no answers")])) }
             p.quiet {
-                (sentence(&lanes))
+                (sentence(&lanes[0]))
                 @if lanes.iter().any(|lane| lane.gaps.len() > GAPS_MAX) { " Each line has only its " (GAPS_MAX) " longest periods." }
             }
             (frame.plot("Availability over time, overall and of each node", windows, &[], &body))
@@ -58,8 +58,7 @@ pub(super) fn figure(history: &History, windows: &[Window], end: u64) -> Markup 
     }
 }
 
-fn sentence(lanes: &[Lane]) -> String {
-    let Some(all) = lanes.first() else { return String::new() };
+fn sentence(all: &Lane) -> String {
     let lengths = || all.gaps.iter().map(|(begin, end)| end - begin);
     match all.gaps.len() {
         0 => "No long period was found in which no node answered.".to_owned(),

@@ -133,8 +133,7 @@ fn lines(op: &OpView<'_>, roles: &[StepRole<'_>]) -> Vec<Line> {
     };
     let all = mops.len();
     let role = |at: usize| roles.iter().find(|role| role.at == at);
-    let near = |at: usize| all <= LINES_MAX || role(at).is_some() || at + 1 < LINES_MAX;
-    let kept = (0..all).filter(|at| near(*at)).take(2 * LINES_MAX);
+    let kept = (0..all).filter(|at| all <= LINES_MAX || role(*at).is_some() || at + 1 < LINES_MAX);
     let line = |at: usize| Line { text: mop(&mops[at], role(at)), is_relevant: role(at).is_some() };
     let mut lines: Vec<Line> = kept.map(line).collect();
     if let Some(more @ 1..) = all.checked_sub(lines.len()) {

@@ -12,8 +12,8 @@ use quorate_checkers::value::Value;
 use quorate_checkers::verdict::Anomaly;
 use std::collections::BTreeMap;
 
-/// The maximum number of polls listed that missed an event.
-const MISSED_MAX: usize = 5;
+/// The maximum number of polls listed that missed an event, or a message of a log.
+pub(super) const MISSED_MAX: usize = 5;
 
 /// Plots the longest lag in each slice of time; returns nothing if nobody read a view.
 pub(super) fn lag(feeds: &[Feed<'_>], windows: &[Window], end: u64) -> Markup {

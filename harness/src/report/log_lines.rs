@@ -4,6 +4,7 @@
 //! records when that was. Log lines are stamped with the machine's clock, even if a fault skews
 //! the clock that the node reads. A line without a time belongs to the one before.
 
+use super::network::BEFORE;
 use super::{parts, text};
 use crate::run::results::{self, Began, file};
 use anyhow::{Context, Result};
@@ -20,8 +21,6 @@ const KEPT_MAX: usize = 4_000;
 const LINE_MAX: usize = 400;
 /// The maximum number of lines shown around an anomaly; earlier ones are omitted.
 const SHOWN_MAX: usize = 150;
-/// How long before an anomaly lines are shown, in nanoseconds.
-const BEFORE: u64 = 1_000_000_000;
 /// How long after an anomaly lines are shown, in nanoseconds.
 const AFTER: u64 = 100_000_000;
 

@@ -8,7 +8,7 @@ use crate::world::network::flow::merge_pairs;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
-/// How long before an anomaly the network is shown, in nanoseconds: the causes may lie there.
+/// How long before an anomaly network and logs are shown, in nanoseconds: causes may lie there.
 pub(super) const BEFORE: u64 = 1_000_000_000;
 /// The height of the lane for a pair of nodes.
 const LANE: f64 = 16.0;

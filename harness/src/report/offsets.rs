@@ -18,8 +18,6 @@ use std::collections::BTreeMap;
 const LOGS_MAX: usize = 4;
 /// The maximum number of readers in the plot; the busiest ones are shown.
 const READERS_MAX: usize = 6;
-/// The maximum number of polls listed that missed a message.
-const MISSED_MAX: usize = 5;
 const PANEL: f64 = 96.0;
 const GAP: f64 = 24.0;
 /// The width of a slice of time in percent. Each slice has a single mark, from its lowest to its
@@ -219,13 +217,13 @@ pub(super) fn path(
                 }
             }
             @for fault in parts::active(history, windows, when(&send), until) { li { (fault) } }
-            @for Poll { op, first, last, .. } in missed.iter().take(MISSED_MAX) {
+            @for Poll { op, first, last, .. } in missed.iter().take(feeds::MISSED_MAX) {
                 li {
                     (ops::moment(history, when(op))) ": client " (op.process()) " polls log " (log)
                     (node(op)) " and gets the offsets " (first) " to " (last) ", without it"
                 }
             }
-            @if let Some(more @ 1..) = missed.len().checked_sub(MISSED_MAX) {
+            @if let Some(more @ 1..) = missed.len().checked_sub(feeds::MISSED_MAX) {
                 li { "the same happens in " (text::count(more, "other poll")) }
             }
             @if let Some(op) = &last {

@@ -134,11 +134,8 @@ fn lay_out<'a>(frame: &Frame, shown: &[OpView<'a>], width: f64) -> Lanes<'a> {
         let label = label_among(op, shown);
         let x = frame.x(ops::start(op));
         // An operation with an unknown outcome may take effect at any later time.
-        let to = match (op.outcome, ops::end(op)) {
-            (EventType::Info, _) | (_, None) => 100.0,
-            (_, Some(end)) => frame.x(end),
-        };
-        let to = to.max(x + BAR_MIN);
+        let known = ops::end(op).filter(|_| op.outcome != EventType::Info);
+        let to = known.map_or(100.0, |end| frame.x(end)).max(x + BAR_MIN);
         let (from_px, to_px) = (x / 100.0 * width, to / 100.0 * width);
         let length = length(&label);
         let is_right_aligned = from_px + length > width && to_px >= length;

@@ -8,7 +8,6 @@ use axum::extract::Path as UrlPath;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 use tokio_util::io::{ReaderStream, SyncIoBridge};
@@ -51,8 +50,7 @@ fn file_name(path: &Path) -> String {
 fn write(folder: &Path, prefix: &str, out: impl Write) -> io::Result<()> {
     let mut zip = ZipWriter::new_stream(out);
     add(&mut zip, folder, prefix, 0)?;
-    let mut out = zip.finish()?.into_inner();
-    out.flush()
+    zip.finish()?.into_inner().flush()
 }
 
 /// Adds the content of a folder, sorted by name. Links are omitted.
@@ -62,15 +60,13 @@ fn add<W: Write>(
     prefix: &str,
     depth: usize,
 ) -> io::Result<()> {
-    let mut entries: Vec<fs::DirEntry> = fs::read_dir(folder)?.collect::<io::Result<_>>()?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let kind = entry.file_type()?;
-        let name = format!("{prefix}/{}", entry.file_name().to_string_lossy());
+    for path in results::list(folder)? {
+        let kind = path.symlink_metadata()?.file_type();
+        let name = format!("{prefix}/{}", path.file_name().unwrap_or_default().to_string_lossy());
         if kind.is_dir() && depth < DEPTH_MAX {
-            add(zip, &entry.path(), &name, depth + 1)?;
+            add(zip, &path, &name, depth + 1)?;
         } else if kind.is_file() {
-            let mut file = results::open(&entry.path())?;
+            let mut file = results::open(&path)?;
             let options = SimpleFileOptions::default()
                 .compression_method(CompressionMethod::Deflated)
                 .large_file(file.metadata()?.len() > LARGE);
