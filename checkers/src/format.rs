@@ -210,9 +210,13 @@ pub fn read(
     if format == Format::JepsenStore {
         return jepsen_store::read(&bytes, origin, options);
     }
+    // Java writes a log in the encoding of its platform. Zeros mean UTF-16 or binary data.
+    let is_lossy =
+        format == Format::JepsenLog && std::str::from_utf8(&bytes).is_err() && !bytes.contains(&0);
+    let bytes = if is_lossy { String::from_utf8_lossy(&bytes).as_bytes().to_vec() } else { bytes };
     let text: &str = &text_of(&bytes, origin)?;
     let result = match format {
-        Format::JepsenLog => log::read(text, options),
+        Format::JepsenLog => log::read(text, is_lossy, options),
         Format::Intervals => intervals::read(text),
         _ => maps::read(text, format, options),
     };

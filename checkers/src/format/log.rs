@@ -31,8 +31,12 @@ const FIELDS: &str = "quorate.fields - ";
 const TIMED_OUT: &str = "timed-out";
 const REFUSED: &str = "precondition-failed";
 
-/// Reads the lines of a log, and skips lines of other parts of Jepsen.
-pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
+/// An error with its offset in the text.
+type Fault = (usize, ReadErrorKind);
+
+/// Reads the lines of a log, and skips lines of other parts of Jepsen. If the text `is_lossy`,
+/// U+FFFD has replaced bytes. That is an error in data, where different values would become equal.
+pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> Result<ParsedHistory, Fault> {
     let mut names = Names::default();
     let mut notes = Notes::default();
     let mut drafts: Vec<Draft> = Vec::new();
@@ -47,19 +51,22 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
         let (at, whole) = (begin, line.ends_with('\n'));
         begin += line.len();
         let line = line.trim_end();
+        let check_data = |from: usize, to: usize| match line[from..to].find('\u{fffd}') {
+            Some(bad) if is_lossy => Err((at, ReadErrorKind::NotUtf8 { column: from + bad + 1 })),
+            _ => Ok(()),
+        };
         if let Some((_, map)) = line.split_once(FIELDS) {
+            check_data(0, line.len())?;
             fields = Scanner::new(map).next().ok().flatten();
             continue;
         }
         let Some(skip) = event_begin(line) else {
             let is_log = LEVELS.iter().any(|level| line.contains(level));
+            let begins_test = line.contains("jepsen.core") && line.contains("Running test");
             is_other |= is_log;
             match drafts.last().and_then(|draft| draft.error.as_ref()) {
                 _ if line.is_empty() => {}
-                _ if !drafts.is_empty()
-                    && line.contains("jepsen.core")
-                    && line.contains("Running test") =>
-                {
+                _ if begins_test && !drafts.is_empty() => {
                     return Err((at, super::syntax("a second test begins here; split the log")));
                 }
                 _ if is_log => notes.count("came from other parts of the log, which are ignored"),
@@ -77,7 +84,9 @@ pub(super) fn read(text: &str, options: Options) -> Result<ParsedHistory, (usize
             continue;
         };
         is_other = false;
-        let mut draft = line_draft(at, line, skip, &mut names)?;
+        let (mut draft, end) = line_draft(at, line, skip, &mut names)?;
+        // A refusal may have the value that was found.
+        check_data(skip, if line[end..].contains(REFUSED) { line.len() } else { end })?;
         // The line counts, because logs that people write by hand often end like this.
         if !whole && draft.kind == EventType::Ok && !line.ends_with([']', ')', '}', '"']) {
             notes.add("the last line has no line break; remove it if it was cut off");
@@ -140,16 +149,16 @@ fn add_fields(draft: &mut Draft, fields: Option<&Value>, names: &mut Names) {
     }
 }
 
-/// Parses the event of a line after its first `skip` bytes.
+/// Parses the event of a line after its first `skip` bytes. Also returns where its error begins.
 fn line_draft(
     at: usize,
     line: &str,
     skip: usize,
     names: &mut Names,
-) -> Result<Draft, (usize, ReadErrorKind)> {
+) -> Result<(Draft, usize), Fault> {
     let mut scanner = Scanner::new(line);
     scanner.seek(skip);
-    let mut form = |field: &'static str| -> Result<Value, (usize, ReadErrorKind)> {
+    let mut form = |field: &'static str| -> Result<Value, Fault> {
         let fault = |error: EdnError| {
             let field = Some(field.to_string());
             (at + error.at, ReadErrorKind::Syntax { column: 0, field, problem: error.problem })
@@ -165,7 +174,7 @@ fn line_draft(
         // An exception in the result of a fault is printed on several lines.
         Err(_) if process == Process::Nemesis && line.ends_with("#error {") => {
             let error = Some(Value::str(&line[skip..]));
-            return Ok(Draft { process: Some(process), error, ..Draft::new(at, kind, f) });
+            return Ok((Draft { process: Some(process), error, ..Draft::new(at, kind, f) }, skip));
         }
         value => value?,
     };
@@ -183,7 +192,7 @@ fn line_draft(
         (Ok(error), Ok(None)) => error,
         _ => Some(Value::str(rest)),
     };
-    Ok(Draft { process: Some(process), value, error, ..Draft::new(at, kind, f) })
+    Ok((Draft { process: Some(process), value, error, ..Draft::new(at, kind, f) }, scanner.at()))
 }
 
 /// Interprets the two conventions of the log. Returns whether it assumed a refusal.

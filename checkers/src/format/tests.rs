@@ -167,6 +167,23 @@ fn errors_name_the_line_and_the_problem() {
 }
 
 #[test]
+fn only_the_data_of_a_log_must_be_utf8() {
+    let count = |rest: &[u8]| {
+        let bytes = [&b"0 :invoke :read nil\n"[..], rest].concat();
+        let log = read(bytes.as_slice(), "h", Format::JepsenLog, Options::default());
+        log.map(|log| log.history.events().len()).map_err(|error| error.to_string())
+    };
+    assert_eq!(count(b"WARN \xbf\xcd\nCaused by: \xd5\xd2\n0 :ok :read 1\n"), Ok(2));
+    assert_eq!(count(b"INFO [\xbf] jepsen.util: 0 :info :read nil\tlost: \xbf\n\xd5\n"), Ok(2));
+    assert_eq!(count("0 :ok :read \"\u{fffd}\"\n".as_bytes()), Ok(2));
+    let refused = |column: usize| Err(format!("h:2: column {column}: not UTF-8"));
+    assert_eq!(count(b"0 :ok :read \"\xbf\"\n"), refused(14));
+    assert_eq!(count(b"0 :fail :read nil\t[:precondition-failed \"\xbf\"]\n"), refused(42));
+    assert_eq!(count(b"INFO  quorate.fields - {:node \"\xbf\"}\n"), refused(32));
+    assert_eq!(count(b"\xff\xfeI\0N\0"), refused(1));
+}
+
+#[test]
 fn torn_tail_of_json_lines_is_omitted_on_request() {
     let options = Options { allow_torn_tail: true, ..Options::default() };
     for (format, good, torn) in [
