@@ -37,6 +37,9 @@ use jepsen_maps::Notes;
 use std::borrow::Cow;
 use std::io::{self, Read, Write};
 
+/// An error has its offset in the text.
+type ParseResult<T> = Result<T, (usize, ReadErrorKind)>;
+
 crate::named_enum! {
     /// A file format for histories.
     pub enum Format {

@@ -29,7 +29,7 @@ mod tuples;
 
 pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 
-use super::{Options, syntax};
+use super::{Options, ParseResult, syntax};
 use crate::history::fields::{self, F, PROCESS, TYPE};
 use crate::history::{
     Builder, Event, EventType, Names, Nanos, ORIGINAL_INDEX, ORIGINAL_PROCESS, ORIGINAL_TIME,
@@ -173,7 +173,7 @@ pub(super) fn assemble(
     mut drafts: Vec<Draft>,
     options: Options,
     mut notes: Notes,
-) -> Result<ParsedHistory, (usize, ReadErrorKind)> {
+) -> ParseResult<ParsedHistory> {
     unpair_nemesis(&mut drafts, &mut notes);
     name_processes(&mut drafts, &mut notes)?;
     tuples::split(&mut drafts, options.has_gaps, &mut notes);
@@ -309,7 +309,7 @@ fn detach_unfinished(drafts: &mut [Draft], has_gaps: bool, notes: &mut Notes) {
 }
 
 /// Assigns a process to each event that has none.
-fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> Result<(), (usize, ReadErrorKind)> {
+fn name_processes(drafts: &mut [Draft], notes: &mut Notes) -> ParseResult<()> {
     let mut fresh = unused_processes(drafts);
     let mut open: Vec<(u64, Name, Value)> = Vec::new();
     // Go's `omitempty` drops the number 0. New processes would hide the order of that client.

@@ -16,10 +16,9 @@
 
 use super::edn::{EdnError, Scanner, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes};
-use super::{Format, Options, WriteError};
-use crate::history::fields;
+use super::{Format, Options, ParseResult, WriteError};
 use crate::history::{
-    EventType, EventView, History, Names, OpIndex, ParsedHistory, Process, ReadErrorKind,
+    EventType, EventView, History, Names, OpIndex, ParsedHistory, Process, ReadErrorKind, fields,
 };
 use crate::value::Value;
 use std::collections::BTreeMap;
@@ -31,12 +30,9 @@ const FIELDS: &str = "quorate.fields - ";
 const TIMED_OUT: &str = "timed-out";
 const REFUSED: &str = "precondition-failed";
 
-/// An error with its offset in the text.
-type Fault = (usize, ReadErrorKind);
-
 /// Reads the lines of a log, and skips lines of other parts of Jepsen. If the text `is_lossy`,
 /// U+FFFD has replaced bytes. That is an error in data, where different values would become equal.
-pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> Result<ParsedHistory, Fault> {
+pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> ParseResult<ParsedHistory> {
     let mut names = Names::default();
     let mut notes = Notes::default();
     let mut drafts: Vec<Draft> = Vec::new();
@@ -84,7 +80,7 @@ pub(super) fn read(text: &str, is_lossy: bool, options: Options) -> Result<Parse
             continue;
         };
         is_other = false;
-        let (mut draft, end) = line_draft(at, line, skip, &mut names)?;
+        let (mut draft, end) = draft_of(at, line, skip, &mut names)?;
         // A refusal may have the value that was found.
         check_data(skip, if line[end..].contains(REFUSED) { line.len() } else { end })?;
         // The line counts, because logs that people write by hand often end like this.
@@ -150,15 +146,10 @@ fn add_fields(draft: &mut Draft, fields: Option<&Value>, names: &mut Names) {
 }
 
 /// Parses the event of a line after its first `skip` bytes. Also returns where its error begins.
-fn line_draft(
-    at: usize,
-    line: &str,
-    skip: usize,
-    names: &mut Names,
-) -> Result<(Draft, usize), Fault> {
+fn draft_of(at: usize, line: &str, skip: usize, names: &mut Names) -> ParseResult<(Draft, usize)> {
     let mut scanner = Scanner::new(line);
     scanner.seek(skip);
-    let mut form = |field: &'static str| -> Result<Value, Fault> {
+    let mut form = |field: &'static str| -> ParseResult<Value> {
         let fault = |error: EdnError| {
             let field = Some(field.to_string());
             (at + error.at, ReadErrorKind::Syntax { column: 0, field, problem: error.problem })

@@ -4,13 +4,11 @@
 use super::edn::{self, write_keyword, write_value};
 use super::jepsen_maps::{self, Draft, Notes, TUPLES};
 use super::json::{self, Problem};
-use super::{Format, Options, syntax};
+use super::{Format, Options, ParseResult, syntax};
 use crate::history::{EventView, History, Names, ParsedHistory, Process, ReadErrorKind};
 use crate::value::{Value, write_json as write_json_value, write_string};
 use std::fmt::Write as _;
 use std::io::{self, Write};
-
-type ParseResult<T> = Result<T, (usize, ReadErrorKind)>;
 
 /// The state of reading a text.
 #[derive(Default)]

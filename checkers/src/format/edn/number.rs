@@ -26,7 +26,6 @@ fn parse(token: &str) -> Option<Value> {
         return Some(Number::of(&ratio)?.to_integer::<i128>().map_or(ratio, Value::integer));
     }
     let is_known = unsigned.strip_suffix('N').is_some_and(is_integer)
-        || is_integer(unsigned)
         || is_decimal(unsigned.strip_suffix('M').unwrap_or(unsigned));
     if is_known { number_value(text.trim_end_matches(['M', 'N'])) } else { None }
 }
