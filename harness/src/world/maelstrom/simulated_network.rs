@@ -390,15 +390,15 @@ impl State {
 
     /// Delivers a message to a node, or keeps it until the node has been initialized.
     fn deliver(&mut self, from: Endpoint, node: NodeId, number: u64, line: Bytes, now: Nanos) {
-        let is_reply = || {
+        let in_reply_to = || {
             let message = std::str::from_utf8(&line).ok().and_then(Value::from_json);
-            message.and_then(|message| message.get("body")?.get("in_reply_to").cloned()).is_some()
+            message.and_then(|message| message.get("body")?.get("in_reply_to").cloned())
         };
         if let Some(inbox) = self.inboxes.get_mut(&node)
             && from != Endpoint::Client(inbox.init_client)
             && match inbox.stage {
                 StartStage::Silent => true,
-                StartStage::Speaking => !is_reply(),
+                StartStage::Speaking => in_reply_to().is_none_or(|id| id.is_null()),
                 StartStage::Stalled => matches!(from, Endpoint::Client(_)),
                 StartStage::Ready => false,
             }
@@ -500,5 +500,9 @@ mod tests {
             network.advance(NodeId(2), stage);
             assert_eq!(std::iter::from_fn(|| restarted.try_recv().ok()).count(), 1);
         }
+        // Serde writes an absent field as `null`, which does not make a request a reply.
+        let mut speaking = network.open(NodeId(2), 8);
+        network.take(NodeId(2), r#"{"src":"n2","dest":"n2","body":{"in_reply_to":null}}"#);
+        assert!(speaking.try_recv().is_err());
     }
 }
