@@ -52,8 +52,8 @@ pub enum StartError {
     /// A client of a target file could not complete its first operation.
     #[error("{0}")]
     FirstOperation(String),
-    /// The user interrupted the start.
-    #[error("interrupted before the load began")]
+    /// The user interrupted the start, or a series of runs.
+    #[error("interrupted before the test was complete")]
     Interrupted,
 }
 

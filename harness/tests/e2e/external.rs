@@ -81,6 +81,7 @@ fn a_series_that_is_interrupted_between_runs_is_not_valid() {
     let verdict = Ran::from(child.wait_with_output().unwrap()).expect(2).verdict();
     assert_eq!(verdict["runs"][0]["valid"], true);
     assert_eq!(verdict["valid"], "unknown");
+    assert_eq!(verdict["why"], "interrupted before the test was complete");
     assert!(std::fs::read_to_string(path("r.xml")).unwrap().contains("<failure"));
 }
 
