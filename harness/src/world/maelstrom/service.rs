@@ -103,7 +103,9 @@ impl<'a> Request<'a> {
             Some("cas") => {
                 let wanted = body.get("create_if_not_exists");
                 let creates = can_create && wanted == Some(&Value::Bool(true));
-                Action::Cas { from: field("from")?, to: field("to")?, creates }
+                // As in Maelstrom. JavaScript omits the `undefined` value of a new key.
+                let from = body.get("from").unwrap_or(&Value::Null);
+                Action::Cas { from, to: field("to")?, creates }
             }
             _ => return Err(error(10, "this service supports only `read`, `write` and `cas`")),
         };
@@ -225,6 +227,8 @@ mod tests {
             assert_eq!(ask(create), r#"{"type":"cas_ok"}"#);
             assert_eq!(ask(r#"{"type":"read","key":"x"}"#), r#"{"type":"read_ok","value":[1]}"#);
             assert!(ask(r#"{"type":"cas","key":"x","from":0,"to":1}"#).contains("\"code\":22"));
+            let create = r#"{"type":"cas","key":"y","to":1,"create_if_not_exists":true}"#;
+            assert!(ask(create).contains("cas_ok") && ask(create).contains("\"code\":22"));
             assert_eq!(ask(r#"{"type":"write","key":7,"value":2}"#), r#"{"type":"write_ok"}"#);
             assert!(ask(r#"{"type":"write","key":7}"#).contains("\"code\":12"));
             assert!(ask(r#"{"type":"delete","key":7}"#).contains("\"code\":10"));
