@@ -148,9 +148,9 @@ fn print_counts(history: &History, plan: Option<&Plan>, style: Style) {
         }
         let counts: Vec<String> = faults.iter().map(|(f, n)| format!("{f} ×{n}")).collect();
         let shares = during_and_after_faults(history).map(|share| share.answered_share());
-        let shares = ["during faults", "after them"].iter().zip(shares);
-        let shares = shares.filter_map(|(when, share)| Some((when, 100.0 * share?)));
-        let shares = shares.map(|(when, share)| format!("; {share:.1} % answered {when}"));
+        let shares = ["during faults", "later"].iter().zip(shares).filter_map(|(when, share)| {
+            Some(format!("; sent {when}: {:.1} % eventually answered", 100.0 * share?))
+        });
         outln!("  {}  {}{}", style.dim("faults "), counts.join(", "), shares.collect::<String>());
     }
 }
