@@ -9,6 +9,7 @@
 //! A service may refuse the writes of a holder whose lease has expired (fencing). If a write fails,
 //! or times out after the lock was granted again, and no later one succeeds, the section is certain
 //! only until the last one that succeeded. A second holder after that makes the verdict unknown.
+//! So does a holder whose writes never succeeded, if it may have learned of its grant too late.
 //!
 //! A process holds a lock once at a time. A client that crashed may go on under another process
 //! number, so an operation of a process that does not hold the lock belongs to the last process
@@ -73,6 +74,11 @@ impl<'a> Section<'a> {
         if self.is_refused { Section { last: self.accepted, ..self } } else { self }
     }
 
+    /// Returns whether the lock may have passed on to `other` before the holder got its answer.
+    fn may_be_late(&self, other: &Self) -> bool {
+        self.accepted.is_none() && self.gave_up.is_some() && !other.acquire.precedes(&self.acquire)
+    }
+
     fn words(&self) -> String {
         let [begin, end] = self.span().map(moment);
         let holder = self.acquire.process();
@@ -123,7 +129,8 @@ pub fn check(history: &History) -> CheckerReport {
             sections[at - 1].is_refused |= sections[at - 1].gave_up > sections[at].acquire.end();
         }
         let name = || lock.map_or_else(String::new, |lock| format!(" {lock}"));
-        for [before, section] in overlaps(sections.iter().map(|section| section.certain())) {
+        let pairs = overlaps(sections.iter().map(|section| section.certain()));
+        for [before, section] in pairs.filter(|[before, it]| !it.may_be_late(before)) {
             with_two_holders.insert(lock);
             findings.add("two-holders", before.ops().chain(section.ops()), || {
                 let (name, first, second) = (name(), before.words(), section.words());
@@ -135,6 +142,7 @@ pub fn check(history: &History) -> CheckerReport {
         {
             findings.undecided(|| {
                 let (name, [old, new]) = (name(), pair.map(|it| it.acquire.process()));
+                let [old, new] = if pair[0].is_refused { [old, new] } else { [new, old] };
                 format!(
                     "client {new} got the lock{name} before client {old} released it, but the last \
                      writes of client {old} did not succeed, so it may have been fenced. If locks \

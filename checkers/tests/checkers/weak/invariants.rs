@@ -315,16 +315,32 @@ fn got(op: &OpView<'_>) -> bool {
     op.f().as_str() == "acquire" && op.output().is_some_and(Value::is_null)
 }
 
-/// Returns the event until which a client holds a lock: its release, or else its last write. If the
-/// service `fences`, and the last answer to a write was a failure, it is its last successful write.
-/// The same holds if its last write timed out after the lock was granted again.
-fn section_end(history: &History, acquire: &OpView<'_>, fences: bool) -> u32 {
+fn is_write(op: &OpView<'_>) -> bool {
+    op.f().as_str() == "write"
+}
+
+/// Returns the writes and the release that follow an acquire.
+fn section<'a>(history: &'a History, acquire: &OpView<'_>) -> Vec<OpView<'a>> {
     let same = |op: &OpView<'_>| op.key() == acquire.key() && op.process() == acquire.process();
     let later = history.ops().skip(acquire.position + 1).filter(same);
     let mut own: Vec<_> = later.take_while(|op| !got(op)).collect();
     own.retain(|op| op.f().as_str() != "acquire");
-    let is_write = |op: &OpView<'_>| op.f().as_str() == "write";
     own.truncate(own.iter().take_while(|op| is_write(op)).count() + 1);
+    own
+}
+
+/// Returns whether a client may have been fenced by a `rival` before its `acquire` was answered.
+fn is_overtaken(history: &History, acquire: &OpView<'_>, rival: &OpView<'_>) -> bool {
+    let writes: Vec<_> = section(history, acquire).into_iter().filter(is_write).collect();
+    let has_tried = !writes.is_empty() && writes.iter().all(|op| op.output().is_none());
+    has_tried && interval(acquire).0 < interval(rival).1
+}
+
+/// Returns the event until which a client holds a lock: its release, or else its last write. If the
+/// service `fences`, and the last answer to a write was a failure, it is its last successful write.
+/// The same holds if its last write timed out after the lock was granted again.
+fn section_end(history: &History, acquire: &OpView<'_>, fences: bool) -> u32 {
+    let mut own = section(history, acquire);
     let is_answer = |op: &OpView<'_>| is_write(op) && op.outcome != EventType::Info;
     let has_failed = own.iter().rfind(|op| is_answer(op)).is_some_and(|op| op.output().is_none());
     let is_late = own.last().filter(|op| is_write(op) && !is_answer(op)).is_some_and(|op| {
@@ -357,6 +373,7 @@ fn mutual_exclusion() {
             acquired.iter().all(|one| {
                 let held = interval(one).1..section_end(history, one, fences);
                 let others = acquired.iter().filter(|other| other.process() != one.process());
+                let others = others.filter(|it| !(fences && is_overtaken(history, it, one)));
                 others.filter(|it| it.key() == one.key()).all(|it| !held.contains(&interval(it).1))
             })
         };
