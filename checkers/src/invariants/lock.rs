@@ -28,7 +28,7 @@
 use super::{EventType, Findings, is_granted, results};
 use crate::findings::moment;
 use crate::history::{EventView, History, KeyGroup, OpIndex, OpView, Process};
-use crate::linearizable::{SharedFacts, falling_tokens, unclear_tokens};
+use crate::linearizable::{SharedFacts, falling_tokens, outcome, unclear_tokens};
 use crate::value::Value;
 use crate::verdict::CheckerReport;
 use std::collections::{BTreeMap, BTreeSet};
@@ -280,7 +280,7 @@ fn sections<'a>(
             }
             "write" => {
                 if let Some(section) = hold.and_then(|hold| open.get_mut(&hold)) {
-                    section.write(op);
+                    section.write(OpView { outcome: outcome(&op), ..op });
                 }
             }
             "release" => {
