@@ -63,10 +63,8 @@ pub fn check(history: &History) -> CheckerReport {
     let when = if is_healed { "After all faults had ended" } else { "At the end" };
     let (mut findings, mut latencies) = (Findings::new("convergence"), Vec::new());
     findings.need_real_time(history);
-    for adds in ["add", "broadcast"] {
-        findings.need_keys(&history.ops().filter(changes_or_shows), adds);
-    }
-    let (mut keys, mut diverged, mut nodes) = (0, 0_u64, BTreeSet::new());
+    findings.need_keys(&history.ops().filter(changes_or_shows), &["add", "broadcast"]);
+    let (mut keys, mut nodes) = (0, BTreeSet::new());
     let partition = history.by_key();
     for group in partition.groups() {
         let phase = KeyPhase::of(&group, begin);
@@ -98,7 +96,6 @@ pub fn check(history: &History) -> CheckerReport {
                     findings.undecided(|| undecided(group.key, final_phase::LEFT_OUT));
                 }
                 Ending::Diverged(one, other) => {
-                    diverged += 1;
                     findings.add("diverged", [one.op, other.op], || {
                         explain(group.key, when, one, other)
                     });
@@ -113,7 +110,7 @@ pub fn check(history: &History) -> CheckerReport {
     }
     latencies.sort_unstable();
     findings.detail("keys", keys);
-    findings.detail("diverged", diverged);
+    findings.detail("diverged", findings.figures.found.get("diverged").copied().unwrap_or(0));
     findings.detail("convergence_ms", serde_json::json!(Quantiles::of(&latencies)));
     findings.detail("nodes", json!(nodes));
     findings.report(keys, "no read of the final phase was answered")

@@ -51,7 +51,7 @@ pub fn check(history: &History) -> CheckerReport {
         .or_else(|| begin.is_none().then(|| "the history has no final phase".to_owned()));
     let (mut findings, mut totals) = (Findings::new("counter"), Totals::default());
     findings.need_real_time(history);
-    findings.need_keys(&history.ops().filter(changes_or_shows), "add");
+    findings.need_keys(&history.ops().filter(changes_or_shows), &["add"]);
     let Some(initial) = sum(history.initial()) else {
         return CheckerReport::unknown("the initial value is not a 64-bit integer".to_owned());
     };

@@ -55,18 +55,18 @@ impl Findings {
     pub(crate) fn need_keys<'a>(
         &mut self,
         ops: &(impl Iterator<Item = OpView<'a>> + Clone),
-        changes: &str,
+        changes: &[&str],
     ) {
         let change =
-            |keyed| ops.clone().find(|op| op.verb() == changes && op.key().is_some() == keyed);
+            |f: &str, keyed| ops.clone().find(|op| op.verb() == f && op.key().is_some() == keyed);
         let any = |keyed| {
             ops.clone().find(|op| op.key().is_some() == keyed && op.outcome != EventType::Fail)
         };
-        let lacking = match [true, false].map(change) {
+        let lacking = changes.iter().find_map(|f| match [change(f, true), change(f, false)] {
             [Some(_), None] => any(false),
             [None, Some(op)] => any(true).and(Some(op)),
             _ => None,
-        };
+        });
         if let Some(op) = lacking {
             let (f, index) = (op.f(), op.invoke.index);
             self.give_up(format!("the `{f}` at event {index} lacks the `key` of its object"));

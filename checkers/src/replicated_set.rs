@@ -114,7 +114,6 @@ struct Tally {
     attempts: u64,
     /// The number of elements and reads whose state is known.
     observed: usize,
-    duplicated: u64,
     stable_latencies: Vec<u64>,
     worst: Vec<(u64, String)>,
     missing_at: BTreeMap<String, u64>,
@@ -126,9 +125,7 @@ pub fn check(history: &History) -> CheckerReport {
     let unfinished = final_phase::unfinished(history);
     let mut findings = Findings::new("set").only(history, &["add", "broadcast", "remove", "read"]);
     findings.need_real_time(history);
-    for adds in ["add", "broadcast"] {
-        findings.need_keys(&history.ops().filter(changes_or_shows), adds);
-    }
+    findings.need_keys(&history.ops().filter(changes_or_shows), &["add", "broadcast"]);
     let mut tally = Tally::default();
     for group in history.by_key().groups() {
         let mut set = Set::new(history, &group, begin, &mut findings);
@@ -310,7 +307,6 @@ impl<'a> Set<'a> {
             }
             tally.count(self, element, &fate);
         }
-        tally.duplicated += self.twice.len() as u64;
         for (read, number) in &self.twice {
             let (element, op) = (&self.elements[*number], self.reads[*read].op);
             findings.add("duplicated-element", [op], || {
@@ -397,7 +393,8 @@ impl Tally {
         for name in Fate::ALL.iter().map(|fate| fate.name()).chain(["stale"]) {
             findings.detail(name, self.fates.get(name).copied().unwrap_or(0));
         }
-        findings.detail("duplicated", self.duplicated);
+        let duplicated = findings.figures.found.get("duplicated-element").copied();
+        findings.detail("duplicated", duplicated.unwrap_or(0));
         findings.figures.spread = Some(Quantiles::of(&self.stable_latencies));
         findings.detail("stable_latency_ms", serde_json::json!(findings.figures.spread));
         let worst = |(latency, what): &(u64, String)| json!([what, *latency as f64 / 1e6]);

@@ -59,7 +59,7 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     };
     let needs_open =
         |op: &OpView<'_>| op.outcome != Fail && op.verb() != "transfer" && !is_account(op);
-    findings.need_keys(&history.ops().filter(needs_open), "open");
+    findings.need_keys(&history.ops().filter(needs_open), &["open"]);
     let mut reads = 0;
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {

@@ -56,9 +56,7 @@ impl<'a> Table<'a> {
 /// must also show the rows whose insertion had ended before it began, and those of earlier reads.
 pub fn check(history: &History, are_current: bool) -> CheckerReport {
     let mut findings = Findings::new("causal-reverse").only(history, &["write", "insert", "read"]);
-    for changes in ["write", "insert"] {
-        findings.need_keys(&history.ops(), changes);
-    }
+    findings.need_keys(&history.ops(), &["write", "insert"]);
     findings.need_real_time(history);
     let (mut tables, mut stale, mut has_reverse) = (tables(history), Vec::new(), false);
     let (mut reads, has_known_start) = (0, history.has_known_start());

@@ -57,7 +57,7 @@ pub fn feeds(history: &History) -> Result<Vec<Feed<'_>>, String> {
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("feed");
     findings.need_real_time(history);
-    findings.need_keys(&history.ops(), "append");
+    findings.need_keys(&history.ops(), &["append"]);
     findings.need_empty_start(history);
     let (begin, mut polls) = (final_phase::complete(history), 0);
     let final_phase = begin.map(|event| event.index);

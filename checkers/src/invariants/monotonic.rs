@@ -57,7 +57,7 @@ pub fn check(history: &History) -> CheckerReport {
 fn check_from(history: &History, was_empty: bool) -> CheckerReport {
     let mut findings = Findings::new("monotonic").only(history, &["inc", "read"]);
     findings.need_real_time(history);
-    findings.need_keys(&history.ops(), "add");
+    findings.need_keys(&history.ops(), &["add"]);
     let initial = history.initial().as_int().or(was_empty.then_some(0));
     if initial.is_none() && !history.initial().is_null() {
         return CheckerReport::unknown("the initial value is not a 64-bit integer".to_owned());

@@ -92,7 +92,7 @@ type Missing = (Option<OpIndex>, usize);
 pub fn check(history: &History) -> CheckerReport {
     let mut findings = Findings::new("total-queue").only(history, &OPERATIONS);
     findings.need_real_time(history);
-    findings.need_keys(&history.ops(), "enqueue");
+    findings.need_keys(&history.ops(), &["enqueue"]);
     let mut counts = Counts::default();
     let unfinished = final_phase::unfinished(history);
     for group in history.by_key().groups() {
