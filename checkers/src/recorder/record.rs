@@ -75,6 +75,10 @@ fn apply_answer(event: &mut Event, answer: Value) {
             event.error = Some(Value::list([Value::str("precondition-failed")]));
         }
         (f, answer) if ASKS.contains(&verb(f, || &event.value)) => event.value = answer,
+        // A repeated argument would count as a sum or a fencing token, if other calls return those.
+        (f, Value::Null) if matches!(verb(f, || &event.value), "add" | "acquire") => {
+            event.value = Value::Null;
+        }
         // Without a result, the completion repeats the argument, as usual in histories.
         ("cas", Value::Bool(true)) | (_, Value::Null) => {}
         ("add" | "insert" | "remove" | "delete" | "contains", result @ Value::Bool(_)) => {

@@ -134,7 +134,21 @@ fn objects_accept_the_return_values_of_their_methods() {
     assert!(right(&permits(&yes)) && !right(&permits(&no)));
     let list = |seen: Value| [call("append", &one(), &none), call("read", &none, &seen)];
     assert!(right(&list([1].into())) && !right(&list([1, 1].into())));
+    let add = |amount: i64, sum: Value| ("add", Value::from(amount), sum);
+    let adds = [add(2, 2.into()), add(3, 5.into()), add(1, Value::Null), add(2, 8.into())];
+    assert!(right(&[&adds[..], &[call("read", &none, &8.into())]].concat()));
     assert!(!right(&[call("acquire", &none, &none), call("acquire", &none, &none)]));
+}
+
+#[test]
+fn holder_without_a_result_is_not_a_fencing_token() {
+    let recorder = Recorder::new();
+    recorder.invoke("acquire", 1).ok(Some(10));
+    recorder.invoke("acquire", 2).ok(None::<i32>);
+    recorder.invoke("release", 1).ok(());
+    recorder.invoke("acquire", 2).ok(Some(11));
+    let message = failure(|| recorder.assert_model("lock"));
+    assert!(message.contains("unclear which results mean success"), "{message}");
 }
 
 #[test]
