@@ -51,23 +51,22 @@ fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
         if drafts[..at].last().and_then(|it| draft.index?.checked_sub(it.index?)) > Some(1) {
             open.retain(|_, (_, key)| key.is_null());
         }
-        let invoked = open.remove(&draft.process).filter(|it| it.0 == &*draft.f).map(|it| it.1);
+        let f = draft.f.as_str();
+        let invoked = open.remove(&draft.process).filter(|it| it.0 == f).map(|it| it.1);
         match (draft.kind, pair(&draft.value)) {
             _ if draft.process == Some(Process::Nemesis) => {}
             _ if draft.key.is_some() => return false,
-            _ if &*draft.f == "init" && draft.value.is_null() => {}
-            (EventType::Invoke, Some((key, value))) if &*draft.f != "cas" || is_pair(value) => {
-                open.insert(draft.process, (&draft.f, key));
+            _ if f == "init" && draft.value.is_null() => {}
+            (EventType::Invoke, Some((key, it))) if f != "cas" || it.as_pair().is_some() => {
+                open.insert(draft.process, (f, key));
             }
             (EventType::Invoke, _) => return false,
-            (_, Some((key, _))) if invoked == Some(key) => {
-                *repeats.entry(&draft.f).or_default() += 1;
-            }
+            (_, Some((key, _))) if invoked == Some(key) => *repeats.entry(f).or_default() += 1,
             // Without indices, it is unknown where the gaps are.
             (_, Some(_))
                 if invoked.is_some_and(|it| !it.is_null()) && has_gaps && draft.index.is_none() =>
             {
-                *repeats.entry(&draft.f).or_default() -= 1;
+                *repeats.entry(f).or_default() -= 1;
             }
             (_, Some(_)) if invoked.is_some() => return false,
             (EventType::Ok, None) if !draft.value.is_null() => return false,
@@ -81,10 +80,6 @@ fn detected(drafts: &[Draft], has_gaps: bool) -> bool {
 /// Returns key and value if this can be a tuple.
 fn pair(value: &Value) -> Option<(&Value, &Value)> {
     value.as_pair().filter(|(key, _)| key.as_items().is_none() && key.as_map().is_none())
-}
-
-fn is_pair(value: &Value) -> bool {
-    value.as_list().is_some_and(|items| items.len() == 2)
 }
 
 /// Returns whether the pairs may name the holders of one lock, such as a node and a thread.
