@@ -431,7 +431,7 @@ impl State {
     /// replies, and records any other message as a protocol error.
     fn answer(&mut self, client: u64, from: Endpoint, envelope: Envelope) {
         let request = self.requests.get_mut(&client);
-        let of = envelope.body.get("in_reply_to").cloned();
+        let of = envelope.body.get("in_reply_to").filter(|id| !id.is_null()).cloned();
         let reply = request.filter(|request| of == Some(request.msg_id.into()));
         let why = match (reply, of) {
             (Some(request), _) => match request.reply.take() {
@@ -472,7 +472,7 @@ mod tests {
         let (members, epoch) = (vec![NodeId(1), NodeId(2)], Instant::now());
         let links = Links::new(&members, epoch, 0);
         let (network, log) = Default::default();
-        let (seed, events) = (Seed(1), std::sync::mpsc::channel().0);
+        let (seed, (events, reports)) = (Seed(1), std::sync::mpsc::channel());
         let network =
             SimulatedNetwork::new(Options { members, network, log, seed, epoch, events }, &links);
         let mut inbox = network.open(NodeId(1), 7);
@@ -504,5 +504,7 @@ mod tests {
         let mut speaking = network.open(NodeId(2), 8);
         network.take(NodeId(2), r#"{"src":"n2","dest":"n2","body":{"in_reply_to":null}}"#);
         assert!(speaking.try_recv().is_err());
+        network.take(NodeId(1), r#"{"src":"n1","dest":"c7","body":{"in_reply_to":null}}"#);
+        assert!(format!("{:?}", reports.try_recv()).contains(protocol::IGNORED_MESSAGE));
     }
 }
