@@ -225,7 +225,8 @@ impl ClientFactory {
         let mut client = self.create(deployment, nodes, thread)?;
         match &mut client {
             Client::BuiltIn(client) => {
-                let first_operation = FirstOperation::of(deployment, node);
+                let is_replica = client.writer(node) != node;
+                let first_operation = FirstOperation::of(deployment, node, is_replica);
                 let may_follow =
                     nodes.len() > 1 && deployment.client(node).starts_with(http::SCHEME);
                 let probe = &self.probe.request;
@@ -275,11 +276,10 @@ struct FirstOperation {
 }
 
 impl FirstOperation {
-    fn of(deployment: &Deployment, node: NodeId) -> FirstOperation {
+    fn of(deployment: &Deployment, node: NodeId, is_replica: bool) -> FirstOperation {
         let file = deployment.file();
         // A replica gets the tables of the run only after its lag.
-        let may_lag = deployment.client(node).contains("writes=");
-        let usual = if file.is_running() && !may_lag { FIRST_MAX_RUNNING } else { FIRST_MAX };
+        let usual = if file.is_running() && !is_replica { FIRST_MAX_RUNNING } else { FIRST_MAX };
         // A slow server may open its port long before it serves.
         let limit = file.ready_timeout.unwrap_or_default().max(usual);
         FirstOperation { node, limit, begun: Instant::now() }
@@ -310,7 +310,7 @@ async fn run_first_operation(
     node: NodeId,
     is_first: bool,
 ) -> Result<(), String> {
-    let mut first_operation = FirstOperation::of(deployment, node);
+    let mut first_operation = FirstOperation::of(deployment, node, false);
     loop {
         let failure = match client.try_probe(node).await {
             Ok(answer) => match failure_of(&answer) {

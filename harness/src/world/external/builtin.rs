@@ -111,7 +111,7 @@ impl Client {
     }
 
     /// Returns the node that receives the writes of a node's clients.
-    fn writer(&self, node: NodeId) -> NodeId {
+    pub(crate) fn writer(&self, node: NodeId) -> NodeId {
         let is_other = |writer| self.urls.get(&node) != Some(writer);
         if self.urls.get(&WRITER).is_some_and(is_other) { WRITER } else { node }
     }
