@@ -35,6 +35,7 @@ use quorate_workloads::answer;
 use quorate_workloads::generator::Invocation;
 use quorate_workloads::workload::Completion;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io;
 use std::process::ExitStatus;
@@ -248,10 +249,11 @@ impl CommandClient {
 
     /// Runs an operation. A process that fails to answer is stopped.
     async fn try_call(&mut self, job: &Operation) -> Result<Answer, CommandError> {
-        let (node, mut sent) = (job.node, job.clone());
+        let (node, mut sent) = (job.node, Cow::Borrowed(job));
         match job.request {
-            Request::Log(_) => sent.request = self.run_keys.request(sent.request),
-            _ => sent.invocation = self.run_keys.operation(&job.invocation),
+            _ if self.run_keys.prefix().is_empty() => {}
+            Request::Log(_) => sent.to_mut().request = self.run_keys.request(job.request.clone()),
+            _ => sent.to_mut().invocation = self.run_keys.operation(&job.invocation),
         }
         let Some(operation) = wire(&sent) else {
             return Ok(logs::local_answer(&job.request));
