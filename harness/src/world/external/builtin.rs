@@ -68,7 +68,8 @@ impl Client {
         let scheme = schemes::scheme(&format!("{}://", first.scheme()));
         let scheme = scheme.map_or(http::SCHEME, |scheme| scheme.name);
         let mut urls = urls.clone();
-        if let Some(address) = option(first, "writes").filter(|_| scheme != http::SCHEME) {
+        let writes = urls.values().find_map(|url| option(url, "writes"));
+        if let Some(address) = writes.filter(|_| scheme != http::SCHEME) {
             let writer = writer_url(&urls, &address);
             urls.insert(WRITER, writer.ok_or(format!("`{address}` is not HOST or HOST:PORT"))?);
         }
@@ -244,5 +245,9 @@ mod tests {
         ] {
             assert_eq!(writer_url(&urls, address), expected.map(url), "{address}");
         }
+        let replica = Url::parse("mysql://b/db?writes=a").unwrap();
+        let urls = BTreeMap::from([(NodeId(1), url("a")), (NodeId(2), replica)]);
+        let client = Client::at(&urls, CONNECT_MAX, None).unwrap();
+        assert_eq!([1, 2].map(|it| client.writer(NodeId(it))), [NodeId(1), WRITER]);
     }
 }

@@ -257,14 +257,17 @@ impl TargetFile {
         fill(&self.commands(1).client.unwrap_or_default(), options)
     }
 
-    /// Returns the scheme of the built-in client, and the query of its URL with these options.
+    /// Returns the scheme of the built-in client, and the joined queries of all its URLs with these
+    /// options. The lowest isolation level comes first, because the cluster guarantees no more.
     fn client_query(
         &self,
         options: &BTreeMap<String, String>,
     ) -> Option<(&'static schemes::Scheme, String)> {
-        let url = self.client_with(options);
-        let query = url.split_once('?').map_or("", |(_, query)| query);
-        Some((schemes::scheme(&self.client_url()?.0)?, query.to_owned()))
+        let urls = (1..=NODES_MAX).filter_map(|node| self.commands(node).client);
+        let query = |url: String| Some(fill(&url, options).split_once('?')?.1.to_owned());
+        let mut queries: Vec<String> = urls.filter_map(query).collect();
+        queries.sort_by_key(|query| sql::level(query).ok());
+        Some((schemes::scheme(&self.client_url()?.0)?, queries.join("&")))
     }
 
     /// Returns the file's options with the given values instead of their defaults. Rejects

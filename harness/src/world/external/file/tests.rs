@@ -48,6 +48,15 @@ fn only_the_nodes_of_a_run_need_commands() {
 }
 
 #[test]
+fn the_url_of_a_replica_weakens_the_promises() {
+    let text = "nodes = 2\nclient = 'postgres://a?isolation=serializable'\n\
+                node.n2.client = 'postgres://b?isolation=repeatable-read&writes=a'";
+    let promises = parse(text).unwrap().workloads(&BTreeMap::new());
+    assert_eq!(promises["append"], "snapshot-isolation");
+    assert!(!promises.contains_key("register"));
+}
+
+#[test]
 fn options_have_defaults_and_can_be_overridden() {
     let file =
         parse("client = 'c {sync} {n-max}'\noptions = { sync = true, n-max = 100 }").unwrap();
