@@ -5,16 +5,15 @@ use crate::sync::locked;
 use crate::world::client_threads::Caller;
 use crate::world::processes::{Processes, StartError};
 use crate::world::{Answer, Operation};
-use quorate_targets::api::kv::{self, Op};
 use quorate_targets::api::{Outcome, Request, Response};
-use serde_json::Value;
-use std::collections::BTreeMap;
+use quorate_targets::raft::Machine;
+use quorate_targets::replica::Index;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 /// All registers. They are linearizable because each operation holds the lock.
 #[derive(Clone, Default)]
-struct Registers(Arc<Mutex<BTreeMap<String, Value>>>);
+struct Registers(Arc<Mutex<Machine>>);
 
 /// Creates a world with this number of client threads.
 pub(super) fn start(threads: usize) -> Result<Processes, StartError> {
@@ -28,28 +27,8 @@ impl Caller for Registers {
         let Request::Kv(request) = operation.request else {
             return Answer::Outcome(Outcome::Refused("the null target has only registers".into()));
         };
-        let mut registers = locked(&self.0);
-        Answer::Outcome(Outcome::Answered(Response::Kv(apply(&mut registers, request.op))))
-    }
-}
-
-fn apply(registers: &mut BTreeMap<String, Value>, op: Op) -> kv::Response {
-    match op {
-        Op::Read { key } => {
-            kv::Response::Value { value: registers.get(&key).cloned().unwrap_or_default() }
-        }
-        Op::Write { key, value } => {
-            registers.insert(key, value);
-            kv::Response::Done
-        }
-        Op::Cas { key, old, new } => {
-            let seen = registers.get(&key).cloned().unwrap_or_default();
-            if seen != old {
-                return kv::Response::Mismatch { seen: Some(seen) };
-            }
-            registers.insert(key, new);
-            kv::Response::Done
-        }
+        let response = locked(&self.0).single(&request.op, Index(0));
+        Answer::Outcome(Outcome::Answered(Response::Kv(response)))
     }
 }
 

@@ -129,7 +129,8 @@ impl StateMachine for Machine {
 }
 
 impl Machine {
-    fn single(&mut self, op: &Op, index: Index) -> kv::Response {
+    /// Applies an operation on one key, as the log entry at `index`.
+    pub fn single(&mut self, op: &Op, index: Index) -> kv::Response {
         match op {
             Op::Read { key } => kv::Response::Value { value: self.values.get(key) },
             Op::Write { key, value } => {

@@ -4,9 +4,10 @@ use super::*;
 use crate::plan::nemesis::{Action, FaultKind, FaultOutcome};
 use crate::world::{World, WorldEvent};
 use quorate_checkers::history::Nanos;
+use quorate_targets::api::kv::{self, Op};
 use quorate_targets::node::NodeId;
 use quorate_workloads::generator::Invocation;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const SECOND: u64 = 1_000_000_000;
 
