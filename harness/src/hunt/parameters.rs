@@ -79,6 +79,7 @@ const RARE_WORKLOAD_OPTIONS: &[(&[&str], &str, &[&str])] = &[
     (&["append", "wr", "mini-txn", "log"], "key-count", &["2", "20"]),
     (&["append", "wr"], "max-txn-length", &["1", "10"]),
     (&["bank"], "accounts", &["2", "20"]),
+    (&["bank"], "negative-balances", &["yes"]),
     (&["set"], "type", &["or-set"]),
     (&["set"], "adds-per-key", &["5"]),
     (&["g-counter", "pn-counter", "session"], "keys", &["1", "20"]),
