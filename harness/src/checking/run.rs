@@ -1,7 +1,7 @@
 //! Checks whether a run tested what it planned to test.
 
 use crate::checking::share::{during_and_after_faults, faults_end, is_answered};
-use crate::plan::nemesis::windows;
+use crate::plan::nemesis::windows::{self, FaultEvent, fault_event};
 use quorate_checkers::checker::{BANK, CAUSAL_REVERSE, Case, Checker, LOCK};
 use quorate_checkers::history::{EventType, EventView, History, OpView};
 use quorate_checkers::value::Value;
@@ -53,7 +53,11 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
         return None;
     }
     if !windows::any_took_effect(case.history) {
-        let mut faults = case.history.nemesis();
+        let begins = |it: &EventView<'_>| matches!(fault_event(it.f()), FaultEvent::Begins(_));
+        let mut faults = case.history.nemesis().filter(begins).peekable();
+        if faults.peek().is_none() {
+            return Some("the load ended before the first fault; raise --time-limit".to_owned());
+        }
         let skipped = faults.find(|event| windows::outcome(*event) == Some("skipped"));
         let why = skipped.and_then(|event| event.error()?.as_str()).unwrap_or(
             "no process was stopped, no message was lost or delayed, and no clock was changed",

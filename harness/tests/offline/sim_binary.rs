@@ -257,6 +257,16 @@ fn a_planned_fault_that_never_happened_is_shown() {
 }
 
 #[test]
+fn a_run_that_ends_before_its_first_fault_says_so() {
+    let bench = tempfile::tempdir().unwrap();
+    // Faults wait for the accounts, which open only at the end.
+    let sim = "sim shards -t 1 -r 20 --nemesis kill --nemesis-interval 200ms --seed 13 \
+               --conditions random --workload-opt negative-balances=yes --target-opt patience-ms=5";
+    let text = expect(&quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>()), 2);
+    assert!(text.contains("the load ended before the first fault"), "{text}");
+}
+
+#[test]
 fn a_run_is_named_from_inside_its_folder() {
     let bench = tempfile::tempdir().unwrap();
     let sim = ["sim", "raft-kv", "--bug", "follower-read", "-t", "1", "--seed", "1"];
