@@ -189,7 +189,8 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
         let end = text[begin..].find(|c| !is_inner(c)).map_or(text.len(), |length| begin + length);
         at = end;
         let name = &text[begin..end];
-        if !is_secret(name) {
+        // The shell's folder is often followed by a colon: `docker run -v $PWD:/data`.
+        if !is_secret(name) || text[..end].ends_with("$PWD") {
             continue;
         }
         let rest = text[end..].trim_start_matches(['"', '\'']);
@@ -273,6 +274,7 @@ mod tests {
             "redis://:{password}@{ip}:1",
             "# a password is not needed",
             "--password-file x",
+            "PATH=$PWD:$PATH docker run -v \"$PWD\":/data",
             "psql --no-password -h db",
             "http://h:80/me@x",
             "password = ''\nclient = 'c'",
