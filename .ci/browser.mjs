@@ -334,8 +334,23 @@ const measure = async (browser, url) => {
   assert.ok(opened < OPEN_MS, `opened in ${opened} ms`);
 };
 
+/** The labels of the operations in pages that have only a few, one after the other. */
+const LABELS = {
+  'labels-results.html': ['add 2 → 7', 'read null'],
+};
+
+const compareLabels = async (browser, url, labels) => {
+  await browser.open(`${url}#op=0`);
+  for (const [at, label] of labels.entries()) {
+    assert.equal(await browser.run(text, '#details h3'), `Operation ${2 * at}: ${label}`);
+    await browser.press(']');
+  }
+  await browser.clean(url);
+};
+
 const useReport = async (browser, name) => {
   const url = `file://${resolve(reports, name)}`;
+  if (name in LABELS) return compareLabels(browser, url, LABELS[name]);
   await measure(browser, url);
   const has = async (selector) => (await browser.run(count, selector)) > 0;
   if (await has('#stage:not([hidden])')) {

@@ -4,6 +4,7 @@
 /** What `timeline.rs` passes to the scripts besides the operations; `start` reads it. */
 let data;
 const OUTCOMES = ['ok', 'fail', 'info', 'info'];
+const READS = ['read', 'get', 'r'];
 const OPEN = 3, KEY = 4, NODE = 8, WHOLE = 16, EXTRA = 32;
 
 /** Uses the browser's own decoder if there is one, which is ten times as fast. */
@@ -135,7 +136,10 @@ const label = (ops, op) => {
   else if (ok) {
     let result = valueText(ops, ops.output[op], ops.input[op]);
     if (ops.flags[op] & WHOLE) result = resultText(result);
-    if (result !== 'null') shown = result;
+    // As in the pictures, a plain result makes sense only beside its argument: `add 2 → 7`.
+    const isPlain = shown !== 'null' && result !== shown && !/^[[{…]/.test(result);
+    if (READS.includes(f) && !shown.startsWith('[')) shown = result;
+    else if (result !== 'null') shown = isPlain ? `${shown} → ${result}` : result;
   }
   if (shown === 'null' && !ok) shown = '';
   const words = f === 'txn' && shown ? stepsText(shown) : `${f} ${shown}`.trim();
