@@ -337,6 +337,7 @@ const measure = async (browser, url) => {
 /** The labels of the operations in pages that have only a few, one after the other. */
 const LABELS = {
   'labels-results.html': ['add 2 → 7', 'read null'],
+  'labels-digits.html': ['append 1 1800000000000000001'],
 };
 
 const compareLabels = async (browser, url, labels) => {

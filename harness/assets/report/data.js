@@ -107,10 +107,14 @@ const plain = (json) => {
   }
 };
 
+/** Parses JSON for `JSON.stringify`. Numbers keep all their digits if the browser supports that. */
+const parseExactly = (json) =>
+  JSON.parse(json, (_, value, context) => (typeof value === 'number' && JSON.rawJSON ? JSON.rawJSON(context.source) : value));
+
 /** Formats the steps of a transaction: `append x 3, r y [1,2]`. */
 const stepsText = (json) => {
   try {
-    return JSON.parse(json).map((step) => step.map((part) => (typeof part === 'string' ? part : JSON.stringify(part))).join(' ')).join(', ');
+    return parseExactly(json).map((step) => step.map((part) => (typeof part === 'string' ? part : JSON.stringify(part))).join(' ')).join(', ');
   } catch {
     return json;
   }
@@ -159,7 +163,7 @@ const lines = (ops, op) => {
   const node = ops.node[op] ? `,"node":${JSON.stringify(nodeOf(ops, op))}` : '';
   let error = ops.error[op] ? valueText(ops, ops.error[op], 0) : '', extra = '';
   if (flags & EXTRA) {
-    const parts = open ? [null, JSON.parse(error)] : JSON.parse(error);
+    const parts = open ? [null, parseExactly(error)] : parseExactly(error);
     extra = ',' + JSON.stringify(parts[1]).slice(1, -1);
     error = parts[0] === null ? '' : JSON.stringify(parts[0]);
   }
