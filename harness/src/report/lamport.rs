@@ -166,16 +166,15 @@ fn between_nodes(messages: &[Message]) -> Vec<&Message> {
 /// Returns the messages that do not just repeat an earlier one on their link.
 fn without_repetitions<'a>(sources: &Sources<'_>, messages: &[&'a Message]) -> Vec<&'a Message> {
     let mut changes = changes(sources).into_iter().peekable();
-    let mut shown: BTreeMap<(&str, &str), BTreeSet<String>> = BTreeMap::new();
+    let mut shown: BTreeMap<(&str, &str), BTreeSet<(bool, String)>> = BTreeMap::new();
     let mut distinct = Vec::new();
     for message in messages {
         while let Some((_, node)) = changes.next_if(|(time, _)| *time <= message.sent) {
             shown.retain(|(from, to), _| *from != node && *to != node);
         }
         let words = message.text.chars().filter(|c| !c.is_ascii_digit());
-        let form: String = message.kind.chars().chain(words).collect();
         let lost = message.fate != Fate::Delivered;
-        let form = format!("{lost}{form}");
+        let form = (lost, message.kind.chars().chain(words).collect::<String>());
         if shown.entry((&message.from, &message.to)).or_default().insert(form) {
             distinct.push(*message);
         }
