@@ -91,11 +91,11 @@ fn complete(
 
 /// Resolves the plan of an earlier run with the current target file, which may have changed.
 pub(in crate::cli) fn resolve_again(mut plan: Plan) -> Result<Run> {
-    let SubjectKind::External(External { argument, remote, .. }) = plan.subject_kind() else {
+    let SubjectKind::External(External { argument, file, remote, .. }) = plan.subject_kind() else {
         return Run::new(plan, None);
     };
-    let file = Path::new(argument);
-    if file.extension().is_some_and(|name| name == "toml") && !file.is_file() {
+    let path = Path::new(argument);
+    if path.extension().is_some_and(|name| name == "toml") && !path.is_file() {
         return Err(usage_error(format!(
             "there is no target file {argument} in this folder; repeat the run where it was started"
         )));
@@ -113,8 +113,11 @@ pub(in crate::cli) fn resolve_again(mut plan: Plan) -> Result<Run> {
     let operation_timeout = Some(plan.limits.operation).filter(|it| !it.is_zero());
     let args = RunOptions { workload, nodes, operation_timeout, ..RunOptions::default() };
     let current = external(&target, &args, plan.target_options.clone())?;
+    // The run may have had `--recovery`, so its time stays unless that of the file has changed.
+    let is_new = TargetFile::parse(file, path).is_ok_and(|it| it.recovery != target.file.recovery);
+    let recovery = if is_new { current.limits.recovery } else { plan.limits.recovery };
     plan.external = current.external;
-    plan.limits = Limits { recovery: plan.limits.recovery, ..current.limits };
+    plan.limits = Limits { recovery, ..current.limits };
     Run::new(plan, Some(target.file))
 }
 

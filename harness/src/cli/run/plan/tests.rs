@@ -89,6 +89,11 @@ fn options_and_flags_change_what_a_target_file_says() {
     ] {
         assert!(error(&line).contains(part), "{}", error(&line));
     }
+    let kept = resolve(&line(" --recovery 2s")).unwrap().plan;
+    for (change, seconds) in [("timeout = 7", 2), ("recovery = 90", 90)] {
+        std::fs::write(&path, format!("{text}\n{change}")).unwrap();
+        assert_eq!(resolve_again(kept.clone()).unwrap().plan.limits.recovery.as_secs(), seconds);
+    }
 }
 
 #[test]
