@@ -53,6 +53,9 @@ pub fn main(args: &Args) -> Result<ExitCode> {
                     outln!();
                 }
                 print(&name, &rows);
+                if name == "workloads" {
+                    outln!("\nTo set an option: quorate run raft-kv --workload-opt keys=10");
+                }
             }
         }
     }

@@ -333,6 +333,7 @@ fn the_list_of_workloads_explains_their_options() {
     let text = expect(&quorate(bench().path(), &["list", "workloads"]), 0);
     let line = text.lines().find(|line| line.contains("accounts=8")).unwrap();
     assert!(line.ends_with("  number of accounts"), "{line}");
+    assert!(text.contains("--workload-opt keys=10"), "{text}");
 }
 
 /// Simulates a run and returns its folder.
