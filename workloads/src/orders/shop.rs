@@ -115,15 +115,12 @@ impl Shop {
     }
 
     fn account(&mut self) -> Invocation {
-        if self.rng.random_ratio(1, 2) {
-            Invocation::new("balance")
-                .key(self.customers.draw(&mut self.rng, 0))
-                .at(self.node_of("payments"))
+        let (f, names, service) = if self.rng.random_ratio(1, 2) {
+            ("balance", &mut self.customers, "payments")
         } else {
-            Invocation::new("stock")
-                .key(self.items.draw(&mut self.rng, 0))
-                .at(self.node_of("inventory"))
-        }
+            ("stock", &mut self.items, "inventory")
+        };
+        Invocation::new(f).key(names.draw(&mut self.rng, 0)).at(self.node_of(service))
     }
 
     /// Returns an operation on an order, for one of the two nodes that may lead.
