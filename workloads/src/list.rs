@@ -63,7 +63,7 @@ impl Workload for List {
     }
 
     fn encode(&self, invocation: &Invocation, session: Session) -> Request {
-        let key = invocation.key.as_ref().and_then(Value::as_str).unwrap_or_default().to_owned();
+        let key = invocation.key_name();
         Request::Log(match invocation.value.as_int() {
             Some(value) => log::Request::Send { key, value: value.into(), session: Some(session) },
             None => log::Request::Poll { key, from: 0 },

@@ -22,6 +22,7 @@ use crate::generator::{Combine, Context, Generator, Invocation, Next};
 use crate::options::{OptionError, OptionSpec, Options};
 use crate::txn::keys::{KEY_COUNT, KeyOptions, Keys, MAX_WRITES_PER_KEY};
 use crate::workload::{Completion, Workload};
+use quorate_checkers::final_phase::key_text;
 use quorate_checkers::history::{Event, EventType, Events, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::api::kv::Session;
@@ -107,7 +108,7 @@ impl Log {
     fn step(&self, step: &Value, session: Session) -> log::Request {
         if let Some([_, key, value]) = step.as_list() {
             return log::Request::Send {
-                key: text(key),
+                key: key_text(key),
                 value: value.into(),
                 session: Some(session),
             };
@@ -120,10 +121,6 @@ impl Log {
         let from = client.and_then(|client| client.next.get(key)).copied().unwrap_or(0);
         log::Request::Poll { key: key.to_owned(), from }
     }
-}
-
-fn text(key: &Value) -> String {
-    key.as_str().unwrap_or_default().to_owned()
 }
 
 /// Returns the name of a log, which is a string.
@@ -158,11 +155,11 @@ impl Workload for Log {
         Request::Log(match (&*invocation.f, argument.as_map()) {
             ("assign", Some([(key, from)])) => {
                 let from = from.as_int().and_then(|from| from.try_into().ok());
-                log::Request::Assign { key: text(key), from }
+                log::Request::Assign { key: key_text(key), from }
             }
             ("subscribe", ..) => log::Request::Subscribe { member: session.client },
             ("assign", _) => {
-                let key = items.first().map(text).unwrap_or_default();
+                let key = items.first().map(key_text).unwrap_or_default();
                 log::Request::Assign { key, from: None }
             }
             ("txn", _) => {

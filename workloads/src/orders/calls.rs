@@ -33,14 +33,11 @@ pub(super) fn node_of(service: &str) -> NodeId {
     }
 }
 
-fn text(value: Option<&Value>) -> String {
-    value.and_then(Value::as_str).unwrap_or_default().to_owned()
-}
-
 /// Converts an operation to a request. Unknown operations become reads.
 pub fn encode(invocation: &Invocation) -> api::Request {
-    let key = text(invocation.key.as_ref());
+    let key = invocation.key_name();
     let field = |name| invocation.value.get(name);
+    let text = |name| field(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let number = |name| {
         let number = field(name).and_then(Value::as_int);
         number.and_then(|number| u32::try_from(number).ok()).unwrap_or_default()
@@ -48,11 +45,11 @@ pub fn encode(invocation: &Invocation) -> api::Request {
     api::Request::Orders(match &*invocation.f {
         "place" => Request::Place(Order {
             id: key,
-            customer: text(field("customer")),
-            item: text(field("item")),
+            customer: text("customer"),
+            item: text("item"),
             quantity: number("quantity"),
             amount: number("amount"),
-            address: text(field("address")),
+            address: text("address"),
         }),
         "cancel" => Request::Cancel { order: key },
         "balance" => Request::Balance { customer: key },
