@@ -148,6 +148,14 @@ fn external(
             "--bug {bug}: only bundled databases have built-in bugs, not {argument}"
         )));
     }
+    let has_names = file.site.as_ref().is_some_and(|site| site.services().is_some());
+    let nodes =
+        catalog::cluster_size(name, if has_names { None } else { args.size()? }, file.nodes)?;
+    if remote.is_some() && nodes != file.nodes {
+        return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
+    }
+    let mut file = file.clone();
+    file.nodes = nodes; // Only the nodes of this run weaken the promises.
     let options = file.with_options(&target_options).map_err(usage_error_from)?;
     let promises = file.workloads(&options);
     let mut listed = workloads::WORKLOADS.iter().map(|entry| entry.name);
@@ -167,12 +175,6 @@ fn external(
         let others = others.collect::<Vec<_>>().join(", ");
         errln!("running the workload {wanted}; choose another with --workload: {others}");
     }
-    let has_names = file.site.as_ref().is_some_and(|site| site.services().is_some());
-    let nodes =
-        catalog::cluster_size(name, if has_names { None } else { args.size()? }, file.nodes)?;
-    if remote.is_some() && nodes != file.nodes {
-        return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
-    }
     file.check_nodes(nodes).map_err(|why| usage_error(format!("{argument}: {why}")))?;
     let mut plan = Plan::new(name, entry.name, nodes);
     for (name, value) in target_options {
@@ -190,7 +192,7 @@ fn external(
     plan.limits.operation = args.operation_timeout.unwrap_or_default();
     plan.limits.drain += args.operation_timeout.unwrap_or(file.timeout);
     plan.limits.recovery = file.recovery.unwrap_or(plan.limits.recovery);
-    let presentation = Presentation::of(file);
+    let presentation = Presentation::of(&file);
     let (argument, file, remote) = (argument.clone(), text.clone(), remote.clone());
     plan.external = Some(External { argument, file, promise, promises, remote, presentation });
     Ok(plan)

@@ -263,7 +263,7 @@ impl TargetFile {
         &self,
         options: &BTreeMap<String, String>,
     ) -> Option<(&'static schemes::Scheme, String)> {
-        let urls = (1..=NODES_MAX).filter_map(|node| self.commands(node).client);
+        let urls = (1..=self.nodes).filter_map(|node| self.commands(node).client);
         let query = |url: String| Some(fill(&url, options).split_once('?')?.1.to_owned());
         let mut queries: Vec<String> = urls.filter_map(query).collect();
         queries.sort_by_key(|query| sql::level(query).ok());

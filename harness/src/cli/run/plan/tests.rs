@@ -97,6 +97,20 @@ fn options_and_flags_change_what_a_target_file_says() {
 }
 
 #[test]
+fn only_the_nodes_of_a_run_weaken_its_promise() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("my.toml");
+    let text = "nodes = 2\nstart = 's'\nclient = 'postgres://{ip}/db'\n\
+                node.n2.client = 'postgres://{ip}/db?isolation=repeatable-read'\n\
+                node.n3.client = 'postgres://{ip}/db?isolation=read-committed'";
+    std::fs::write(&path, text).unwrap();
+    for (nodes, model) in [(1, "serializable"), (2, "snapshot-isolation"), (3, "read-committed")] {
+        let line = format!("{} -w append --nemesis kill -n {nodes}", path.display());
+        assert_eq!(resolve(&line).unwrap().plan.external.unwrap().promise, model);
+    }
+}
+
+#[test]
 fn a_target_file_chooses_its_default_faults() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("my.toml");
