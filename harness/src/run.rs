@@ -52,6 +52,8 @@ pub struct Run {
     pub workload: Box<dyn Workload>,
     /// What the history is checked against.
     pub request: Request,
+    /// Whether slow restarts extend the time limit, instead of pushing the last faults beyond it.
+    pub completes_schedule: bool,
 }
 
 /// A finished run.
@@ -85,7 +87,7 @@ impl Run {
         if plan.command.is_empty() {
             plan.command = plan.command_line();
         }
-        Ok(Run { plan, subject, workload, request })
+        Ok(Run { plan, subject, workload, request, completes_schedule: false })
     }
 
     /// Carries the run out in an empty folder. Shows its progress on stderr, unless it is `quiet`.

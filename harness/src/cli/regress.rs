@@ -69,5 +69,6 @@ fn files(path: &Path) -> Result<Vec<PathBuf>> {
 fn read(path: &Path) -> Result<Run> {
     let mut plan = results::parse_plan(path, fs::read_to_string(path))?;
     plan.command = format!("quorate regress {}", quote(&path.display().to_string()));
-    resolve_again(plan).map_err(|error| usage_error(format!("{}: {error:#}", path.display())))
+    let run = resolve_again(plan).map(|run| Run { completes_schedule: true, ..run });
+    run.map_err(|error| usage_error(format!("{}: {error:#}", path.display())))
 }

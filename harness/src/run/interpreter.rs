@@ -66,7 +66,7 @@ pub struct Interpreter<'a> {
     clients: Clients,
     /// The name of the fault action in progress, and when it began.
     injecting: Option<(&'static str, Nanos)>,
-    /// How much later than planned the remaining faults come.
+    /// How long the fault actions of this phase have taken.
     delay: Duration,
     since_change: SinceChange,
     /// The user wants the run to end.
@@ -144,7 +144,11 @@ impl<'a> Interpreter<'a> {
         self.note(MAIN_PHASE, Value::Null)?;
         // A script ends by itself.
         let length = if is_generated { length } else { Duration::MAX };
-        self.interpret(&mut load.time_limit(length), &schedule, Duration::MAX)?;
+        if self.run.completes_schedule && !self.run.plan.is_simulated() {
+            self.interpret(load, &schedule, length)?;
+        } else {
+            self.interpret(&mut load.time_limit(length), &schedule, Duration::MAX)?;
+        }
         self.wait(load, Duration::MAX, |this| this.injecting.is_none())?;
         for kind in self.run.plan.faults() {
             self.inject(&Action::End(kind))?;
@@ -212,30 +216,32 @@ impl<'a> Interpreter<'a> {
     }
 
     /// The main loop. Runs a generator until it is done, `limit` has passed, or the run is over,
-    /// and injects the faults meanwhile. Operations may still be in progress at the end.
+    /// and injects the faults meanwhile. The time that their actions take is added to `limit`.
+    /// Operations may still be in progress at the end.
     fn interpret(
         &mut self,
         generator: &mut dyn Generator,
         mut faults: &[Scheduled],
         limit: Duration,
     ) -> Result<()> {
-        let begin = self.world.now();
-        let deadline = after(begin, limit);
+        let (begin, mut preparation) = (self.world.now(), Duration::ZERO);
+        self.delay = Duration::ZERO;
         loop {
-            let now = self.tick()?;
+            let (now, begin) = (self.tick()?, after(begin, self.delay));
+            let deadline = after(begin, self.injecting.map_or(limit, |_| Duration::MAX));
             if self.is_over() || now >= deadline {
                 return Ok(());
             }
             let mut until = after(now, TICK).min(deadline);
             if let (None, [next, later @ ..]) = (self.injecting, faults) {
-                let due = after(begin, Duration::from_millis(next.at_ms) + self.delay);
+                let due = after(begin, Duration::from_millis(next.at_ms) + preparation);
                 if due > now {
                     until = until.min(due);
                 } else if self.run.workload.is_prepared(self.recorder.events()) {
                     self.inject(&next.action)?;
                     faults = later;
                 } else {
-                    self.delay += TICK;
+                    preparation += TICK;
                 }
             }
             let context = Context { time: now, threads: &self.clients.threads };

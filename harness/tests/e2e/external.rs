@@ -120,6 +120,20 @@ fn repeated_runs_stop_at_the_first_violation() {
     assert!(repeated.expect(0).stdout.contains("1 run: 1 valid"), "{}", repeated.stdout);
 }
 
+#[test]
+fn regress_leaves_out_no_fault_if_restarts_are_slow() {
+    let bench = with_example();
+    let path = |name: &str| bench.folder.path().join(name);
+    run(&bench, "store.toml", &["-n", "1", "-t", "4", "--nemesis", "kill", "--seed", "1"]);
+    std::fs::copy(bench.latest().join("plan.json"), path("kept.json")).unwrap();
+    let file = std::fs::read_to_string(path("store.toml")).unwrap();
+    let slow = file.replace("python3 store.py", "sleep 4; python3 store.py");
+    std::fs::write(path("store.toml"), slow).unwrap();
+    bench.quorate(&["regress", "kept.json", "--quiet"]).expect(0);
+    let is_kill = |event: &Value| event["f"] == "kill" && event["outcome"] == "installed";
+    assert_eq!(bench.history().into_iter().filter(is_kill).count(), 2);
+}
+
 /// An ordinary user must be able to run Quorate, even if root runs the tests.
 #[test]
 fn an_ordinary_user_can_run_a_target_file() {
