@@ -64,14 +64,6 @@ pub struct Failure {
     pub at: u64,
 }
 
-/// The state of the cluster at the end of a tick.
-struct Snapshot {
-    time: Nanos,
-    leaders: usize,
-    term_gap: u64,
-    silent: usize,
-}
-
 /// Simulates a plan in memory. The checkers use one thread.
 pub fn carry_out(plan: &Plan, detail: Detail) -> Result<Trial> {
     let mut run = Run::new(plan.clone(), None)?;
@@ -79,15 +71,8 @@ pub fn carry_out(plan: &Plan, detail: Detail) -> Result<Trial> {
     let mut world = Simulated::new(target, conditions, plan, Some(detail))?;
     let mut recorder = Recorder::default();
     let mut snapshots = Vec::new();
-    let members = usize::from(plan.nodes);
-    let mut observer = |State { time, statuses, .. }: &State<'_>, _: &Recorder| {
-        let terms = || statuses.values().map(|status| status.term);
-        snapshots.push(Snapshot {
-            time: *time,
-            leaders: statuses.values().filter(|status| status.role == "leader").count(),
-            term_gap: terms().max().unwrap_or(0) - terms().min().unwrap_or(0),
-            silent: members.saturating_sub(statuses.len()),
-        });
+    let mut observer = |state: &State<'_>, _: &Recorder| {
+        snapshots.push((state.time, snapshot(state, plan.nodes)));
         Ok(())
     };
     let mut interpreter = Interpreter::new(&mut run, &mut world, &mut recorder);
@@ -165,16 +150,29 @@ pub fn reason(anomaly: &Anomaly) -> &str {
     if by_kind { &anomaly.kind } else { &anomaly.checker }
 }
 
-/// Hashes the situation in each time window: the number of leaders, the difference between terms,
-/// the number of silent nodes, the active faults, and the errors that clients got. Each pair of
-/// successive windows has a hash too, because the order of situations matters.
-fn windows(history: &History, snapshots: &[Snapshot]) -> Vec<u64> {
+/// Summarizes the cluster at the end of a tick: the number of leaders, the difference between
+/// terms, and the number of silent nodes.
+fn snapshot(State { statuses, .. }: &State<'_>, nodes: u16) -> String {
+    let leaders = statuses.values().filter(|status| status.role == "leader").count();
+    let terms = || statuses.values().map(|status| status.term);
+    let gap = match terms().max().unwrap_or(0) - terms().min().unwrap_or(0) {
+        gap @ 0..=3 => gap,
+        4..=8 => 4,
+        _ => 5,
+    };
+    let silent = usize::from(nodes).saturating_sub(statuses.len()).min(3);
+    format!("{leaders} {gap} {silent}")
+}
+
+/// Hashes the situation in each time window: the snapshot, the active faults, and the errors that
+/// clients got. Each pair of successive windows has a hash too, because their order matters.
+fn windows(history: &History, snapshots: &[(Nanos, String)]) -> Vec<u64> {
     let mut events = history.events().iter().peekable();
     let mut active: BTreeSet<FaultKind> = BTreeSet::new();
     let mut hashes = Vec::new();
-    for snapshot in snapshots.iter().filter(|snapshot| snapshot.time.0 % WINDOW < WINDOW / 2) {
+    for (time, snapshot) in snapshots.iter().filter(|(time, _)| time.0 % WINDOW < WINDOW / 2) {
         let mut errors = BTreeSet::new();
-        while let Some(event) = events.next_if(|event| event.time() <= snapshot.time) {
+        while let Some(event) = events.next_if(|event| event.time() <= *time) {
             if event.process() == Process::Nemesis {
                 match windows::fault_event(event.f()) {
                     FaultEvent::Begins(kind) => active.extend(kind.parse::<FaultKind>().ok()),
@@ -185,14 +183,7 @@ fn windows(history: &History, snapshots: &[Snapshot]) -> Vec<u64> {
                 errors.insert(format!("{:?} {:?}", event.kind(), label.to_string()));
             }
         }
-        let gap = match snapshot.term_gap {
-            gap @ 0..=3 => gap,
-            4..=8 => 4,
-            _ => 5,
-        };
-        let text =
-            format!("{} {gap} {} {active:?} {errors:?}", snapshot.leaders, snapshot.silent.min(3));
-        hashes.push(fnv1a(text.as_bytes()));
+        hashes.push(fnv1a(format!("{snapshot} {active:?} {errors:?}").as_bytes()));
     }
     let pairs: Vec<u64> = hashes.windows(2).map(|pair| pair[0].rotate_left(17) ^ pair[1]).collect();
     hashes.extend(pairs);
