@@ -8,6 +8,7 @@ use quorate_checkers::transactions::{
     AnomalyKind, IfOrderUnknown, KeyRules, KindSet, Options, isolation,
 };
 use quorate_targets::names::UnknownName;
+use std::collections::BTreeSet;
 
 pub(super) const OTHER_NAME: &str =
     "`linearizable` is for single operations; for transactions, it is called `strict-serializable`";
@@ -109,13 +110,8 @@ pub fn models() -> Vec<(&'static str, String)> {
         (model.name(), format!("{of}{}{also}", model.about()))
     };
     let objects = ModelKind::ALL.into_iter().map(|kind| (kind.name(), kind.describe().to_owned()));
-    let mut all: Vec<(&str, String)> = Vec::new();
-    for model in Model::ALL.iter().map(describe).chain(objects) {
-        if all.iter().all(|(known, _)| *known != model.0) {
-            all.push(model);
-        }
-    }
-    all
+    let mut seen = BTreeSet::new();
+    Model::ALL.iter().map(describe).chain(objects).filter(|(name, _)| seen.insert(*name)).collect()
 }
 
 /// Finds the models of transactions with these names.

@@ -212,11 +212,9 @@ fn options_of(part: &str) -> Option<(&str, &str)> {
 
 /// Checks whether a text begins with a name and `=`.
 fn is_option(text: &str) -> bool {
-    let name = text.split('=').next().unwrap_or_default();
+    let Some((name, _)) = text.split_once('=') else { return false };
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    name.len() < text.len()
-        && name.starts_with(|c: char| c.is_ascii_alphabetic())
-        && name.chars().all(plain)
+    name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(plain)
 }
 
 /// Returns a run for each target. The first decides their seed, workload, number of nodes and

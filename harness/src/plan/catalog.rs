@@ -253,27 +253,18 @@ pub fn ineffective_settings(plan: &Plan) -> Vec<String> {
         let options = values("--target-opt").filter_map(|option| option.split('=').next());
         Some((other.name, options.collect::<Vec<_>>()))
     };
-    let mut notes = Vec::new();
-    let mut add_note = |what: &str, other: &str| {
-        notes.push(format!(
-            "{what} has no effect with the workload {}; use --workload {other}",
-            plan.workload
-        ));
+    let note = |what: &str, name: &str, other: &str| {
+        let own = &plan.workload;
+        format!("the {what} {name} has no effect with the workload {own}; use --workload {other}")
     };
-    for entry in bugs::of(&plan.target) {
-        if let Some((other, _)) = needs(entry).filter(|_| plan.bugs.contains(&entry.bug)) {
-            add_note(&format!("the bug {}", entry.name), other);
-        }
-    }
-    for option in plan.target_options.keys() {
-        let of = |(other, options): (&'static str, Vec<&str>)| {
-            options.contains(&option.as_str()).then_some(other)
-        };
-        if let Some(other) = bugs::of(&plan.target).filter_map(needs).find_map(of) {
-            add_note(&format!("the option {option}"), other);
-        }
-    }
-    notes
+    let enabled = bugs::of(&plan.target).filter(|entry| plan.bugs.contains(&entry.bug));
+    let of_bugs = enabled.filter_map(|entry| Some(note("bug", entry.name, needs(entry)?.0)));
+    let of_options = plan.target_options.keys().filter_map(|option| {
+        let mut needed = bugs::of(&plan.target).filter_map(needs);
+        let (other, _) = needed.find(|(_, options)| options.contains(&option.as_str()))?;
+        Some(note("option", option, other))
+    });
+    of_bugs.chain(of_options).collect()
 }
 
 impl Target {
