@@ -86,6 +86,13 @@ pub enum FaultOutcome {
     Indeterminate(String),
 }
 
+impl FaultOutcome {
+    /// Returns the outcome of an action that hit these nodes. `idle` is the reason if it hit none.
+    pub(crate) fn of_nodes(hit: &[NodeId], idle: &str) -> Self {
+        if hit.is_empty() { Self::Skipped(idle.into()) } else { Self::Installed(nodes_json(hit)) }
+    }
+}
+
 /// An action with its time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scheduled {

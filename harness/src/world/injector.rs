@@ -230,19 +230,14 @@ fn no_network() -> FaultOutcome {
 /// nothing to do. An error of the harness interrupts the run, because the database would be blamed
 /// for a node that stays down or has lost its disk.
 fn outcome_of(events: &Sender<WorldEvent>, result: ActionResult, idle: &str) -> FaultOutcome {
-    match result.error {
-        Some(error) => {
-            let (why, done) = (with_sources(&error), nodes_json(&result.nodes));
-            if let ClusterError::Harness(_) = error {
-                crate::errln!("{why}");
-                // Several checkers repeat the reason, so it omits the log that may follow.
-                let _ = events.send(WorldEvent::Aborted(why.lines().take(1).collect()));
-            }
-            FaultOutcome::Indeterminate(format!("{why}; succeeded on {done}"))
-        }
-        None if result.nodes.is_empty() => FaultOutcome::Skipped(idle.into()),
-        None => FaultOutcome::Installed(nodes_json(&result.nodes)),
+    let Some(error) = result.error else { return FaultOutcome::of_nodes(&result.nodes, idle) };
+    let (why, done) = (with_sources(&error), nodes_json(&result.nodes));
+    if let ClusterError::Harness(_) = error {
+        crate::errln!("{why}");
+        // Several checkers repeat the reason, so it omits the log that may follow.
+        let _ = events.send(WorldEvent::Aborted(why.lines().take(1).collect()));
     }
+    FaultOutcome::Indeterminate(format!("{why}; succeeded on {done}"))
 }
 
 #[cfg(test)]

@@ -164,10 +164,7 @@ impl Simulated {
     ) -> FaultOutcome {
         let mut hit = nodes.to_vec();
         hit.retain(|node| self.cluster.inject(&fault(*node)) == Injected::Installed);
-        if hit.is_empty() {
-            return FaultOutcome::Skipped(idle.to_owned());
-        }
-        FaultOutcome::Installed(nodes_json(&hit))
+        FaultOutcome::of_nodes(&hit, idle)
     }
 
     fn current_statuses(&self) -> BTreeMap<NodeId, Status> {
@@ -303,10 +300,7 @@ impl FaultActions for Simulated {
     fn slow_down(&mut self, nodes: &[NodeId], factor: u64) -> FaultOutcome {
         let mut hit = nodes.to_vec();
         hit.retain(|node| self.cluster.slow_down(*node, factor));
-        if hit.is_empty() {
-            return FaultOutcome::Skipped("no node changed its speed".into());
-        }
-        FaultOutcome::Installed(nodes_json(&hit))
+        FaultOutcome::of_nodes(&hit, "no node changed its speed")
     }
 }
 
