@@ -9,9 +9,12 @@ use std::collections::BTreeMap;
 
 /// Renders the top of the page.
 pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
-    let plan = sources.plan;
-    let class = text::verdict(sources.verdict.valid);
+    let (plan, verdict) = (sources.plan, sources.verdict);
+    let class = text::verdict(verdict.valid);
     let word = class[..1].to_uppercase() + &class[1..];
+    // The reason for the verdict, unless the anomalies of its checker explain it below.
+    let source = verdict.checkers.values().find(|report| report.why == verdict.why);
+    let why = verdict.why.as_ref().filter(|_| source.is_none_or(|by| by.anomalies.is_empty()));
     html! {
         header class={ "top " (class) } {
             p.eyebrow {
@@ -21,32 +24,22 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                 }
                 @for bug in plan.iter().flat_map(|plan| &plan.bugs) { span { "with the bug " (bug.name()) } }
             }
-            @let summary = headline::sentence(sources.verdict, plan);
-            @if let Some(finding) = headline::finding(sources.verdict) {
+            @let summary = headline::sentence(verdict, plan);
+            @if let Some(finding) = headline::finding(verdict) {
                 h1 { (finding) }
                 p.why { (summary) }
             } @else {
                 h1 { (summary) }
             }
-            @if let Some(missed) =
-                plan.and_then(|plan| headline::missed_bugs(sources.verdict, plan)) {
+            @if let Some(missed) = plan.and_then(|plan| headline::missed_bugs(verdict, plan)) {
                 p.why { (missed) }
             }
-            (why(sources))
-            @for note in &sources.verdict.notes {
+            @for note in why.into_iter().chain(&verdict.notes) {
                 p.why { (text::cut(&text::visible(note), 600)) }
             }
             (counts(sources, windows))
         }
     }
-}
-
-/// Shows the reason for the verdict, unless the anomalies of its checker explain it below.
-fn why(sources: &Sources<'_>) -> Markup {
-    let verdict = sources.verdict;
-    let source = verdict.checkers.values().find(|report| report.why == verdict.why);
-    let why = verdict.why.as_ref().filter(|_| source.is_none_or(|by| by.anomalies.is_empty()));
-    html! { @if let Some(why) = why { p.why { (text::cut(&text::visible(why), 600)) } } }
 }
 
 /// Shows the number of operations by outcome, the duration, and the number of faults by kind.
