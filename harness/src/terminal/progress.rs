@@ -54,20 +54,17 @@ impl Progress {
     /// Shows the progress of a run. `extra` is added after the counts.
     pub fn update(&mut self, phase: &str, counts: Counts, extra: &str) {
         let now = Instant::now();
+        let Counts { count, ok, fail, info } = counts;
         let (then, invoked) = self.last;
         let passed = now.duration_since(then).as_secs_f64();
         if passed >= 0.5 {
-            self.rate = (counts.count - invoked) as f64 / passed;
-            self.last = (now, counts.count);
+            self.rate = (count - invoked) as f64 / passed;
+            self.last = (now, count);
         }
         let text = format!(
-            "{phase} {:>3.0} s  {} ops, {:.0}/s  ok {} fail {} info {}{}{extra}",
+            "{phase} {:>3.0} s  {count} ops, {:.0}/s  ok {ok} fail {fail} info {info}{}{extra}",
             now.duration_since(self.began).as_secs_f64(),
-            counts.count,
             self.rate,
-            counts.ok,
-            counts.fail,
-            counts.info,
             if extra.is_empty() { "" } else { "  " },
         );
         self.show(&text);
