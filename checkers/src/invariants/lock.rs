@@ -189,9 +189,12 @@ fn overlaps<'a>(
 /// Finds reads of a value whose writes had all failed, or had not begun.
 fn check_reads(group: &KeyGroup<'_>, findings: &mut Findings) {
     let (history, mut first, mut failed) = (group.history(), BTreeMap::new(), BTreeMap::new());
+    // The result `false` may be a refusal, or only mean that the key was not new.
+    let mut unclear = BTreeMap::new();
     for op in group.ops().filter(|op| op.verb() == "write") {
         let value = op.output().filter(|_| op.input().is_null()).unwrap_or(op.input());
-        let writes = if op.outcome == EventType::Fail { &mut failed } else { &mut first };
+        let possible = if outcome(&op) == EventType::Fail { &mut unclear } else { &mut first };
+        let writes = if op.outcome == EventType::Fail { &mut failed } else { possible };
         writes.entry(value).or_insert(op);
     }
     for (read, value) in results(group.ops(), "read") {
@@ -202,10 +205,14 @@ fn check_reads(group: &KeyGroup<'_>, findings: &mut Findings) {
             continue;
         }
         let what = || format!("Client {} read {value}, which nobody had written.", read.process());
-        // A map may have a value for each key.
-        if !history.has_known_start() || history.initial().as_map().is_some() {
+        if unclear.get(value).is_some_and(|write| !read.precedes(write)) {
+            findings.undecided(|| {
+                format!("{value} was read, but its write returned false; record refusals as `fail`")
+            });
+        } else if !history.has_known_start() || history.initial().as_map().is_some() {
+            // A map may have a value for each key.
             findings.undecided(|| format!("{} It may be older than the history", what()));
-        } else if let Some(write) = failed.get(value).or(first.get(value)) {
+        } else if let Some(write) = failed.get(value).or(first.get(value)).or(unclear.get(value)) {
             let why = if write.outcome == EventType::Fail { "failed" } else { "had not begun" };
             findings.add("thin-air-read", [*write, read], || {
                 format!("Client {} read {value}, although the write of it {why}.", read.process())
