@@ -59,7 +59,8 @@ pub(super) fn check(
 
 /// Returns the position up to which all events are known.
 fn known_up_to(feed: &Feed<'_>) -> i64 {
-    if feed.appends.iter().all(|append| append.is_placed) {
+    let position = |append: &Append<'_>| append.op.output()?.get("position")?.as_int();
+    if feed.appends.iter().all(|append| append.last_poll.is_some() || position(append).is_some()) {
         return i64::MAX;
     }
     let mut ranges: Vec<_> = feed.polls.iter().map(|poll| (poll.after, poll.last)).collect();

@@ -69,8 +69,6 @@ pub(super) struct Append<'a> {
     pub(super) expected: Option<i64>,
     /// The version of the event, if it was acknowledged.
     pub(super) version: Option<i64>,
-    /// Whether the event was seen at any position.
-    pub(super) is_placed: bool,
     /// The beginning of the last poll that returned the event.
     pub(super) last_poll: Option<OpIndex>,
     /// The latest end of such a poll.
@@ -123,7 +121,6 @@ impl<'a> Feed<'a> {
         for seen in &feed.sightings {
             if let Some(number) = feed.numbers.get(&seen.event) {
                 let append = &mut feed.appends[*number];
-                append.is_placed = true;
                 append.last_poll =
                     append.last_poll.max(seen.is_polled.then_some(seen.op.invoke.index));
                 append.last_return =
@@ -150,17 +147,8 @@ impl<'a> Feed<'a> {
         }
         let implied = op.output().and(expected).map(|expected| expected.saturating_add(1));
         let version = optional(result.get("version"))?.or(implied);
-        let (is_placed, last_poll, last_return) = (false, None, None);
-        self.appends.push(Append {
-            op,
-            event,
-            stream,
-            expected,
-            version,
-            is_placed,
-            last_poll,
-            last_return,
-        });
+        let (last_poll, last_return) = (None, None);
+        self.appends.push(Append { op, event, stream, expected, version, last_poll, last_return });
         let Some(position) = optional(result.get("position"))? else { return Ok(()) };
         self.add_sighting(Sighting { op, is_polled: false, position, event, version })
     }
