@@ -82,13 +82,12 @@ impl Form {
 /// Returns the result of a successful operation, given the value that a client process returned.
 /// The error describes the value that was expected.
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
+    let is_no = matches!(returned, Some(Value::Bool(false) | Value::Int(0)));
     match (workload, sent.f.as_str()) {
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
         ("once", "request") => return Ok(returned.unwrap_or_default()),
         // The node has not seen the add yet.
-        ("set", "remove") if matches!(returned, Some(Value::Bool(false) | Value::Int(0))) => {
-            return Ok(false.into());
-        }
+        ("set", "remove") if is_no => return Ok(false.into()),
         _ => {}
     }
     let form = Form::of(workload);
@@ -114,6 +113,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into())
         || matches!(sent.f.as_str(), "cas" | "acquire" | "insert")
             && is(&|count| *count == Value::Int(0) && count != argument)
+        || (workload, sent.f.as_str()) == ("lock", "write") && is_no
     {
         (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
     } else {
@@ -166,7 +166,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 31] = [
+    const ANSWERS: [Row; 33] = [
         ("g2", "insert", "1", "0", Err("must be `fail`")),
         ("g2", "insert", "0", "0", Ok("0")),
         ("queue", "enqueue", "1", "false", Err("must be `fail`")),
@@ -201,6 +201,8 @@ mod tests {
         ("watch", "put", r#"[["k",1]]"#, r#"[7,[["k",1]]]"#, Ok(r#"[7,[["k",1]]]"#)),
         ("watch", "put", r#"[["k",1]]"#, "null", Err("[revision,")),
         ("lock", "acquire", "3", "0", Err("must be `fail`")),
+        ("lock", "write", "3", "false", Err("must be `fail`")),
+        ("lock", "write", "3", "0", Err("must be `fail`")),
         ("set", "remove", "3", "false", Ok("false")),
         ("watch", "watch", "3", "null", Err("[[revision,")),
         ("watch", "watch", "3", r#"[[3,[["k","1",3]]]]"#, Err("[key,number,")),
