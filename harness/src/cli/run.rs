@@ -59,7 +59,8 @@ pub struct Args {
 /// Everything that decides a run, and how its results are reported.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub struct RunOptions {
-    /// Workload to run (`quorate list workloads`) [default: the target's first]
+    /// Workload to run [default: the first in `quorate list workloads` that the target supports;
+    /// for a bundled database, its first in `quorate list targets`]
     #[arg(short, long, value_name = "W")]
     pub(super) workload: Option<String>,
     /// Cluster size, or the services of a Compose file [default: set by the target; 5 for raft-kv]
