@@ -13,7 +13,7 @@
 //! Any free thread can run a task, so a thread that the main phase has left hanging delays none.
 
 use crate::generator::source::RoundRobin;
-use crate::generator::{Context, Generator, Invocation, Next, after};
+use crate::generator::{Context, Generator, Invocation, Next, after, earlier};
 use quorate_checkers::history::{Event, EventType, Events, Nanos, Process};
 use quorate_checkers::value::Name;
 use quorate_targets::node::NodeId;
@@ -303,8 +303,7 @@ impl Generator for FinalPhase {
             return Next::Op { thread, invocation };
         }
         let next = self.due.iter().map(|(due, _)| *due).find(|due| *due > now);
-        let late = (now < late).then_some(late);
-        Next::Pending(next.into_iter().chain(late).min())
+        Next::Pending(earlier(next, (now < late).then_some(late)))
     }
 
     fn update(&mut self, context: &Context<'_>, thread: usize, event: &Event) {

@@ -170,7 +170,7 @@ pub trait Combine: Generator + Sized {
 impl<G: Generator> Combine for G {}
 
 /// Returns the earlier of two times to ask again, where `None` means "only after an event".
-fn earlier(a: Option<Nanos>, b: Option<Nanos>) -> Option<Nanos> {
+pub(crate) fn earlier(a: Option<Nanos>, b: Option<Nanos>) -> Option<Nanos> {
     a.into_iter().chain(b).min()
 }
 

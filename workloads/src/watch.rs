@@ -99,12 +99,10 @@ impl Workload for Watch {
 
     fn encode(&self, invocation: &Invocation, _: Session) -> Request {
         let root = ROOT.to_owned();
-        let pair = |pair: &Value| match pair.as_list() {
-            Some([key, value]) => Some((key.as_str()?.to_owned(), value.into())),
-            _ => None,
-        };
+        let pair = |(key, value): (&Value, &Value)| Some((key.as_str()?.to_owned(), value.into()));
         Request::Watch(if let Some(pairs) = invocation.value.as_list() {
-            watch::Request::Put { root, pairs: pairs.iter().filter_map(pair).collect() }
+            let pairs = pairs.iter().filter_map(Value::as_pair).filter_map(pair).collect();
+            watch::Request::Put { root, pairs }
         } else {
             let from = invocation.value.as_int().map(|from| from.max(0) as u64);
             watch::Request::Watch { root, from, progress: self.load.progress }
