@@ -12,9 +12,12 @@ use crate::text;
 use quorate_checkers::history::{Event, EventType, Process, jsonl};
 use quorate_checkers::verdict::Valid;
 use serde::Serialize;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+/// The time between two updates.
+pub(super) const UPDATE_INTERVAL: Duration = Duration::from_millis(250);
 /// The maximum number of bytes of a history to read at once. Longer lines are skipped.
 const READ_MAX: u64 = 8 << 20;
 /// The period over which rate and latency are measured, in nanoseconds.
@@ -111,8 +114,10 @@ pub(super) struct Follower {
     read: u64,
     watch: Option<LiveCheck>,
     open: BTreeMap<Process, u64>,
+    /// The time of the last event, plus that of the updates since then, in nanoseconds.
+    now: u64,
     /// When recent operations completed, and the latency of successful ones.
-    recent: VecDeque<(u64, Option<u64>)>,
+    recent: Vec<(u64, Option<u64>)>,
     faults: ActiveFaults,
     state: RunState,
 }
@@ -137,6 +142,8 @@ impl Follower {
         let verdict = conclusion(&self.folder);
         let lines = self.new_lines();
         self.state.caught_up = (lines.len() as u64) < READ_MAX / 2;
+        // Time also passes while all clients wait. A run that has ended keeps its last figures.
+        self.now += if verdict.is_none() { UPDATE_INTERVAL.as_nanos() as u64 } else { 0 };
         for event in lines.lines().filter_map(jsonl::event) {
             self.take(&event);
         }
@@ -165,6 +172,7 @@ impl Follower {
 
     fn take(&mut self, event: &Event) {
         let time = event.time.0;
+        self.now = time;
         let state = &mut self.state;
         state.seconds = time as f64 / 1e9;
         let before = self.faults.any();
@@ -193,15 +201,12 @@ impl Follower {
         point.done += 1;
         point.ok += u64::from(took.is_some());
         point.took = point.took.saturating_add(took.unwrap_or(0));
-        self.recent.push_back((time, took));
+        self.recent.push((time, took));
     }
 
     /// Updates the rate and the latencies of the last second.
     fn update_recent(&mut self) {
-        let now = self.recent.back().map_or(0, |(time, _)| *time);
-        while self.recent.front().is_some_and(|(time, _)| *time < now.saturating_sub(RECENT)) {
-            self.recent.pop_front();
-        }
+        self.recent.retain(|(time, _)| *time >= self.now.saturating_sub(RECENT));
         let mut spans: Vec<u64> = self.recent.iter().filter_map(|(_, took)| *took).collect();
         spans.sort_unstable();
         let ms = |ns: &u64| *ns as f64 / 1e6;
@@ -263,6 +268,7 @@ mod tests {
             (Some(2.0), &["kill".to_owned()][..])
         );
         assert!(state.going);
+        assert_eq!([(); 4].map(|()| follower.advance().rate), [1, 1, 1, 0], "nothing completes");
         writeln!(history, r#"pe":"invoke","f":"read","value":null}}"#).unwrap();
         fs::write(folder.path().join(file::VERDICT), r#"{"valid":false,"anomaly_types":["x"]}"#)
             .unwrap();

@@ -1,6 +1,6 @@
 //! The page of the live run, updated with server-sent events.
 
-use super::follow::{Follower, RunState};
+use super::follow::{Follower, RunState, UPDATE_INTERVAL};
 use super::{State, page as whole_page, problem};
 use crate::run::results;
 use axum::http::StatusCode;
@@ -10,11 +10,7 @@ use futures_util::stream;
 use maud::html;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::mpsc;
-
-/// The time between two updates.
-const UPDATE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The figures on the page: the fields of [`RunState`] with their labels.
 const FIGURES: [(&str, &str); 11] = [
