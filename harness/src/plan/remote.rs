@@ -54,6 +54,9 @@ impl Site {
         let extension = Path::new(target).extension();
         let site = if let Some(hosts) = target.strip_prefix("ssh:") {
             let hosts: Vec<String> = hosts.split(',').map(str::to_owned).collect();
+            if hosts.iter().filter_map(|it| it.rsplit_once('@')).any(|it| it.0.contains(':')) {
+                return Err("a host cannot have a password; use a key, and ssh:USER@HOST".into());
+            }
             check_names(&hosts, "ssh:h1,h2,h3")?;
             Site::Ssh { hosts }
         } else if let Some(path) = target.strip_prefix("k8s:") {

@@ -276,6 +276,16 @@ fn a_run_is_named_from_inside_its_folder() {
 }
 
 #[test]
+fn a_password_for_ssh_is_neither_printed_nor_stored() {
+    let bench = tempfile::tempdir().unwrap();
+    let output = quorate(bench.path(), &["run", "ssh:me@::1,me:s3cret@h2", "--like", "etcd"]);
+    expect(&output, 254);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("use a key") && !error.contains("s3cret"), "{error}");
+    assert!(!bench.path().join("results").exists());
+}
+
+#[test]
 fn mistakes_are_named_without_passwords() {
     let bench = tempfile::tempdir().unwrap();
     let stderr = |line: &str| {
