@@ -43,12 +43,16 @@ pub(super) fn header(sources: &Sources<'_>, windows: &[Window]) -> Markup {
 }
 
 /// Shows the number of operations by outcome, the duration, and the number of faults by kind.
+/// A planned kind that never happened has the number 0.
 fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
     let operations = sources.history.operations();
     let of = |outcome: EventType| sources.history.ops().filter(|op| op.outcome == outcome).count();
     let mut faults: BTreeMap<&str, usize> = BTreeMap::new();
     for window in windows {
         *faults.entry(window.kind.as_str()).or_default() += 1;
+    }
+    for scheduled in sources.plan.iter().flat_map(|plan| &plan.schedule) {
+        faults.entry(scheduled.action.kind().name()).or_default();
     }
     let share = |n: usize| format!("{:.1} %", 100.0 * n as f64 / operations.len().max(1) as f64);
     // A run begins at 0, but other histories may begin at any time.
@@ -71,8 +75,7 @@ fn counts(sources: &Sources<'_>, windows: &[Window]) -> Markup {
                 div { dt { "faults" } dd { "none" } }
             }
             @for (kind, n) in &faults {
-                @let hue = windows.iter().find(|w| w.kind == **kind).map_or(0, |w| w.hue);
-                div { dt { i class={ "swatch fault" (hue) } {} (text::label(kind)) } dd { (n) } }
+                div { dt { i class={ "swatch fault" (windows::hue(kind)) } {} (text::label(kind)) } dd { (n) } }
             }
         }
     }

@@ -252,6 +252,8 @@ fn a_planned_fault_that_never_happened_is_shown() {
     let sim = "sim raft-kv -n 1 -t 2 -r 50 --nemesis kill,pause --seed 4";
     let text = expect(&quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>()), 0);
     assert!(text.contains("kill ×1, pause ×0"), "{text}");
+    let report = String::from_utf8(file(bench.path(), "results", "report.html")).unwrap();
+    assert!(report.contains("kill</dt><dd>1</dd>") && report.contains("pause</dt><dd>0</dd>"));
     // The requests waited for the restart, so none was answered during the fault.
     assert!(text.contains("sent during faults: 100.0 % eventually answered"), "{text}");
 }

@@ -218,7 +218,7 @@ impl ActiveFaults {
 
 /// Returns the index of a kind's colour. Colours of built-in kinds never change; those of other
 /// kinds are derived from their names.
-fn hue(kind: &str) -> usize {
+pub(crate) fn hue(kind: &str) -> usize {
     let own = FaultKind::ALL.iter().position(|known| known.name() == kind);
     let sum = kind.bytes().fold(0usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
     own.unwrap_or(sum) % HUES
