@@ -42,9 +42,7 @@ pub(super) fn read(folder: &Path, logs: &[String], spans: &[(u64, u64)]) -> Resu
         return Ok(Vec::new());
     };
     let wanted = |time: u64| {
-        spans.iter().any(|(begin, end)| {
-            (begin.saturating_sub(BEFORE)..=end.saturating_add(AFTER)).contains(&time)
-        })
+        spans.iter().any(|(begin, end)| (*begin..=end.saturating_add(AFTER)).contains(&time))
     };
     let mut lines = Vec::new();
     for log in logs {

@@ -34,10 +34,7 @@ pub fn bytes(bytes: &[u8]) {
 pub fn finish() -> io::Result<()> {
     let mut first_error = locked(&FIRST_ERROR);
     let error = first_error.take().or_else(|| io::stdout().lock().flush().err());
-    match error {
-        Some(error) if error.kind() != ErrorKind::BrokenPipe => Err(error),
-        _ => Ok(()),
-    }
+    error.filter(|error| error.kind() != ErrorKind::BrokenPipe).map_or(Ok(()), Err)
 }
 
 /// Prints one line.

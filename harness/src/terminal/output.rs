@@ -7,7 +7,7 @@ use crate::usage::{file_error, usage_error};
 use anyhow::Result;
 use std::fs;
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
 /// The file name that means stdout.
@@ -54,7 +54,6 @@ fn replace(draft: &Path, path: &Path) -> io::Result<()> {
 
 /// Checks whether two paths lead to the same file.
 pub fn is_same(one: &Path, other: &Path) -> bool {
-    use std::os::unix::fs::MetadataExt;
     let identity = |path: &Path| {
         let data = fs::metadata(path).ok()?;
         data.is_file().then(|| (data.dev(), data.ino()))
