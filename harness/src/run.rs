@@ -52,7 +52,7 @@ pub struct Run {
     pub workload: Box<dyn Workload>,
     /// What the history is checked against.
     pub request: Request,
-    /// Whether slow restarts extend the time limit, instead of pushing the last faults beyond it.
+    /// Whether delays extend the time limit, instead of pushing the last faults beyond it.
     pub completes_schedule: bool,
 }
 

@@ -10,7 +10,7 @@ use quorate_checkers::final_phase;
 use quorate_checkers::history::{EventType, EventView, History, Nanos, Process};
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
-use quorate_workloads::generator::{Context, Generator, Invocation, Next};
+use quorate_workloads::generator::{Context, Generator, Invocation, Next, after};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -92,7 +92,7 @@ impl Generator for ScriptGenerator {
     fn next(&mut self, context: &Context<'_>, allowed: &[usize]) -> Next {
         let begin = *self.begin.get_or_insert(context.time);
         let passed = context.time.0 - begin.0;
-        let end = self.length.as_nanos() as u64;
+        let end = after(begin, self.length).0 - begin.0;
         if passed >= end {
             return Next::Done;
         }

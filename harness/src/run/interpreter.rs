@@ -66,7 +66,7 @@ pub struct Interpreter<'a> {
     clients: Clients,
     /// The name of the fault action in progress, and when it began.
     injecting: Option<(&'static str, Nanos)>,
-    /// How long the fault actions of this phase have taken.
+    /// How long the fault actions of this phase have taken, or waited for the workload.
     delay: Duration,
     since_change: SinceChange,
     /// The user wants the run to end.
@@ -134,6 +134,10 @@ impl<'a> Interpreter<'a> {
         let plan = &self.run.plan;
         let (schedule, length) = (plan.schedule.clone(), plan.time_limit);
         let is_generated = plan.script.is_none() && !plan.has_no_load();
+        // The load ends at a fixed time, or the main loop ends it when the schedule is over.
+        let extends = self.run.completes_schedule && !plan.is_simulated();
+        let (length, limit) =
+            if extends { (Duration::MAX, length) } else { (length, Duration::MAX) };
         let mut load = if is_generated {
             let paced = self.run.workload.main().stagger(gap_at_rate(plan.rate), plan.seed);
             paced.reseeded(plan.branch.map(|branch| (Nanos(branch.at_ns), branch.seed))).boxed()
@@ -144,11 +148,7 @@ impl<'a> Interpreter<'a> {
         self.note(MAIN_PHASE, Value::Null)?;
         // A script ends by itself.
         let length = if is_generated { length } else { Duration::MAX };
-        if self.run.completes_schedule && !self.run.plan.is_simulated() {
-            self.interpret(load, &schedule, length)?;
-        } else {
-            self.interpret(&mut load.time_limit(length), &schedule, Duration::MAX)?;
-        }
+        self.interpret(&mut load.time_limit(length), &schedule, limit)?;
         self.wait(load, Duration::MAX, |this| this.injecting.is_none())?;
         for kind in self.run.plan.faults() {
             self.inject(&Action::End(kind))?;
@@ -216,7 +216,7 @@ impl<'a> Interpreter<'a> {
     }
 
     /// The main loop. Runs a generator until it is done, `limit` has passed, or the run is over,
-    /// and injects the faults meanwhile. The time that their actions take is added to `limit`.
+    /// and injects the faults meanwhile. The time by which they are delayed is added to `limit`.
     /// Operations may still be in progress at the end.
     fn interpret(
         &mut self,
@@ -238,6 +238,8 @@ impl<'a> Interpreter<'a> {
                 if due > now {
                     until = until.min(due);
                 } else if self.run.workload.is_prepared(self.recorder.events()) {
+                    // Only now, so that `limit` still ends a preparation that never succeeds.
+                    self.delay += std::mem::take(&mut preparation);
                     self.inject(&next.action)?;
                     faults = later;
                 } else {

@@ -1,5 +1,6 @@
 //! Client processes that crash or have bugs.
 
+use serde_json::{Value, json};
 use std::fs;
 use std::process::Command;
 use tempfile::TempDir;
@@ -36,6 +37,28 @@ fn every_process_begins_with_a_harmless_operation() {
     assert!(crashes > 0 && first.lines().count() > crashes, "{history}");
     assert!(first.lines().all(|line| line.contains("probe")), "{first}");
     assert!(!history.contains("probe"));
+}
+
+#[test]
+fn regress_leaves_out_no_fault_if_a_bank_opens_slowly() {
+    let client = r#"while read -r op; do case $op in *open*) sleep 1;; esac
+        echo '{"type":"ok","value":{"0":100}}'; done"#;
+    let lines = "start = 'sleep 86400'\npromises = { bank = 'serializable' }";
+    let (folder, ..) = run_with(client, lines, "-n 1 -t 2 --nemesis pause --timeout 5");
+    let read = |name| fs::read_to_string(folder.path().join("results/latest").join(name)).unwrap();
+    let mut plan: Value = serde_json::from_str(&read("plan.json")).unwrap();
+    let pause = |at: u64| json!({"at_ms": at, "f": "pause", "aim": {"nodes": ["n1"]}});
+    plan["schedule"] = json!([pause(0), {"at_ms": 100, "f": "resume"}, pause(3200)]);
+    plan["time_limit_ms"] = json!(4000);
+    let open = json!({"at_ns": 0, "thread": 0, "f": "open", "at": []});
+    for script in [Value::Null, json!({"operations": [open]})] {
+        plan["script"] = script;
+        fs::write(folder.path().join("kept.json"), plan.to_string()).unwrap();
+        let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let ran = quorate.args(["regress", "kept.json"]).current_dir(&folder).output().unwrap();
+        let is_pause = |line: &&str| line.contains(r#""f":"pause""#) && line.contains("installed");
+        assert_eq!(read("history.jsonl").lines().filter(is_pause).count(), 2, "{ran:?}");
+    }
 }
 
 #[test]
