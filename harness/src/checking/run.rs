@@ -71,8 +71,10 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
     let end = faults_end(case.history);
     let recovers = || case.history.ops().any(|op| op.invoke.time().0 >= end && is_answered(&op));
     let is_silent = answered as f64 <= ANSWERED_MIN * all as f64;
-    (is_silent && (after.operations > 0 || !recovers()))
-        .then(|| format!("only {answered} of {all} operations succeeded after the first fault"))
+    (is_silent && (after.operations > 0 || !recovers())).then(|| match all {
+        0 => "the load began no operation after a fault had certainly taken effect".to_owned(),
+        _ => format!("only {answered} of {all} operations succeeded after the first fault"),
+    })
 }
 
 /// Returns what is wrong if no change succeeded in the load that followed the last healing. There
@@ -207,18 +209,19 @@ mod tests {
     #[test]
     fn something_must_succeed_after_the_first_fault() {
         for (during, after, last, is_enough) in [
-            ("ok", None, None, true),
-            ("fail", Some("ok"), None, true),
-            ("fail", Some("fail"), Some("ok"), false),
-            ("fail", None, Some("ok"), true),
-            ("fail", None, Some("fail"), false),
-            ("fail", None, None, false),
+            (Some("ok"), None, None, true),
+            (Some("fail"), Some("ok"), None, true),
+            (Some("fail"), Some("fail"), Some("ok"), false),
+            (Some("fail"), None, Some("ok"), true),
+            (Some("fail"), None, Some("fail"), false),
+            (Some("fail"), None, None, false),
+            (None, None, None, false),
         ] {
             let read = |outcome| op("read", "null", outcome);
             let events = [
                 phase(MAIN_PHASE),
                 done("kill"),
-                read(Some(during)),
+                read(during),
                 done("start"),
                 read(after),
                 phase(recovery::FINAL_PHASE),
@@ -228,7 +231,8 @@ mod tests {
             let history = history(&events);
             let claims = &Claims { needs_faults: Some(true), ..Claims::default() };
             let why = incomplete(&Case { history: &history, claims, threads: 1, stop: &|| false });
-            assert_eq!(why.is_none(), is_enough, "{during} {after:?} {last:?}: {why:?}");
+            assert_eq!(why.is_none(), is_enough, "{during:?} {after:?} {last:?}: {why:?}");
+            assert_eq!(why.is_some_and(|it| it.contains("began no operation")), during.is_none());
         }
     }
 }
