@@ -115,8 +115,8 @@ fn for_workload(
 fn unfit_models(name: &str, checks: &[Check]) -> anyhow::Error {
     usage_error(match checks {
         [Check::At(levels, _), ..] => format!(
-            "--workload {name} takes no --anomaly, and only models of transactions that imply {}; \
-             {OTHER_NAME}",
+            "--workload {name} takes no --anomaly, and only models of transactions that imply {}, \
+             such as strict-serializable; {OTHER_NAME}",
             levels.iter().map(|level| level.name()).collect::<Vec<_>>().join(" or ")
         ),
         _ => format!(
@@ -142,8 +142,8 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
     if history.operations().is_empty() {
         return Ok(for_empty_history(requested).into());
     }
-    let entry = plan.and_then(|plan| registry::find(&plan.workload).ok());
-    let entry = entry.filter(|entry| takes(entry, requested));
+    let own = plan.and_then(|plan| registry::find(&plan.workload).ok());
+    let entry = own.filter(|entry| takes(entry, requested));
     // Names such as `read-committed` have a second, stricter meaning with sessions. In a run, they
     // mean the same as in the promise of its target.
     let levels = requested.models_of(Family::Transactions).filter(|_| entry.is_some());
@@ -159,6 +159,9 @@ fn for_models(history: &History, plan: Option<&Plan>, requested: &ModelOptions) 
         return Ok(claims_at(entry, &options()?).into());
     }
     if !requested.anomalies.is_empty() || requested.models_of(Family::Transactions).is_some() {
+        if let Some(own) = own.filter(|own| has_levels(own)) {
+            return Err(unfit_models(own.name, own.checks));
+        }
         return guess_transactions(history, options()?);
     }
     if let Some(isolation) = requested.isolation_levels()

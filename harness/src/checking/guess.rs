@@ -199,8 +199,8 @@ pub(super) fn expect_transactions(history: &History) -> Result<()> {
         return Ok(());
     }
     let why = "the history contains no transactions (operations `txn`), so it cannot be checked \
-               for isolation in this way; record each read or write as a transaction, or \
-               check another model";
+               for isolation in this way; name its workload (as in --workload bank), record each \
+               read or write as a transaction, or check another model";
     Err(usage_error(why))
 }
 

@@ -282,6 +282,18 @@ fn histories_without_transactions_cannot_be_checked_for_isolation() {
 }
 
 #[test]
+fn a_run_names_the_models_that_its_workload_can_check() {
+    let folder = tempfile::tempdir().unwrap();
+    for (workload, model) in [("monotonic", "serializable"), ("g2", "read-committed")] {
+        let sim = ["sim", "shards", "-w", workload, "-t", "2", "--seed", "1", "--nemesis", "none"];
+        binary::quorate(folder.path(), &sim);
+        let run = folder.path().join("results/latest");
+        expect(&run, &["--model", model], 254, "such as strict-serializable");
+        expect(&run, &["--model", "strict-serializable"], 0, "valid");
+    }
+}
+
+#[test]
 fn a_refused_insert_does_not_hide_g2() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("g2.jsonl");
