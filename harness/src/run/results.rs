@@ -85,7 +85,8 @@ pub(crate) struct StoredVerdict {
     pub(crate) anomaly_types: Vec<String>,
     #[serde(default)]
     pub(crate) anomalies: Vec<StoredAnomaly>,
-    checkers: Option<StoredCheckers>,
+    #[serde(default)]
+    checkers: serde_json::Value,
 }
 
 #[derive(Debug, Default, serde::Deserialize)]
@@ -98,13 +99,6 @@ pub(crate) struct StoredAnomaly {
     pub(crate) ops: Vec<u32>,
 }
 
-#[derive(Debug, serde::Deserialize)]
-struct StoredCheckers {
-    stats: Option<serde_json::Value>,
-    #[serde(default)]
-    transactions: serde_json::Value,
-}
-
 impl StoredVerdict {
     /// Reads the verdict of the run in this folder, unless it is missing, damaged or a link.
     pub(crate) fn read(folder: &Path) -> Option<StoredVerdict> {
@@ -114,8 +108,7 @@ impl StoredVerdict {
 
     /// Counts the anomalies of transactions by type. `anomalies` lists only some of them.
     pub(crate) fn found(&self) -> BTreeMap<String, usize> {
-        let found = self.checkers.as_ref().map(|it| it.transactions["found"].clone());
-        serde_json::from_value(found.unwrap_or_default()).unwrap_or_default()
+        serde_json::from_value(self.checkers["transactions"]["found"].clone()).unwrap_or_default()
     }
 
     pub(crate) fn valid(&self) -> Valid {
@@ -124,7 +117,7 @@ impl StoredVerdict {
     }
 
     pub(crate) fn operations(&self) -> Option<u64> {
-        self.checkers.as_ref()?.stats.as_ref()?["total"]["count"].as_u64()
+        self.checkers["stats"]["total"]["count"].as_u64()
     }
 }
 
