@@ -243,8 +243,11 @@ impl TargetFile {
             let filled = |(name, model): (&String, &String)| (name.clone(), fill(model, options));
             return self.promises.iter().map(filled).collect();
         }
-        let known = if let Some((scheme, query)) = self.client_query(options) {
-            scheme.promises(&query)
+        let known = if let Some(scheme) = self.client_url().and_then(|it| schemes::scheme(&it.0)) {
+            let queries = self.client_queries(options);
+            let lowest = queries.iter().filter_map(|query| sql::level(query).ok()).min();
+            let has_replicas = queries.iter().any(|query| query.contains("writes="));
+            scheme.promises(lowest.unwrap_or(sql::Level::Serializable), has_replicas)
         } else {
             let register = registry::find("register").into_iter();
             register.map(|entry| (entry, checking::default_guarantee(entry))).collect()
@@ -257,17 +260,11 @@ impl TargetFile {
         fill(&self.commands(1).client.unwrap_or_default(), options)
     }
 
-    /// Returns the scheme of the built-in client, and the joined queries of all its URLs with these
-    /// options. The lowest isolation level comes first, because the cluster guarantees no more.
-    fn client_query(
-        &self,
-        options: &BTreeMap<String, String>,
-    ) -> Option<(&'static schemes::Scheme, String)> {
+    /// Returns the queries in the URLs of all nodes, with these options filled in.
+    fn client_queries(&self, options: &BTreeMap<String, String>) -> Vec<String> {
         let urls = (1..=self.nodes).filter_map(|node| self.commands(node).client);
         let query = |url: String| Some(fill(&url, options).split_once('?')?.1.to_owned());
-        let mut queries: Vec<String> = urls.filter_map(query).collect();
-        queries.sort_by_key(|query| sql::level(query).ok());
-        Some((schemes::scheme(&self.client_url()?.0)?, queries.join("&")))
+        urls.filter_map(query).collect()
     }
 
     /// Returns the file's options with the given values instead of their defaults. Rejects
@@ -282,10 +279,10 @@ impl TargetFile {
         }
         let mut options = self.options.clone();
         options.extend(given.clone());
-        if let Some((scheme, query)) = self.client_query(&options)
-            && schemes::is_sql(scheme.name)
-        {
-            sql::level(&query)?;
+        if self.client_url().is_some_and(|(scheme, _)| schemes::is_sql(&scheme)) {
+            for query in self.client_queries(&options) {
+                sql::level(&query)?;
+            }
         }
         Ok(options)
     }

@@ -140,12 +140,17 @@ impl Scheme {
         cfg!(feature = "databases") || [http::SCHEME, etcd::SCHEME, NATS].contains(&self.name)
     }
 
-    /// Returns the workloads that it supports, each with the model that it is checked against,
-    /// given the query of the URL.
-    pub fn promises(&self, query: &str) -> Vec<(&'static registry::Entry, &'static str)> {
+    /// Returns the workloads that it supports, each with the model that it is checked against.
+    /// The arguments matter only for SQL databases.
+    pub(super) fn promises(
+        &self,
+        level: sql::Level,
+        has_replicas: bool,
+    ) -> Vec<(&'static registry::Entry, &'static str)> {
         let known = registry::WORKLOADS.iter().filter(|entry| (self.runs)(entry));
         if is_sql(self.name) {
-            return known.filter_map(|entry| Some((entry, sql::promise(entry, query)?))).collect();
+            let promise = |entry| Some((entry, sql::promise(entry, level, has_replicas)?));
+            return known.filter_map(promise).collect();
         }
         known.map(|entry| (entry, checking::default_guarantee(entry))).collect()
     }

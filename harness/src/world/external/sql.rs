@@ -95,15 +95,13 @@ pub(super) fn level(query: &str) -> Result<Level, UnknownName> {
     Level::ALL.into_iter().find(|level| level.name() == name).ok_or_else(unknown)
 }
 
-/// Returns the model that a workload is checked against at the isolation level in the query of a
-/// URL; `None` if that level does not guarantee what the workload checks.
-pub fn promise(entry: &Entry, query: &str) -> Option<&'static str> {
-    let level = level(query).ok()?;
+/// Returns the model that a workload is checked against at an isolation level; `None` if that
+/// level does not guarantee what the workload checks.
+pub(super) fn promise(entry: &Entry, level: Level, has_replicas: bool) -> Option<&'static str> {
     if entry.checks.iter().any(|check| matches!(check, Check::Transactions(_))) {
         return Some(level.promise());
     }
     // A single server shows every commit to all later snapshots, but a replica may lag behind.
-    let has_replicas = query.contains("writes=");
     let is_current = level >= Level::RepeatableRead && !has_replicas;
     let promised = [Family::Transactions.find(level.promise())?, Model::StrongSnapshotIsolation];
     let promised = &promised[..=usize::from(is_current)];
@@ -311,8 +309,8 @@ mod tests {
     #[test]
     fn replicas_do_not_promise_linearizable_registers() {
         let register = quorate_workloads::registry::find("register").unwrap();
-        assert_eq!(promise(register, ""), Some("linearizable"));
-        assert_eq!(promise(register, "writes=primary"), None);
+        assert_eq!(promise(register, Level::Serializable, false), Some("linearizable"));
+        assert_eq!(promise(register, Level::Serializable, true), None);
     }
 
     #[test]
