@@ -155,7 +155,7 @@ pub fn simulated(argument: &str) -> Result<Target> {
 }
 
 fn external(argument: String, name: &str, file: TargetFile, text: String) -> Result<TargetChoice> {
-    if let Some((scheme, rest)) = file.client_url() {
+    if let Some((scheme, _)) = file.client_url() {
         let Some(known) = schemes::scheme(&scheme) else {
             return Err(usage_error(format!(
                 "{argument}: there is no built-in client for `{scheme}`, only for {}. Use a \
@@ -171,7 +171,9 @@ fn external(argument: String, name: &str, file: TargetFile, text: String) -> Res
                 known.about
             )));
         }
-        known.check_query(&rest).map_err(usage_error_from)?;
+        for url in (1..=NODES_MAX).filter_map(|node| file.commands(node).client) {
+            known.check_query(&url).map_err(usage_error_from)?;
+        }
     }
     let target = ExternalTarget { argument, name: folder_name(name), file, text, remote: None };
     Ok(TargetChoice::External(Box::new(target)))

@@ -237,6 +237,13 @@ fn commands_still_run_when_the_file_of_quorate_is_gone() {
     assert!(!program.exists() && stderr.contains("it ran"), "{stderr}");
 }
 
+#[test]
+fn a_misspelt_option_is_refused_in_the_url_of_any_node() {
+    let lines = "node.n1.client = 'etcd://{ip}'\nnode.n3.client = 'etcd://{ip}?balast=1'";
+    let (_folder, _, stderr) = run_with("", lines, "--nodes 3");
+    assert!(stderr.contains("has no option `balast`"), "{stderr}");
+}
+
 /// Any command may contain a password. This one prints its arguments and those of its supervisor.
 #[test]
 fn commands_are_not_visible_as_arguments() {
