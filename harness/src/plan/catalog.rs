@@ -172,7 +172,7 @@ fn external(argument: String, name: &str, file: TargetFile, text: String) -> Res
             )));
         }
         for url in (1..=NODES_MAX).filter_map(|node| file.commands(node).client) {
-            known.check_query(&url).map_err(usage_error_from)?;
+            known.check_query(&secret::hide(&url)).map_err(usage_error_from)?;
         }
     }
     let target = ExternalTarget { argument, name: folder_name(name), file, text, remote: None };

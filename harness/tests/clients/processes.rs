@@ -244,6 +244,12 @@ fn a_misspelt_option_is_refused_in_the_url_of_any_node() {
     assert!(stderr.contains("has no option `balast`"), "{stderr}");
 }
 
+#[test]
+fn a_question_mark_in_a_password_does_not_begin_the_options() {
+    let (_folder, _, stderr) = run_with("", "node.n1.client = 'etcd://me:a?s3cret@{ip}'", "-t 1s");
+    assert!(stderr.contains("is not a URL") && !stderr.contains("s3cret"), "{stderr}");
+}
+
 /// Any command may contain a password. This one prints its arguments and those of its supervisor.
 #[test]
 fn commands_are_not_visible_as_arguments() {
