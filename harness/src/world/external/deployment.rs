@@ -122,17 +122,13 @@ impl Inner {
     fn finish(mut self) -> Result<Deployment> {
         let first = self.members[0];
         if let Some(template) = &self.file.cleanup {
-            match self.hosts() {
-                Some(it) => it.at_exit(first, &self.render_on_host(first, template), self.shell)?,
-                None if self.file.embedded.is_empty() => {
-                    self.scratch.set_cleanup(&self.render(first, template))?;
-                }
-                // The process that cleans up is older than the folder.
-                None => {
-                    let (folder, script) =
-                        (self.file.folder.display(), self.render(first, template));
-                    self.scratch.set_cleanup(&format!("cd {folder}\n{script}"))?;
-                }
+            if let Some(fleet) = self.hosts() {
+                fleet.at_exit(first, &self.render_on_host(first, template), self.shell)?;
+            } else {
+                // The process that cleans up is older than the folder of embedded files.
+                let enter = format!("cd {}\n", self.file.folder.display());
+                let enter = if self.file.embedded.is_empty() { "" } else { enter.as_str() };
+                self.scratch.set_cleanup(&format!("{enter}{}", self.render(first, template)))?;
             }
         }
         Ok(Deployment(Arc::new(self)))
