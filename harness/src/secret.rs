@@ -17,8 +17,8 @@ pub const VARIABLE: &str = "QUORATE_PASSWORD";
 /// The variable, as it appears in texts.
 pub const MARK: &str = "$QUORATE_PASSWORD";
 /// Names of options, parameters and variables that contain a password end like this.
-const NAMES: [&str; 7] =
-    ["password", "passwd", "pwd", "secret", "token", "requirepass", "masterauth"];
+const NAMES: [&str; 8] =
+    ["password", "passwd", "pwd", "secret", "token", "apikey", "requirepass", "masterauth"];
 /// Shorter passwords are not masked, because they also occur in ordinary words and numbers.
 const MASKED_MIN: usize = 4;
 
@@ -150,7 +150,7 @@ pub fn split(url: &Url) -> (String, Option<String>) {
 }
 
 fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
+    let name = name.to_ascii_lowercase().replace("_key", "key").replace("-key", "key");
     // A flag such as `--no-password` has no value.
     let is_switch = name.starts_with("--no-") || name.starts_with("--skip-");
     !is_switch && NAMES.iter().any(|end| name.ends_with(end))
@@ -258,6 +258,7 @@ mod tests {
                 "\"a --password=''\" \"b --password='*'\"",
             ),
             ("PGPASSWORD=a,b db --password c,d -v", "PGPASSWORD=* db --password * -v"),
+            ("http://h?api_key=a&key=1 --api-key b", "http://h?api_key=*&key=1 --api-key *"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
