@@ -188,14 +188,16 @@ pub fn folder_name(name: &str) -> String {
     if name.is_empty() { "target".to_owned() } else { name }
 }
 
-/// Appends options to the query of a URL.
+/// Adds options to the query of a URL, where they replace those with the same name.
 fn with_query(url: &str, options: BTreeMap<String, String>) -> String {
-    let mut url = url.to_owned();
+    let (base, query) = url.split_once('?').unwrap_or((url, ""));
+    let mut pairs: Vec<String> = query.split_terminator('&').map(str::to_owned).collect();
     for (key, value) in options {
-        url.push(if url.contains('?') { '&' } else { '?' });
-        url.extend([&text::url(&key), "=", &text::url(&value)]);
+        let name = format!("{}=", text::url(&key));
+        pairs.retain(|pair| !pair.starts_with(&name));
+        pairs.push(name + &text::url(&value));
     }
-    url
+    if pairs.is_empty() { url.to_owned() } else { format!("{base}?{}", pairs.join("&")) }
 }
 
 /// Returns the error message for an unknown target.

@@ -288,6 +288,16 @@ fn a_password_for_ssh_is_neither_printed_nor_stored() {
 }
 
 #[test]
+fn an_option_replaces_the_one_in_a_url() {
+    let bench = tempfile::tempdir().unwrap();
+    let url = "postgres://localhost:1/db?isolation=read-committed";
+    let output = quorate(bench.path(), &["run", url, "--target-opt", "isolation=serialisible"]);
+    expect(&output, 254);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("did you mean `serializable`?"), "{error}");
+}
+
+#[test]
 fn mistakes_are_named_without_passwords() {
     let bench = tempfile::tempdir().unwrap();
     let stderr = |line: &str| {
