@@ -4,7 +4,7 @@ use crate::history::History;
 use crate::linearizable::{self, ModelKind, Options, guess};
 use crate::models::{Family, Model};
 use crate::transactions::{self, IfOrderUnknown, is_transactional};
-use crate::verdict::CheckerReport;
+use crate::verdict::{CheckerReport, Valid};
 
 /// The property that a record must have.
 pub(super) enum ExpectedModel {
@@ -54,7 +54,16 @@ pub(super) fn check(history: &History, expected: &ExpectedModel) -> CheckerRepor
     match expected {
         ExpectedModel::None(why) => CheckerReport::unknown(format!("{why}.")),
         ExpectedModel::Objects(kinds) => {
-            linearizable::check_each(history, kinds, &Options::default())
+            let check = |it: &History| linearizable::check_each(it, kinds, &Options::default());
+            let report = check(history);
+            if report.valid == Valid::False
+                && let Some((open, op)) = history.with_nulls_open()
+                && check(&open).valid != Valid::False
+            {
+                let why = format!("If `None` from `{}` is a refusal, use `fail`.", op.f());
+                return CheckerReport::unknown(why);
+            }
+            report
         }
         ExpectedModel::Isolation(model) => {
             let models = vec![*model];

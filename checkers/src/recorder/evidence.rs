@@ -24,6 +24,8 @@ pub(super) fn failure_message(
 ) -> String {
     let (what, small) = match expected {
         ExpectedModel::Objects(kinds) => {
+            let open = history.with_nulls_open();
+            let history = open.as_ref().map_or(history, |it| &it.0);
             let small = kinds
                 .first()
                 .and_then(|kind| linearizable::minimize(history, *kind, &Options::default()));
@@ -88,9 +90,9 @@ fn text(op: &OpView<'_>) -> String {
         if !op.input().is_null() {
             let _ = write!(text, " {}", op.input());
         }
-        if let Some(answer) = op.output().filter(|answer| *answer != op.input()) {
+        if let Some(answer) = op.output().filter(|it| !it.is_null() && *it != op.input()) {
             let _ = write!(text, " → {answer}");
-        } else if op.input().is_null() && op.outcome == EventType::Ok {
+        } else if op.shown().is_null() && op.outcome == EventType::Ok {
             text.push_str(" → null");
         }
     }

@@ -1,6 +1,6 @@
 //! Turns the calls of clients into events: assigns process numbers, and converts results.
 
-use crate::history::{ASKS, Event, EventType, Names, OpIndex, Process, verb};
+use crate::history::{ADDS, ASKS, Event, EventType, Names, OpIndex, Process, verb};
 use crate::value::Value;
 use std::collections::BTreeMap;
 
@@ -69,14 +69,15 @@ impl Record {
 
 /// Turns an invocation into its completion, according to the value that the method returned.
 fn apply_answer(event: &mut Event, answer: Value) {
+    let usual = verb(&event.f, || &event.value);
     match (&*event.f, answer) {
         ("cas", Value::Bool(false)) => {
             event.kind = EventType::Fail;
             event.error = Some(Value::list([Value::str("precondition-failed")]));
         }
-        (f, answer) if ASKS.contains(&verb(f, || &event.value)) => event.value = answer,
-        // A repeated argument would count as a sum or a fencing token, if other calls return those.
-        (f, Value::Null) if matches!(verb(f, || &event.value), "add" | "acquire") => {
+        (_, answer) if ASKS.contains(&usual) => event.value = answer,
+        // A repeated argument would count as a sum or a fencing token, or hide a refusal.
+        (_, Value::Null) if usual == "acquire" || ADDS.contains(&usual) => {
             event.value = Value::Null;
         }
         // Without a result, the completion repeats the argument, as usual in histories.

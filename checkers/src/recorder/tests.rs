@@ -152,6 +152,19 @@ fn holder_without_a_result_is_not_a_fencing_token() {
 }
 
 #[test]
+fn none_beside_numbers_may_be_a_refusal() {
+    for (add, ask) in [("add", "read"), ("push", "peek")] {
+        let recorder = Recorder::new();
+        recorder.invoke(add, 5).ok(Some(0));
+        recorder.invoke(add, 3).ok(None::<i32>);
+        recorder.invoke(ask, ()).ok(5);
+        assert!(failure(|| recorder.assert_linearizable()).contains("is a refusal"), "{add}");
+        recorder.invoke(ask, ()).ok(4);
+        assert_eq!(recorder.check().valid, Valid::False, "{add}");
+    }
+}
+
+#[test]
 fn undecidable_records_fail_the_assertion() {
     let recorder = Recorder::new();
     assert!(failure(|| recorder.assert_linearizable()).contains("Nothing was recorded"));
