@@ -29,6 +29,7 @@ mod log;
 mod maps;
 mod sessions;
 
+pub(crate) use jepsen_maps::request;
 pub use sessions::cobra::read as read_cobra;
 
 use crate::history::{History, OpIndex, ParsedHistory, Process, ReadError, ReadErrorKind, jsonl};

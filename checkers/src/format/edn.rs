@@ -14,12 +14,9 @@ mod write;
 
 pub(crate) use write::{write_keyword, write_value};
 
-use super::json::first_duplicate;
+use super::json::{DEPTH_MAX, first_duplicate};
 use crate::history::Names;
 use crate::value::Value;
-
-/// The maximum nesting depth of collections. The deepest known histories need six.
-pub(crate) const DEPTH_MAX: usize = 128;
 
 /// An error with its position.
 #[derive(Debug, PartialEq, Eq)]

@@ -27,6 +27,7 @@ mod order;
 mod synthesis;
 mod tuples;
 
+pub(crate) use synthesis::request;
 pub(super) use tuples::{TUPLES, seems_to_have_tuples};
 
 use super::{Options, ParseResult, syntax};

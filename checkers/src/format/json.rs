@@ -15,7 +15,7 @@ use std::borrow::Cow;
 pub(crate) use number::number_value;
 pub(crate) use text::escape;
 
-/// The maximum nesting depth of lists and objects. The deepest known histories need five.
+/// The maximum nesting depth of collections. The deepest known histories need six.
 pub(crate) const DEPTH_MAX: usize = 128;
 
 /// Larger objects are checked for duplicate keys by sorting.

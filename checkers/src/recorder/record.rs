@@ -91,11 +91,5 @@ fn apply_answer(event: &mut Event, answer: Value) {
 
 /// Returns the request of a transaction: all its accesses, without the results of reads.
 pub(super) fn request_of(accesses: &[Value]) -> Value {
-    let access = |access: &Value| match access.as_list() {
-        Some([f, key, _]) if f.as_str() == Some("r") => {
-            Value::list([f.clone(), key.clone(), Value::Null])
-        }
-        _ => access.clone(),
-    };
-    accesses.iter().map(access).collect::<Vec<_>>().into()
+    Value::List(accesses.iter().map(crate::format::request).collect())
 }

@@ -110,7 +110,7 @@ fn invocation_value(completion: &Draft, has_argument: Option<bool>, has_statuses
 }
 
 /// Removes the result from a step of a transaction.
-fn request(step: &Value) -> Value {
+pub(crate) fn request(step: &Value) -> Value {
     let parts = step.as_list().unwrap_or_default();
     match (parts.first().and_then(Value::as_str), parts) {
         (Some("r"), [name, key, _]) => Value::list([name.clone(), key.clone(), Value::Null]),

@@ -7,8 +7,8 @@
 //! Jepsen writes no footers, open lists or cache resets, so they are errors. So are references to
 //! long cached collections, with which a few bytes could describe a value of exponential size.
 
-use crate::format::edn::{DEPTH_MAX, Scanner};
-use crate::format::json::first_duplicate;
+use crate::format::edn::Scanner;
+use crate::format::json::{DEPTH_MAX, first_duplicate};
 use crate::history::{Names, ReadErrorKind};
 use crate::value::Value;
 
