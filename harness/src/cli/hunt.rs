@@ -296,13 +296,14 @@ pub(super) fn describe_size(size: Size) -> String {
 fn print(Findings { tally, took, incomplete }: &Findings, saved: &[SavedFailure]) {
     let style = Style::stdout();
     let seconds = took.as_secs_f64();
-    let word = match (tally.verdict(), tally.failures.len()) {
-        (_, 0) if !incomplete.is_empty() => style.unsure("INCOMPLETE"),
-        (Valid::True, _) => style.good("NOTHING FOUND"),
-        (Valid::Unknown, _) => style.unsure("NOTHING DECIDED"),
-        (_, found @ hunt::FAILURES_MAX) => style.bad(&format!("FOUND AT LEAST {found}")),
-        (_, found) => style.bad(&format!("FOUND {found}")),
+    let (valid, word) = match (tally.verdict(), tally.failures.len()) {
+        (_, 0) if !incomplete.is_empty() => (Valid::Unknown, "INCOMPLETE".to_owned()),
+        (Valid::True, _) => (Valid::True, "NOTHING FOUND".to_owned()),
+        (Valid::Unknown, _) => (Valid::Unknown, "NOTHING DECIDED".to_owned()),
+        (_, found @ hunt::FAILURES_MAX) => (Valid::False, format!("FOUND AT LEAST {found}")),
+        (_, found) => (Valid::False, format!("FOUND {found}")),
     };
+    let word = style.verdict(valid, &word);
     outln!("{word}  in {}, {seconds:.1} s", text::count(tally.runs as usize, "run"));
     outln!();
     if tally.runs == 0 && incomplete.is_empty() {
@@ -383,8 +384,8 @@ fn print_coverage(tally: &Tally, style: Style) {
     outln!();
     outln!("  {}", style.bold("coverage: how often each state was reached"));
     for (state, &count) in &tally.coverage {
-        let mark = if count == 0 { style.unsure("   not reached") } else { String::new() };
-        outln!("  {count:>9}  {state}{mark}");
+        let mark = (count == 0).then(|| style.verdict(Valid::Unknown, "   not reached"));
+        outln!("  {count:>9}  {state}{}", mark.unwrap_or_default());
     }
 }
 

@@ -101,27 +101,12 @@ impl Style {
         if self.colour { format!("{mark}{code}{mark}{text}{mark}0{mark}") } else { text.to_owned() }
     }
 
-    /// Formats good news.
-    pub fn good(self, text: &str) -> String {
-        self.paint("1;32", text)
-    }
-
-    /// Formats bad news.
-    pub fn bad(self, text: &str) -> String {
-        self.paint("1;31", text)
-    }
-
-    /// Formats an undecided result.
-    pub fn unsure(self, text: &str) -> String {
-        self.paint("1;33", text)
-    }
-
     /// Formats a text in the colour of a verdict.
     pub fn verdict(self, valid: Valid, text: &str) -> String {
         match valid {
-            Valid::True => self.good(text),
-            Valid::False => self.bad(text),
-            Valid::Unknown => self.unsure(text),
+            Valid::True => self.paint("1;32", text),
+            Valid::False => self.paint("1;31", text),
+            Valid::Unknown => self.paint("1;33", text),
         }
     }
 
@@ -143,9 +128,10 @@ mod tests {
     #[test]
     fn only_our_own_colour_codes_reach_the_terminal() {
         let style = Style { colour: true };
-        let text = format!("{} b\u{1b}[2K\u{202e}\n", style.bad("a\u{1b}]0;x\u{7}"));
+        let red = style.verdict(Valid::False, "a\u{1b}]0;x\u{7}");
+        let text = format!("{red} b\u{1b}[2K\u{202e}\n");
         let expected = "\x1b[1;31ma\\u{1b}]0;x\\u{7}\x1b[0m b\\u{1b}[2K\\u{202e}\n";
         assert_eq!(shown(&text), expected);
-        assert_eq!(shown(&Style { colour: false }.bad("a\u{9b}")), "a\\u{9b}");
+        assert_eq!(shown(&Style { colour: false }.verdict(Valid::False, "a\u{9b}")), "a\\u{9b}");
     }
 }

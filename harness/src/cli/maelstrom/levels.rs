@@ -116,10 +116,10 @@ fn test_level(level: &Level, program: &std::path::Path, args: &Args) -> Result<E
         let next = next.map_or_else(String::new, |next| {
             format!(" Next: quorate maelstrom levels {}", next.name)
         });
-        outln!("{}{next}", style.good(&format!("Level {} passed.", level.name)));
+        outln!("{}{next}", style.verdict(Valid::True, &format!("Level {} passed.", level.name)));
         return Ok(ExitCode::SUCCESS);
     }
-    outln!("{}", style.bad(&format!("Level {} is not passed yet.", level.name)));
+    outln!("{}", style.verdict(Valid::False, &format!("Level {} is not passed yet.", level.name)));
     let has_hints = |name: &&str| level.hints.iter().any(|(anomaly, _)| anomaly == name);
     let goals = missed.iter().map(|(goal, _)| goal.hint());
     let found = verdict.anomaly_types.iter().map(String::as_str).chain(goals).find(has_hints);
