@@ -14,7 +14,7 @@ use std::path::Path;
 pub fn write(folder: &Path, plan: &Plan, history: &History, verdict: &Verdict) -> Result<()> {
     let statuses = results::read_lines(&folder.join(file::STATUS), "a status")?;
     let logs = node_logs(folder)?;
-    let messages = messages::read(&folder.join(file::MESSAGES))?;
+    let messages = results::read_lines(&folder.join(file::MESSAGES), "a message")?;
     let links = results::read_lines(&folder.join(file::LINKS), "a link")?;
     let log_lines = log_lines::read(folder, &logs, &spans(history, verdict))?;
     // The file only saves time, so one of another version is ignored.

@@ -7,14 +7,11 @@
 
 pub use quorate_targets::sim::message_log::Fate;
 
-use crate::run::results;
 use crate::world::network;
-use anyhow::Result;
 use quorate_targets::node::NodeId;
 use quorate_targets::sim::MessageRecord;
 use quorate_targets::words;
 use serde::{Deserialize, Serialize};
-use std::path::Path;
 
 /// The maximum number of messages in the file.
 pub const WRITTEN_MAX: usize = 20_000;
@@ -121,14 +118,10 @@ pub fn choose(mut all: Vec<Message>, most: usize, rank: impl Fn(&Message) -> u8)
     all
 }
 
-/// Reads the file; returns no messages if it does not exist.
-pub fn read(path: &Path) -> Result<Vec<Message>> {
-    results::read_lines(path, "a message")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::results;
     use quorate_checkers::history::Nanos;
     use std::fs;
 
@@ -155,15 +148,16 @@ mod tests {
     fn messages_survive_writing_and_a_truncated_last_line_is_ignored() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("messages.jsonl");
-        assert_eq!(read(&path).unwrap(), []);
+        let read = || results::read_lines::<Message>(&path, "a message");
+        assert_eq!(read().unwrap(), []);
         let all = [message(0, 1), Message { fate: Fate::Open, ended: None, ..message(7, 2) }];
         results::write_lines(&path, &all).unwrap();
-        assert_eq!(read(&path).unwrap(), all);
+        assert_eq!(read().unwrap(), all);
         let text = fs::read_to_string(&path).unwrap();
         fs::write(&path, &text[..text.len() - 9]).unwrap();
-        assert_eq!(read(&path).unwrap(), all[..1]);
+        assert_eq!(read().unwrap(), all[..1]);
         fs::write(&path, "{}\n").unwrap();
-        assert!(read(&path).unwrap_err().to_string().contains("line 1"));
+        assert!(read().unwrap_err().to_string().contains("line 1"));
     }
 
     #[test]
