@@ -19,7 +19,7 @@ use crate::run::{FinishedRun, Run, machine};
 use crate::secret;
 use crate::terminal::{interrupt, out, output};
 use crate::world::Leftovers;
-use crate::world::external::file::TargetFile;
+use crate::world::external::{file::TargetFile, template};
 use crate::world::processes::StartError;
 use crate::world::sim::default_conditions;
 use anyhow::{Result, ensure};
@@ -212,9 +212,7 @@ fn options_of(part: &str) -> Option<(&str, &str)> {
 
 /// Checks whether a text begins with a name and `=`.
 fn is_option(text: &str) -> bool {
-    let Some((name, _)) = text.split_once('=') else { return false };
-    let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(plain)
+    text.split_once('=').is_some_and(|(name, _)| template::is_word(name))
 }
 
 /// Returns a run for each target. The first decides their seed, workload, number of nodes and

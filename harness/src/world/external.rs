@@ -34,4 +34,4 @@ pub mod scratch;
 pub mod shell;
 pub mod sql;
 pub mod supervise;
-mod template;
+pub(crate) mod template;

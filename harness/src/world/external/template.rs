@@ -147,7 +147,7 @@ fn word(text: &str) -> &str {
 }
 
 /// Checks whether an option may have this name. Others could not be used as placeholders.
-pub(super) fn is_word(name: &str) -> bool {
+pub(crate) fn is_word(name: &str) -> bool {
     !name.is_empty() && word(name) == name
 }
 

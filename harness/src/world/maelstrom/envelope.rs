@@ -1,5 +1,6 @@
 //! The messages of Maelstrom's protocol, one per line, with their senders and receivers.
 
+use crate::plan::nemesis::names;
 use quorate_checkers::value::Value;
 use quorate_targets::node::NodeId;
 use quorate_targets::sim::message_log::truncated;
@@ -32,14 +33,9 @@ impl Endpoint {
         if let Some(service) = Service::ALL.into_iter().find(|service| service.name() == name) {
             return Some(Endpoint::Service(service));
         }
-        let (kind, number) = name.split_at_checked(1)?;
-        match kind {
-            "c" => number.parse().ok().map(Endpoint::Client),
-            "n" => {
-                let node = NodeId(number.parse().ok()?);
-                members.contains(&node).then_some(Endpoint::Node(node))
-            }
-            _ => None,
+        match name.strip_prefix('c') {
+            Some(number) => number.parse().ok().map(Endpoint::Client),
+            None => names::node(name).filter(|node| members.contains(node)).map(Endpoint::Node),
         }
     }
 }
