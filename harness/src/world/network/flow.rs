@@ -28,7 +28,7 @@ impl Flow {
     /// Counts one message.
     pub(crate) fn add(&mut self, time: Nanos, stopped: bool) {
         while time.0 / self.span >= SPANS_MAX as u64 {
-            self.widen();
+            self.widen_to(2 * self.span);
         }
         let at = (time.0 / self.span) as usize;
         if self.counts.len() <= at {
@@ -41,13 +41,9 @@ impl Flow {
     /// Merges intervals until each is at least this long.
     pub(crate) fn widen_to(&mut self, span: u64) {
         while self.span < span {
-            self.widen();
+            self.counts = merge_pairs(&self.counts);
+            self.span *= 2;
         }
-    }
-
-    fn widen(&mut self) {
-        self.counts = merge_pairs(&self.counts);
-        self.span *= 2;
     }
 }
 
