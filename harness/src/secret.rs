@@ -118,7 +118,7 @@ pub fn reveal_arguments(shown: &[String]) -> Vec<String> {
 pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     let mut url = reveal(shown);
     let variable = std::env::var(VARIABLE).ok();
-    let may_lack_password = is_running && !url.contains(&format!("://{MARK}@"));
+    let may_lack_password = is_running && !url.contains(MARK);
     if url.contains(MARK) {
         let why = || format!("the password of {shown} is missing: set {VARIABLE}");
         let password = variable.as_deref().ok_or_else(why)?;

@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 use std::fs;
+use std::io::Read;
+use std::net::TcpListener;
 use std::process::Command;
 use tempfile::TempDir;
 
@@ -248,6 +250,21 @@ fn a_misspelt_option_is_refused_in_the_url_of_any_node() {
 fn a_question_mark_in_a_password_does_not_begin_the_options() {
     let (_folder, _, stderr) = run_with("", "node.n1.client = 'etcd://me:a?s3cret@{ip}'", "-t 1s");
     assert!(stderr.contains("is not a URL") && !stderr.contains("s3cret"), "{stderr}");
+}
+
+#[test]
+fn an_api_key_from_the_variable_is_not_also_sent_as_a_password() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/?api_key=$QUORATE_PASSWORD", server.local_addr().unwrap());
+    let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    quorate.args(["run", &url, "--timeout", "1s"]).env("QUORATE_PASSWORD", "s3cret");
+    quorate.current_dir(&folder).output().unwrap();
+    // The first request still waits to be accepted.
+    server.set_nonblocking(true).unwrap();
+    let mut request = String::new();
+    server.accept().unwrap().0.read_to_string(&mut request).unwrap();
+    assert!(request.contains("api_key=s3cret") && !request.contains("Basic"), "{request}");
 }
 
 /// Any command may contain a password. This one prints its arguments and those of its supervisor.
