@@ -19,6 +19,8 @@ pub const MARK: &str = "$QUORATE_PASSWORD";
 /// Names of options, parameters and variables that contain a password end like this.
 const NAMES: [&str; 8] =
     ["password", "passwd", "pwd", "secret", "token", "apikey", "requirepass", "masterauth"];
+/// These values are no passwords, whatever their name is.
+const HARMLESS: [&str; 4] = ["", "true", "false", MARK];
 /// Shorter passwords are not masked, because they also occur in ordinary words and numbers.
 const MASKED_MIN: usize = 4;
 
@@ -73,7 +75,7 @@ pub fn reveal(shown: &str) -> String {
 
 /// Replaces the passwords in the value of an option.
 pub fn hide_option(name: &str, value: &str) -> String {
-    if !is_secret(name) || value.is_empty() || value == MARK {
+    if !is_secret(name) || HARMLESS.contains(&value) {
         return hide(value);
     }
     locked(&PASSWORDS).insert(value.to_owned());
@@ -228,7 +230,7 @@ fn passwords(text: &str) -> Vec<Range<usize>> {
     found.retain(|range| {
         let password = &text[range.clone()];
         let is_placeholder = password.starts_with('{') && password.ends_with('}');
-        !password.is_empty() && password != MARK && !is_placeholder
+        !HARMLESS.contains(&password) && !is_placeholder
     });
     found.sort_by_key(|range| range.start);
     found.dedup_by(|next, last| next.start < last.end);
@@ -275,6 +277,7 @@ mod tests {
             "redis://:{password}@{ip}:1",
             "# a password is not needed",
             "--password-file x",
+            "use_api_key = false",
             "PATH=$PWD:$PATH docker run -v \"$PWD\":/data",
             "psql --no-password -h db",
             "http://h:80/me@x",
