@@ -1,6 +1,6 @@
 //! Selects the checker for a record.
 
-use crate::history::History;
+use crate::history::{History, OpView};
 use crate::linearizable::{self, ModelKind, Options, guess};
 use crate::models::{Family, Model};
 use crate::transactions::{self, IfOrderUnknown, is_transactional};
@@ -46,6 +46,14 @@ impl ExpectedModel {
     }
 }
 
+/// Returns the histories in which some results mean refusals, each with such an operation.
+pub(super) fn with_refusals(history: &History) -> Vec<(History, OpView<'_>)> {
+    let open = |it: &History| Some(it.with_nulls_open()?.0);
+    let refused = history.with_refused_adds().into_iter();
+    let refused = refused.map(|(it, op)| (open(&it).unwrap_or(it), op));
+    history.with_nulls_open().into_iter().chain(refused).collect()
+}
+
 /// Checks a record.
 pub(super) fn check(history: &History, expected: &ExpectedModel) -> CheckerReport {
     if history.operations().is_empty() {
@@ -57,10 +65,11 @@ pub(super) fn check(history: &History, expected: &ExpectedModel) -> CheckerRepor
             let check = |it: &History| linearizable::check_each(it, kinds, &Options::default());
             let report = check(history);
             if report.valid == Valid::False
-                && let Some((open, op)) = history.with_nulls_open()
-                && check(&open).valid != Valid::False
+                && let Some((_, op)) =
+                    with_refusals(history).iter().find(|it| check(&it.0).valid != Valid::False)
             {
-                let why = format!("If `None` from `{}` is a refusal, use `fail`.", op.f());
+                let (result, f) = (op.output().unwrap_or_default(), op.f());
+                let why = format!("If {result} from `{f}` is a refusal, use `fail`.");
                 return CheckerReport::unknown(why);
             }
             report

@@ -152,11 +152,13 @@ fn holder_without_a_result_is_not_a_fencing_token() {
 }
 
 #[test]
-fn none_beside_numbers_may_be_a_refusal() {
-    for (add, ask) in [("add", "read"), ("push", "peek")] {
+fn none_beside_numbers_and_words_may_be_refusals() {
+    let (some, words) = ([Value::Int(0), Value::Null], ["ok", "full"].map(Value::from));
+    let names = [("add", "read"), ("push", "peek")].into_iter();
+    for ((add, ask), [yes, no]) in names.flat_map(|it| [(it, some.clone()), (it, words.clone())]) {
         let recorder = Recorder::new();
-        recorder.invoke(add, 5).ok(Some(0));
-        recorder.invoke(add, 3).ok(None::<i32>);
+        recorder.invoke(add, 5).ok(yes);
+        recorder.invoke(add, 3).ok(no);
         recorder.invoke(ask, ()).ok(5);
         assert!(failure(|| recorder.assert_linearizable()).contains("is a refusal"), "{add}");
         recorder.invoke(ask, ()).ok(4);
