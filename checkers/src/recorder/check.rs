@@ -1,6 +1,6 @@
 //! Selects the checker for a record.
 
-use crate::history::{History, OpView};
+use crate::history::{EventType, History, OpView};
 use crate::linearizable::{self, ModelKind, Options, guess};
 use crate::models::{Family, Model};
 use crate::transactions::{self, IfOrderUnknown, is_transactional};
@@ -58,6 +58,10 @@ pub(super) fn with_refusals(history: &History) -> Vec<(History, OpView<'_>)> {
 pub(super) fn check(history: &History, expected: &ExpectedModel) -> CheckerReport {
     if history.operations().is_empty() {
         return CheckerReport::unknown("Nothing was recorded.".into());
+    }
+    // Only a refused `cas` has an error, and that is an answer.
+    if history.events().iter().all(|it| it.kind() != EventType::Ok && it.error().is_none()) {
+        return CheckerReport::unknown("No operation succeeded.".into());
     }
     match expected {
         ExpectedModel::None(why) => CheckerReport::unknown(format!("{why}.")),

@@ -170,6 +170,8 @@ fn none_beside_numbers_and_words_may_be_refusals() {
 fn undecidable_records_fail_the_assertion() {
     let recorder = Recorder::new();
     assert!(failure(|| recorder.assert_linearizable()).contains("Nothing was recorded"));
+    recorder.read("x").info();
+    assert!(failure(|| recorder.assert_linearizable()).contains("No operation succeeded"));
     recorder.invoke("levitate", ()).ok(());
     assert!(failure(|| recorder.assert_linearizable()).contains("levitate"));
     assert!(failure(|| recorder.assert_model("quee")).contains("quee"));
