@@ -60,19 +60,13 @@ fn log(session: u64, bytes: &mut Bytes<impl Read>, recording: &mut Recording) ->
     while let Some(tag) = bytes.next()? {
         match (tag, open) {
             (b'S', None) => open = Some(number(bytes, "S")?),
-            (b'W', Some(_)) => {
-                let id = number(bytes, "W")?;
-                let key = number(bytes, "W")?;
-                number(bytes, "W")?;
-                recording.op(true, key.into(), Some(id.into()));
-            }
-            (b'R', Some(_)) => {
-                number(bytes, "R")?;
-                let id = number(bytes, "R")?;
-                let key = number(bytes, "R")?;
-                number(bytes, "R")?;
-                let id = Some(id).filter(|id| !ABSENT_IDS.contains(id));
-                recording.op(false, key.into(), id.map(i128::from));
+            (b'W' | b'R', Some(_)) => {
+                let (write, what) = if tag == b'W' { (true, "W") } else { (false, "R") };
+                let mut next = || number(bytes, what);
+                let _writer = if write { 0 } else { next()? };
+                let (id, key, _value) = (next()?, next()?, next()?);
+                let id = Some(id).filter(|id| write || !ABSENT_IDS.contains(id));
+                recording.op(write, key.into(), id.map(i128::from));
             }
             (b'C', Some(txn)) => {
                 let ended = number(bytes, "C")?;

@@ -55,24 +55,15 @@ fn line(out: &mut String, event: &Event) -> std::fmt::Result {
     }
     write!(out, ",\"type\":\"{}\",\"f\":", event.kind)?;
     write_string(out, &event.f)?;
-    let mut field = |name: &str, value: &Value| {
+    let (key, error) = (event.key.as_ref(), event.error.as_ref());
+    let (value, node) = (Some(&event.value), event.node.as_deref().map(Value::str));
+    let usual = [("key", key), ("value", value), ("error", error), ("node", node.as_ref())];
+    let extra = event.extra.iter().flatten().map(|(name, value)| (name.as_str(), value));
+    for (name, value) in usual.into_iter().filter_map(|(name, it)| Some((name, it?))).chain(extra) {
         out.push(',');
         write_string(out, name)?;
         out.push(':');
-        write_json(out, value)
-    };
-    if let Some(key) = &event.key {
-        field("key", key)?;
-    }
-    field("value", &event.value)?;
-    if let Some(error) = &event.error {
-        field("error", error)?;
-    }
-    if let Some(node) = &event.node {
-        field("node", &Value::str(node.as_str()))?;
-    }
-    for (name, value) in event.extra.iter().flatten() {
-        field(name, value)?;
+        write_json(out, value)?;
     }
     out.push_str("}\n");
     Ok(())
