@@ -113,9 +113,17 @@ pub(in crate::cli) fn resolve_again(mut plan: Plan) -> Result<Run> {
     let operation_timeout = Some(plan.limits.operation).filter(|it| !it.is_zero());
     let args = RunOptions { workload, nodes, operation_timeout, ..RunOptions::default() };
     let current = external(&target, &args, plan.target_options.clone())?;
-    // The run may have had `--recovery`, so its time stays unless that of the file has changed.
-    let is_new = TargetFile::parse(file, path).is_ok_and(|it| it.recovery != target.file.recovery);
+    // A flag may have overridden the file, so each setting stays unless the file has changed it.
+    let old = TargetFile::parse(file, path).unwrap_or_else(|_| target.file.clone());
+    let is_new = old.recovery != target.file.recovery;
     let recovery = if is_new { current.limits.recovery } else { plan.limits.recovery };
+    // Recorded operations rely on their options, such as the total of a bank.
+    if plan.script.is_none() {
+        let get = |it: &TargetFile, k: &str| Some(fill(it.workload_options.get(k)?, &it.options));
+        plan.workload_options.retain(|name, _| get(&old, name) == get(&target.file, name));
+        let options = current.workload_options.into_iter().chain(plan.workload_options);
+        plan.workload_options = options.collect();
+    }
     plan.external = current.external;
     plan.limits = Limits { recovery, ..current.limits };
     Run::new(plan, Some(target.file))

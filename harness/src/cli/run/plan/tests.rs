@@ -94,6 +94,11 @@ fn options_and_flags_change_what_a_target_file_says() {
         std::fs::write(&path, format!("{text}\n{change}")).unwrap();
         assert_eq!(resolve_again(kept.clone()).unwrap().plan.limits.recovery.as_secs(), seconds);
     }
+    let kept = resolve(&line(" --workload-opt keys=3")).unwrap().plan;
+    for (new, keys) in [("'{keys}'", "3"), ("4", "4")] {
+        std::fs::write(&path, text.replace("'{keys}'", new)).unwrap();
+        assert_eq!(resolve_again(kept.clone()).unwrap().plan.workload_options["keys"], keys);
+    }
 }
 
 #[test]
