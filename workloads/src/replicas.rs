@@ -50,12 +50,9 @@ struct Acknowledged {
 impl Acknowledged {
     fn learn(&mut self, event: &Event) {
         match (&*event.f, event.kind) {
-            ("remove", EventType::Info) => {
+            ("remove", EventType::Ok | EventType::Info) => {
                 self.added.remove(&event.value);
-            }
-            ("remove", EventType::Ok) => {
-                self.added.remove(&event.value);
-                self.removed.insert(event.value.clone());
+                self.removed.extend((event.kind == EventType::Ok).then(|| event.value.clone()));
             }
             ("add" | "broadcast", kind) => {
                 self.has_adds = true;

@@ -156,11 +156,6 @@ fn value_of(kind: &str, key: impl Into<Value>, value: impl Into<Value>) -> Value
     Value::list([Value::str(kind), key.into(), value.into()])
 }
 
-/// Returns the number that is the key of an operation.
-fn key_number(invocation: &Invocation) -> i64 {
-    invocation.key.as_ref().and_then(Value::as_int).unwrap_or(0)
-}
-
 /// Returns the result of an operation that reads the rows of a table or inserts one.
 fn rows_or_argument(invocation: &Invocation, mut done: Vec<MicroOp>) -> Value {
     match done.pop() {

@@ -240,9 +240,7 @@ fn open_watches(main: Events<'_>) -> (BTreeMap<Process, i64>, i64) {
     let (mut open, mut newest) = (BTreeMap::new(), 0);
     for event in main {
         match (event.f().as_str(), event.kind()) {
-            ("put", EventType::Ok) => {
-                newest = revision(event.value()).max(Some(newest)).unwrap_or(0);
-            }
+            ("put", EventType::Ok) => newest = newest.max(revision(event.value()).unwrap_or(0)),
             ("watch", EventType::Invoke) => match event.value().as_int() {
                 None => {}
                 Some(0) => _ = open.insert(event.process(), newest),

@@ -67,12 +67,8 @@ pub fn decode(invocation: &Invocation, outcome: Outcome) -> Completion {
         return unanswered(invocation, uncertain, outcome);
     };
     match (&*invocation.f, response) {
-        ("place" | "cancel" | "read", Response::Order { state }) => {
-            ok(state.map_or(Value::Null, Value::from))
-        }
-        ("balance" | "stock", Response::Amount { amount, version }) => {
-            ok(Value::list([Value::Int(amount), Value::Int(version as i64)]))
-        }
+        ("place" | "cancel" | "read", Response::Order { state }) => ok(state),
+        ("balance" | "stock", Response::Amount { amount, version }) => ok([amount, version as i64]),
         ("drain", Response::Open { orders: 0 }) => ok(0),
         ("drain", Response::Open { orders }) => failed(invocation, EventType::Fail, "open", orders),
         ("book" | "audit", Response::Snapshot(snapshot)) => {

@@ -7,7 +7,7 @@
 //! | `write` | the table | the row's number, unique | the same |
 //! | `read` | the table | | the numbers of its rows |
 
-use super::{Transactions, key_number, micro_op, rows_or_argument};
+use super::{Transactions, micro_op, rows_or_argument};
 use crate::finale::read_keys;
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
@@ -41,7 +41,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
 }
 
 fn ops(invocation: &Invocation) -> Vec<MicroOp> {
-    let rows = format!("table-{}/", key_number(invocation));
+    let rows = format!("table-{}/", invocation.key_name());
     match (&*invocation.f, invocation.value.as_int()) {
         ("write", Some(row)) => vec![micro_op(Kind::W, format!("{rows}{row}"), row)],
         _ => vec![micro_op(Kind::Scan, rows, serde_json::Value::Null)],

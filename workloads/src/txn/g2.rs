@@ -9,7 +9,7 @@
 //! The two insertions of a group are concurrent. Each checks whether the group has any row, and
 //! inserts its own if not. In every serial order, one of them finds the row of the other.
 
-use super::{Transactions, key_number, micro_op, rows_or_argument};
+use super::{Transactions, micro_op, rows_or_argument};
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
 use crate::workload::Workload;
@@ -27,7 +27,7 @@ pub(crate) fn workload(nodes: &[NodeId]) -> Box<dyn Workload> {
 }
 
 fn ops(invocation: &Invocation) -> Vec<MicroOp> {
-    let rows = format!("group-{}/", key_number(invocation));
+    let rows = format!("group-{}/", invocation.key_name());
     let nothing = serde_json::Value::Null;
     match (&*invocation.f, invocation.value.as_int()) {
         ("insert", Some(row)) => {

@@ -6,7 +6,7 @@
 //! | `inc` | the counter | | its new value |
 //! | `read` | the counter | | its value; 0 if it was never incremented |
 
-use super::{Transactions, key_number, micro_op, read};
+use super::{Transactions, micro_op, read};
 use crate::finale::read_keys;
 use crate::generator::Invocation;
 use crate::generator::source::from_fn;
@@ -35,7 +35,7 @@ pub(crate) fn workload(options: &Options, seed: Seed, nodes: &[NodeId]) -> Const
 }
 
 fn ops(invocation: &Invocation) -> Vec<MicroOp> {
-    let key = format!("counter-{}", key_number(invocation));
+    let key = format!("counter-{}", invocation.key_name());
     vec![if &*invocation.f == "inc" { micro_op(Kind::Add, key, 1) } else { read(key) }]
 }
 
