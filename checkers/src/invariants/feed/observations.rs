@@ -197,7 +197,7 @@ impl<'a> Feed<'a> {
         for Poll { op, after, last } in &self.polls {
             if let Some(end) = ends.get(&op.process()) {
                 continues.entry(op.process()).or_insert(after == end);
-            } else if last > after && op.input().is_null() {
+            } else if last > after && op.input().is_null() && !op.lacks_invocation() {
                 ends.insert(op.process(), *last);
             }
         }
@@ -206,7 +206,8 @@ impl<'a> Feed<'a> {
         let mut later = self.polls.iter().skip_while(|poll| poll.last == poll.after);
         let is_usual = continues.values().any(|it| *it);
         let is_bare = |op: OpView<'_>| {
-            op.input().is_null() && !*continues.get(&op.process()).unwrap_or(&is_usual)
+            op.lacks_invocation()
+                || op.input().is_null() && !*continues.get(&op.process()).unwrap_or(&is_usual)
         };
         self.polls.len() > 1 && later.any(|it| is_bare(it.op) && lacks_first(it.op.position))
     }
