@@ -43,8 +43,7 @@ pub(super) fn check(
     for place in due.chain(views().next().map(|_| None)) {
         let own = views().filter(|view| place.is_none_or(|it| it == replica(&view.op)));
         let newest = feed.newest(|seen| {
-            let is_early = seen.op.complete.map(|end| end.index) < final_phase;
-            place.is_some() || !seen.is_polled || is_early || !is_run
+            place.is_some() || !seen.is_polled || seen.op.end() < final_phase || !is_run
         });
         let newest = newest.unwrap_or(0);
         match own.map(|view| view.position).max() {
