@@ -117,6 +117,19 @@ fn a_running_server_is_checked_and_left_unchanged() {
     assert_eq!(run.wait().unwrap().code(), Some(1));
 }
 
+/// The built-in client ignores hash slots, so a healthy cluster refuses most of its requests.
+#[test]
+fn redis_cluster_is_not_blamed_for_the_built_in_client() {
+    let Some(bench) = bench_with(&["redis-server", "redis-cli"]) else { return };
+    let file = "
+start = 'redis-server --bind {ip} --dir {data} --protected-mode no --cluster-enabled yes'
+bootstrap = 'redis-cli -h {ip} cluster addslots $(seq 0 16383)'
+client = 'redis://{ip}:6379'";
+    std::fs::write(bench.folder.path().join("a.toml"), file).unwrap();
+    let ran = bench.quorate(&["run", "a.toml", "-w", "append", "--nemesis", "none"]);
+    assert!(ran.expect(254).stderr.contains("--like redis-cluster"), "{}", ran.stderr);
+}
+
 /// While etcd's leader is cut off, the others elect a new one. The clients of the old leader get
 /// no answers, because it cannot commit, and etcd's reads go through the log too.
 #[test]

@@ -6,6 +6,7 @@
 
 use super::common::{CONNECT_MAX, CallError, Connection, REFUSED_FOR, option, within};
 use super::deployment::Deployment;
+use super::refusals::REDIS_CLUSTER;
 use super::run_keys::RunKeys;
 use super::{etcd, http, nats, schemes, sql};
 use crate::secret;
@@ -202,7 +203,10 @@ impl Client {
 
 impl Caller for Client {
     async fn call(&mut self, operation: Operation) -> Answer {
-        Answer::Outcome(self.ask(operation.node, operation.request).await)
+        match self.ask(operation.node, operation.request).await {
+            Outcome::Refused(why) if why == secret::mask(REDIS_CLUSTER) => Answer::ClientBug(why),
+            outcome => Answer::Outcome(outcome),
+        }
     }
 
     fn is_ready(&self) -> bool {

@@ -142,6 +142,10 @@ impl Client {
         writes: bool,
     ) -> Result<Vec<RedisResult<redis::Value>>, CallError> {
         let answers: Vec<RedisResult<_>> = commands.query_async(&mut self.connection).await?;
+        let is_cluster = |error: &RedisError| matches!(error.code(), Some("MOVED" | "CROSSSLOT"));
+        if answers.iter().any(|answer| answer.as_ref().is_err_and(is_cluster)) {
+            return Err(CallError::Permanent(refusals::REDIS_CLUSTER.into()));
+        }
         if writes && self.wait > 0 && answers.iter().all(Result::is_ok) {
             replicated(&mut self.connection, self.wait.into()).await?;
         }
