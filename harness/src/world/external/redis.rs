@@ -184,7 +184,7 @@ impl Client {
         match op {
             kv::Op::Read { key } => {
                 let value = self.run(redis::cmd("GET").arg(key), false).await?;
-                Ok(kv::Response::Value { value: parse(value) })
+                Ok(kv::Response::Value { value: parse(value)? })
             }
             kv::Op::Write { key, value } => {
                 let mut set = redis::cmd("SET");
@@ -196,10 +196,7 @@ impl Client {
                 script.arg(CAS).arg(1).arg(key).arg(old.to_string()).arg(new.to_string());
                 match self.run(&mut script, true).await? {
                     redis::Value::Int(1) => Ok(kv::Response::Done),
-                    seen => {
-                        let seen = redis::from_redis_value(seen).map_err(RedisError::from)?;
-                        Ok(kv::Response::Mismatch { seen: Some(parse(seen)) })
-                    }
+                    seen => Ok(kv::Response::Mismatch { seen: Some(parse(seen)?) }),
                 }
             }
         }
@@ -254,10 +251,7 @@ impl Client {
         };
         let done = ops.into_iter().zip(answers).map(|(op, answer)| {
             let txn::MicroOp(kind, key, value) = op;
-            let value = match kind {
-                txn::Kind::R => parse(redis::from_redis_value(answer).map_err(RedisError::from)?),
-                _ => value,
-            };
+            let value = if kind == txn::Kind::R { parse(answer)? } else { value };
             Ok(txn::MicroOp(kind, key, value))
         });
         Ok(txn::Response::Committed { ops: done.collect::<Result<_, CallError>>()? })
@@ -279,6 +273,7 @@ async fn replicated(connection: &mut MultiplexedConnection, wait: u32) -> Result
 }
 
 /// Parses a value; returns `null` for a key that does not exist.
-fn parse(text: Option<Vec<u8>>) -> Value {
-    text.map_or(Value::Null, common::parse)
+fn parse(answer: redis::Value) -> RedisResult<Value> {
+    let text: Option<Vec<u8>> = redis::from_redis_value(answer)?;
+    Ok(text.map_or(Value::Null, common::parse))
 }

@@ -388,7 +388,8 @@ impl State {
         }
     }
 
-    /// Delivers a message to a node, or keeps it until the node has been initialized.
+    /// Delivers a message to a node, or keeps it until the node has been initialized. If there is
+    /// no inbox, a client learns that the node is down.
     fn deliver(&mut self, from: Endpoint, node: NodeId, number: u64, line: Bytes, now: Nanos) {
         let in_reply_to = || {
             let message = std::str::from_utf8(&line).ok().and_then(Value::from_json);
@@ -408,11 +409,6 @@ impl State {
             }
             return;
         }
-        self.write(node, number, line, now);
-    }
-
-    /// Puts a line into a node's inbox. If there is none, a client learns that the node is down.
-    fn write(&mut self, node: NodeId, number: u64, line: Bytes, now: Nanos) {
         if self.options.log.received {
             errln!("recv {}", String::from_utf8_lossy(&line).trim_end());
         }

@@ -18,9 +18,8 @@ pub(super) fn message(topology: Topology, members: &[NodeId]) -> Value {
 
 /// Returns the indices of a node's neighbours among `count` nodes.
 fn neighbours(topology: Topology, at: usize, count: usize) -> Vec<usize> {
-    let before = at.checked_sub(1);
     match topology {
-        Topology::Line => before.into_iter().chain(Some(at + 1).filter(|at| *at < count)).collect(),
+        Topology::Line => tree(1, at, count),
         Topology::Grid => {
             let side = (count as f64).sqrt().ceil() as usize;
             let column = at % side;
@@ -28,7 +27,7 @@ fn neighbours(topology: Topology, at: usize, count: usize) -> Vec<usize> {
                 Some(at + side),
                 at.checked_sub(side),
                 (column + 1 < side).then_some(at + 1),
-                before.filter(|_| column > 0),
+                at.checked_sub(1).filter(|_| column > 0),
             ];
             beside.into_iter().flatten().filter(|at| *at < count).collect()
         }

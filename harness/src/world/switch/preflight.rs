@@ -25,7 +25,6 @@ pub(super) fn check(switch: &Switch) -> Result<()> {
     for node in &nodes {
         let ip = address(*node);
         let socket = switch.on(*node, move || UdpSocket::bind((ip, PORT)))?;
-        socket.set_read_timeout(Some(ARRIVES_WITHIN))?;
         sockets.push((*node, socket));
     }
     let cut = |hides: fn(&NodeId, &NodeId) -> bool| -> Grudge {
