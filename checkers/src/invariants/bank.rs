@@ -60,6 +60,12 @@ pub fn check(history: &History, rules: Rules, has_stale_reads: bool) -> CheckerR
     let needs_open =
         |op: &OpView<'_>| op.outcome != Fail && op.verb() != "transfer" && !is_account(op);
     findings.need_keys(&history.ops().filter(needs_open), &["open"]);
+    let transfers = history.ops().filter(|op| op.verb() == "transfer" && op.key().is_none());
+    let mut accounts = transfers.flat_map(|op| ["from", "to"].map(|end| op.input().get(end)));
+    let keys: BTreeSet<_> = results(history.ops(), "read").filter_map(|it| it.0.key()).collect();
+    if let Some(key) = accounts.find_map(|account| keys.get(account?)) {
+        findings.give_up(format!("the key {key} is an account, but reads must show all accounts"));
+    }
     let mut reads = 0;
     let banks = history.by_key();
     for group in banks.groups().filter(|group| results(group.ops(), "read").next().is_some()) {
