@@ -199,7 +199,7 @@ impl Recorder {
 
     /// Panics unless the recorded operations are linearizable, or strictly serializable if they
     /// are transactions. The message shows the few operations that contradict each other. Also
-    /// panics if the question cannot be decided, or if no operation succeeded.
+    /// panics if the question cannot be decided, or if no operation was answered.
     #[track_caller]
     pub fn assert_linearizable(&self) {
         let history = self.history();

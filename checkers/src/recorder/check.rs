@@ -47,7 +47,7 @@ impl ExpectedModel {
 }
 
 /// Returns the histories in which some results mean refusals, each with such an operation.
-pub(super) fn with_refusals(history: &History) -> Vec<(History, OpView<'_>)> {
+fn with_refusals(history: &History) -> Vec<(History, OpView<'_>)> {
     let open = |it: &History| Some(it.with_nulls_open()?.0);
     let refused = history.with_refused_adds().into_iter();
     let refused = refused.map(|(it, op)| (open(&it).unwrap_or(it), op));

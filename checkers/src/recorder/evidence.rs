@@ -1,7 +1,7 @@
 //! The message of a failed assertion: the contradiction in words, and its operations drawn over
 //! time.
 
-use super::check::{ExpectedModel, check, with_refusals};
+use super::check::{ExpectedModel, check};
 use crate::final_phase::key_text;
 use crate::history::{EventType, EventView, History, OpView};
 use crate::linearizable::describe::events;
@@ -24,8 +24,8 @@ pub(super) fn failure_message(
 ) -> String {
     let (what, small) = match expected {
         ExpectedModel::Objects(kinds) => {
-            let open = with_refusals(history);
-            let history = open.first().map_or(history, |it| &it.0);
+            let open = history.with_nulls_open();
+            let history = open.as_ref().map_or(history, |it| &it.0);
             let small = kinds
                 .first()
                 .and_then(|kind| linearizable::minimize(history, *kind, &Options::default()));
