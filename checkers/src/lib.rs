@@ -75,6 +75,7 @@
 
 #![warn(missing_docs)]
 
+pub mod ambiguity;
 pub mod availability;
 pub mod checker;
 pub mod consistency;

@@ -139,7 +139,7 @@ impl Recorder {
         self.invoke_on(key, "read", ())
     }
 
-    /// Begins to write a key. The result `None` means success, so use [`Pending::fail`] otherwise.
+    /// Begins to write a key. If the write is refused, use [`Pending::fail`].
     pub fn write(&self, key: impl Into<Value>, value: impl Into<Value>) -> Pending {
         self.invoke_on(key, "write", value)
     }

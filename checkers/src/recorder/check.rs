@@ -1,6 +1,7 @@
 //! Selects the checker for a record.
 
-use crate::history::{EventType, History, OpView};
+use crate::ambiguity::{change_of_other_keys, other_results, unclear};
+use crate::history::{EventType, History};
 use crate::linearizable::{self, ModelKind, Options, guess};
 use crate::models::{Family, Model};
 use crate::transactions::{self, IfOrderUnknown, is_transactional};
@@ -46,12 +47,17 @@ impl ExpectedModel {
     }
 }
 
-/// Returns the histories in which some results mean refusals, each with such an operation.
-fn with_refusals(history: &History) -> Vec<(History, OpView<'_>)> {
-    let open = |it: &History| Some(it.with_nulls_open()?.0);
-    let refused = history.with_refused_adds().into_iter();
-    let refused = refused.map(|(it, op)| (open(&it).unwrap_or(it), op));
-    history.with_nulls_open().into_iter().chain(refused).collect()
+/// Returns why the violations in a report prove nothing.
+fn doubt(
+    history: &History,
+    report: &CheckerReport,
+    check: impl Fn(&History) -> CheckerReport,
+) -> Option<String> {
+    (report.valid == Valid::False).then_some(())?;
+    let changes = report.anomalies.iter().map(change_of_other_keys(history));
+    changes.reduce(Option::and).flatten().or_else(|| unclear(history, false)).or_else(|| {
+        Some(other_results(history).into_iter().find(|it| check(&it.0).valid != Valid::False)?.1)
+    })
 }
 
 /// Checks a record.
@@ -68,15 +74,7 @@ pub(super) fn check(history: &History, expected: &ExpectedModel) -> CheckerRepor
         ExpectedModel::Objects(kinds) => {
             let check = |it: &History| linearizable::check_each(it, kinds, &Options::default());
             let report = check(history);
-            if report.valid == Valid::False
-                && let Some((_, op)) =
-                    with_refusals(history).iter().find(|it| check(&it.0).valid != Valid::False)
-            {
-                let (result, f) = (op.output().unwrap_or_default(), op.f());
-                let why = format!("If {result} from `{f}` is a refusal, use `fail`.");
-                return CheckerReport::unknown(why);
-            }
-            report
+            doubt(history, &report, check).map_or(report, CheckerReport::unknown)
         }
         ExpectedModel::Isolation(model) => {
             let models = vec![*model];

@@ -77,7 +77,9 @@ fn apply_answer(event: &mut Event, answer: Value) {
         }
         (_, answer) if ASKS.contains(&usual) => event.value = answer,
         // A repeated argument would count as a sum or a fencing token, or hide a refusal.
-        (_, Value::Null) if usual == "acquire" || ADDS.contains(&usual) => {
+        (_, Value::Null)
+            if matches!(usual, "acquire" | "cas" | "write") || ADDS.contains(&usual) =>
+        {
             event.value = Value::Null;
         }
         // Without a result, the completion repeats the argument, as usual in histories.

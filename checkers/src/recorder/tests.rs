@@ -160,10 +160,30 @@ fn none_beside_numbers_and_words_may_be_refusals() {
         recorder.invoke(add, 5).ok(yes);
         recorder.invoke(add, 3).ok(no);
         recorder.invoke(ask, ()).ok(5);
-        assert!(failure(|| recorder.assert_linearizable()).contains("is a refusal"), "{add}");
+        assert!(failure(|| recorder.assert_linearizable()).contains("mean a refusal"), "{add}");
         recorder.invoke(ask, ()).ok(4);
         assert_eq!(recorder.check().valid, Valid::False, "{add}");
     }
+}
+
+#[test]
+fn records_raise_the_same_doubts_as_files() {
+    let (none, one) = (Value::Null, Value::Int(1));
+    for (f, key, value, found, why) in [
+        ("write", Some("x"), 2.into(), one, "mean a refusal"),
+        ("write", Some("x"), none.clone(), 0.into(), "means a missing key"),
+        ("delete", None, none.clone(), none, "may concern other keys"),
+    ] {
+        let recorder = Recorder::new();
+        recorder.write("x", 1).ok("OK");
+        recorder.pending(f, key.map(Value::from), value).ok(());
+        recorder.read("x").ok(found);
+        assert!(failure(|| recorder.assert_linearizable()).contains(why), "{why}");
+    }
+    let recorder = Recorder::new();
+    recorder.invoke("put", [1, 2]).ok(());
+    recorder.invoke("get", 1).ok(2);
+    assert!(failure(|| recorder.assert_linearizable()).contains("no operation has a key"));
 }
 
 #[test]

@@ -6,13 +6,12 @@
 
 mod excerpts;
 mod models;
-mod shapes;
 
 pub(super) use excerpts::{is_excerpt, of_excerpt};
 pub(super) use models::{doubt_other_models, violates};
-pub(super) use shapes::{change_of_other_keys, names_keys};
 
 use crate::plan::command::quote;
+use quorate_checkers::ambiguity::{self, change_of_other_keys, missing_key, names_keys};
 use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, CONVERGENCE, COUNTER, Claims, G2, MONOTONIC, SESSION, SET, TOTAL_QUEUE,
 };
@@ -320,30 +319,13 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
         (!is_serial(claims)).then(|| history.without_open_clears()).flatten(),
         CLEARS,
     ));
-    let refused = history.with_refused_adds().into_iter().chain(history.with_nulls_open());
-    let refused = refused.map(|(reading, op)| {
-        let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
-        let why = format!(
-            "The {f} at index {index} returned {result}, and the history may be right if such \
-             results mean a refusal. Record a refusal as `fail`{}",
-            if result.is_null() { "" } else { ", or with the result false" }
-        );
-        (reading, why)
-    });
-    let deleted =
-        |it: &History| it.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
-    let mut results: Vec<_> = refused.collect();
-    let open = |(it, why): &(History, String)| Some((it.with_nulls_open()?.0, why.clone()));
-    results.extend(results.iter().filter_map(open).collect::<Vec<_>>());
-    let all_deleted = [history].into_iter().chain(results.iter().map(|it| &it.0));
-    results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
     let mut reordered_results = Vec::new();
-    for (reading, why) in results {
+    for (reading, why) in ambiguity::other_results(history) {
         reordered_results.extend(and_earlier(reorder(&reading).map(|it| it.0), &why));
         all.extend(and_earlier(Some(reading), &why));
     }
     // Without arguments or keys, nothing is known to have happened.
-    let unclear = shapes::unclear(history, is_monotonic).or_else(|| unclear_update(history));
+    let unclear = ambiguity::unclear(history, is_monotonic).or_else(|| unclear_update(history));
     all.extend(unclear.map(|why| (History::default(), why)));
     all.extend(reordered.into_iter().chain(both).chain(reordered_results));
     all.extend(and_earlier(reordered_attempts, ATTEMPTS));
@@ -403,12 +385,6 @@ fn unclear_update(history: &History) -> Option<String> {
         "The transaction at index {index} has no result, and the history may be right if its \
          updates found no row, as others did. Let each `w` create a missing row"
     ))
-}
-
-fn missing_key(default: &str) -> String {
-    format!(
-        "The history may be right if {default} means a missing key. Record a missing key as null"
-    )
 }
 
 /// Returns the history in another order that its times allow, with the reason.

@@ -1,9 +1,9 @@
 //! Guesses from the operations of a history what it should be checked against.
 
-use super::doubts::names_keys;
 use super::{ModelOptions, Request};
 use crate::usage::{usage_error, usage_error_from};
 use anyhow::Result;
+use quorate_checkers::ambiguity::names_keys;
 use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, Checker, Claims, ECHO, ETCD, EXACTLY_ONCE, FEED, LOG, ORDERS, SET,
     TOTAL_QUEUE, UNIQUE_IDS, WATCH,

@@ -8,6 +8,7 @@ use crate::checking::{self, Deadline, doubts};
 use crate::report::goodput::work;
 use crate::terminal::summary;
 use crate::text;
+use quorate_checkers::ambiguity::change_of_other_keys;
 use quorate_checkers::checker::Claims;
 use quorate_checkers::consistency::{self, Atomicity, ConsistencyChecker, SmallestK};
 use quorate_checkers::final_phase;
@@ -236,7 +237,7 @@ fn add_doubts(
         let why = doubts::of_excerpt(history, &objects, &found, &[]);
         why.or_else(|| doubts::undeclared(history, &objects, options)).or_else(|| {
             first.values().next().filter(|_| !objects.is_empty())?;
-            first.values().find_map(doubts::change_of_other_keys(history))
+            first.values().find_map(change_of_other_keys(history))
         })
     };
     if let Some(why) = doubt(None) {

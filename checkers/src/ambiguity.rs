@@ -1,11 +1,11 @@
-//! Recognizes operations whose keys, arguments or results are not where the checkers expect them.
+//! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
-use quorate_checkers::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
-use quorate_checkers::invariants::feed;
-use quorate_checkers::transactions::is_transactional;
-use quorate_checkers::value::Value;
-use quorate_checkers::verdict::Anomaly;
-use quorate_checkers::{linearizable, recovery};
+use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
+use crate::invariants::feed;
+use crate::transactions::is_transactional;
+use crate::value::Value;
+use crate::verdict::Anomaly;
+use crate::{linearizable, recovery};
 use std::collections::{BTreeMap, BTreeSet};
 
 const TUPLES: &str = "The values look like pairs [key,value], but were checked as those of one \
@@ -17,7 +17,7 @@ const OBJECTS: &str = "Results have Java objects or shortened lists, whose text 
                        plain values";
 
 /// Returns why the operations may mean something else. Some checks `need_no_arguments`.
-pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
+pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
     let has_objects = || history.ops().filter_map(|op| op.output()).any(Value::is_opaque);
     missing_argument(history)
         .filter(|_| !need_no_arguments)
@@ -25,6 +25,35 @@ pub(super) fn unclear(history: &History, need_no_arguments: bool) -> Option<Stri
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
+}
+
+/// Returns the histories in which some results mean refusals or missing keys, each with the reason.
+pub fn other_results(history: &History) -> Vec<(History, String)> {
+    let refused = history.with_refused_adds().into_iter().chain(history.with_nulls_open());
+    let refused = refused.map(|(reading, op)| {
+        let (f, index, result) = (op.f(), op.invoke.index, op.output().unwrap_or(op.input()));
+        let why = format!(
+            "The {f} at index {index} returned {result}, and the history may be right if such \
+             results mean a refusal. Record a refusal as `fail`{}",
+            if result.is_null() { "" } else { ", or with the result false" }
+        );
+        (reading, why)
+    });
+    let deleted =
+        |it: &History| it.with_default_as_null().map(|(it, default)| (it, missing_key(&default)));
+    let mut results: Vec<_> = refused.collect();
+    let open = |(it, why): &(History, String)| Some((it.with_nulls_open()?.0, why.clone()));
+    results.extend(results.iter().filter_map(open).collect::<Vec<_>>());
+    let all_deleted = [history].into_iter().chain(results.iter().map(|it| &it.0));
+    results.extend(all_deleted.filter_map(deleted).collect::<Vec<_>>());
+    results
+}
+
+/// Returns the advice for a `default` value that may mean a missing key.
+pub fn missing_key(default: &str) -> String {
+    format!(
+        "The history may be right if {default} means a missing key. Record a missing key as null"
+    )
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.
@@ -158,7 +187,7 @@ fn missing_argument(history: &History) -> Option<String> {
 }
 
 /// Checks whether an operation has a list of keys.
-pub(in crate::checking) fn names_keys(op: &OpView<'_>) -> bool {
+pub fn names_keys(op: &OpView<'_>) -> bool {
     op.key().and_then(Value::as_list).is_some()
 }
 
@@ -178,9 +207,7 @@ fn used_keys(history: &History) -> BTreeSet<&Value> {
 }
 
 /// Returns a function that describes an operation on another key that may have caused an anomaly.
-pub(in crate::checking) fn change_of_other_keys(
-    history: &History,
-) -> impl Fn(&Anomaly) -> Option<String> {
+pub fn change_of_other_keys(history: &History) -> impl Fn(&Anomaly) -> Option<String> {
     let harmless = ["acquire", "crash", "init", "keys", "mget", "ping", "release", "scan", "size"];
     let asks = |f: &str| ASKS.contains(&f) || f == "contains";
     let has_unnamed = history.ops().any(|op| op.key().is_none() && asks(op.verb()));
