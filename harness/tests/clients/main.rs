@@ -125,7 +125,7 @@ impl Bench {
         let value = Value::from_json(&value.replace("KEY", &key.to_string())).unwrap();
         let invocation = Invocation::new(f).key(format!("key{key}")).value(value);
         let request = self.workload.encode(&invocation, Session { client: 1, seq: 1 });
-        let outcome = self.client.ask(N1, request).await;
+        let outcome = self.client.ask(N1, request).await.unwrap();
         self.workload.decode(&invocation, outcome)
     }
 }

@@ -6,7 +6,6 @@
 
 use super::common::{CONNECT_MAX, CallError, Connection, REFUSED_FOR, option, within};
 use super::deployment::Deployment;
-use super::refusals::REDIS_CLUSTER;
 use super::run_keys::RunKeys;
 use super::{etcd, http, nats, schemes, sql};
 use crate::secret;
@@ -118,9 +117,17 @@ impl Client {
         if self.urls.get(&WRITER).is_some_and(is_other) { WRITER } else { node }
     }
 
-    /// Sends a request to a node and waits for the outcome.
-    pub async fn ask(&mut self, node: NodeId, request: Request) -> Outcome {
-        self.try_ask(node, request).await.map_or_else(Outcome::from, Outcome::Answered)
+    /// Sends a request to a node and waits for the outcome. Fails if the client is at fault.
+    pub async fn ask(&mut self, node: NodeId, request: Request) -> Result<Outcome, String> {
+        let error = match self.try_ask(node, request).await {
+            Ok(response) => return Ok(Outcome::Answered(response)),
+            Err(error) => error,
+        };
+        match error {
+            CallError::Refused(_) | CallError::Permanent(_) => Ok(Outcome::Refused(error.into())),
+            CallError::Unknown(_) => Ok(Outcome::Unknown(error.into())),
+            CallError::ClientBug(_) => Err(error.into()),
+        }
     }
 
     async fn try_ask(&mut self, node: NodeId, request: Request) -> Result<Response, CallError> {
@@ -171,7 +178,9 @@ impl Client {
             Err(error) => Err(error),
         };
         match answer {
-            Err(error @ CallError::Permanent(_)) => Err((error.into(), true)),
+            Err(error @ (CallError::Permanent(_) | CallError::ClientBug(_))) => {
+                Err((error.into(), true))
+            }
             Err(error) => Err((error.into(), false)),
             Ok(Response::Txn(txn::Response::Aborted { reason })) => Err((reason, false)),
             Ok(_) => Ok(()),
@@ -203,10 +212,8 @@ impl Client {
 
 impl Caller for Client {
     async fn call(&mut self, operation: Operation) -> Answer {
-        match self.ask(operation.node, operation.request).await {
-            Outcome::Refused(why) if why == secret::mask(REDIS_CLUSTER) => Answer::ClientBug(why),
-            outcome => Answer::Outcome(outcome),
-        }
+        let outcome = self.ask(operation.node, operation.request).await;
+        outcome.map_or_else(Answer::ClientBug, Answer::Outcome)
     }
 
     fn is_ready(&self) -> bool {

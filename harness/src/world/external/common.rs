@@ -4,7 +4,7 @@
 use super::run_keys::RunKeys;
 use crate::secret;
 use futures_util::future::BoxFuture;
-use quorate_targets::api::{Outcome, Request, Response};
+use quorate_targets::api::{Request, Response};
 use quorate_targets::node::Status;
 use reqwest::Url;
 use serde_json::Value;
@@ -56,6 +56,8 @@ pub(super) enum CallError {
     Unknown(String),
     /// It had no effect, and no later attempt can succeed: an option or the password is wrong.
     Permanent(String),
+    /// The client does not work with this kind of server, so the run must end.
+    ClientBug(String),
 }
 
 impl CallError {
@@ -71,17 +73,9 @@ impl CallError {
 
 impl From<CallError> for String {
     fn from(error: CallError) -> String {
-        let (CallError::Refused(why) | CallError::Unknown(why) | CallError::Permanent(why)) = error;
+        use CallError::{ClientBug, Permanent, Refused, Unknown};
+        let (Refused(why) | Unknown(why) | Permanent(why) | ClientBug(why)) = error;
         secret::mask(&why)
-    }
-}
-
-impl From<CallError> for Outcome {
-    fn from(error: CallError) -> Outcome {
-        match error {
-            CallError::Refused(_) | CallError::Permanent(_) => Outcome::Refused(error.into()),
-            CallError::Unknown(_) => Outcome::Unknown(error.into()),
-        }
     }
 }
 

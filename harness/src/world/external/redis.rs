@@ -144,7 +144,9 @@ impl Client {
         let answers: Vec<RedisResult<_>> = commands.query_async(&mut self.connection).await?;
         let is_cluster = |error: &RedisError| matches!(error.code(), Some("MOVED" | "CROSSSLOT"));
         if answers.iter().any(|answer| answer.as_ref().is_err_and(is_cluster)) {
-            return Err(CallError::Permanent(refusals::REDIS_CLUSTER.into()));
+            let why = "the built-in client does not support Redis Cluster; for one that does: \
+                       quorate new mine.toml --like redis-cluster";
+            return Err(CallError::ClientBug(why.into()));
         }
         if writes && self.wait > 0 && answers.iter().all(Result::is_ok) {
             replicated(&mut self.connection, self.wait.into()).await?;

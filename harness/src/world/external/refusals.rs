@@ -72,10 +72,6 @@ pub(super) const REDIS: &[&str] = &[
     "WRONGTYPE",
 ];
 
-/// The refusal for `MOVED` and `CROSSSLOT`. It ends the run, because the client is at fault.
-pub(super) const REDIS_CLUSTER: &str = "the built-in client does not support Redis Cluster; for \
-    one that does: quorate new mine.toml --like redis-cluster";
-
 /// The codes of `JetStream` for invalid requests and missing streams (`server/errors.json`).
 pub(super) const NATS: &[u64] = &[400, 404];
 
