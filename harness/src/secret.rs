@@ -50,7 +50,17 @@ pub fn hide(text: &str) -> String {
 /// Replaces the passwords in a message, which may quote any argument. Each word is searched by
 /// itself, so that prose such as `using password: YES` stays as it is.
 pub fn hide_words(message: &str) -> String {
+    let logins = std::env::args_os().filter_map(|it| password_of_login(it.to_str()?));
+    let hidden = format!("{MARK}@");
+    let message = logins.fold(message.to_owned(), |text, it| text.replace(&(it + "@"), &hidden));
     message.split_inclusive(char::is_whitespace).map(hide).collect()
+}
+
+/// Finds the password of an argument that is not a URL but has the form `USER:PASSWORD@HOST`.
+fn password_of_login(argument: &str) -> Option<String> {
+    let (login, _) = argument.trim_start_matches("ssh:").rsplit_once('@')?;
+    let (_, password) = login.split_once(':')?;
+    (!password.is_empty() && !login.contains("://")).then(|| password.to_owned())
 }
 
 /// Replaces the known passwords in the output of a node or a client, whatever surrounds them.
@@ -136,6 +146,9 @@ pub fn reveal_url(shown: &str, is_running: bool) -> Result<Url, String> {
     if url.host_str().is_none_or(str::is_empty) {
         return Err(format!("{} has no host", hide(shown)));
     }
+    if url.query_pairs().any(|(name, _)| name.contains('@')) {
+        return Err(format!("{}: in a password, write `?` as %3F", hide(shown)));
+    }
     if let Some(password) = variable.filter(|_| may_lack_password && url.password().is_none()) {
         // Cannot fail, because the URL has a host.
         let _ = url.set_password(Some(&password.replace('%', "%25")));
@@ -172,7 +185,9 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let (user, rest) = url.split("://").next()?.split_once(':')?;
     let (first, host) = rest.split_once('@')?;
     let is_port = |port: &str| port.parse::<u16>().is_ok() || port.starts_with('{');
-    if user.contains('/') || first.split_once(['/', '?']).is_some_and(|(port, _)| is_port(port)) {
+    // After a port, `@` may be in the path or in the value of an option.
+    let port = first.split_once(['/', '?']).filter(|_| first.contains(['/', '=']));
+    if user.contains('/') || port.is_some_and(|(port, _)| is_port(port)) {
         return None;
     }
     let more = host.split(['/', '?']).next()?.rfind('@').map_or(0, |at| at + 1);
@@ -281,6 +296,7 @@ mod tests {
             "PATH=$PWD:$PATH docker run -v \"$PWD\":/data",
             "psql --no-password -h db",
             "http://h:80/me@x",
+            "http://h:80?user=me@x",
             "password = ''\nclient = 'c'",
         ] {
             assert_eq!(hide(text), text);

@@ -313,6 +313,13 @@ fn mistakes_are_named_without_passwords() {
         let said = stderr(&format!("{command} postgres://me:hunter2@host/db"));
         assert!(said.contains("me:$QUORATE_PASSWORD@host") && !said.contains("hunter"), "{said}");
     }
+    for target in ["me:hunter2@tcp(host:3306)/db", "ssh:me:hunter2@h", "http://me:12?hunter2@h"] {
+        for command in ["run", "hunt", "check", "compare --targets"] {
+            let said = stderr(&format!("{command} {target}"));
+            assert!(said.contains("quorate: ") && !said.contains("hunter"), "{said}");
+        }
+    }
+    assert!(stderr("hunt ssh:me@h1,me@h2").contains("ssh:me@h1,me@h2"));
     assert!(!std::fs::read_to_string(bench.path().join("r.xml")).unwrap().contains("hunter"));
 }
 
