@@ -174,7 +174,11 @@ fn is_secret(name: &str) -> bool {
 /// Finds the password of the URL whose `://` ends at `begin`. People do not always escape their
 /// passwords, so it may contain `&`, `#`, `/` or `@`.
 fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
-    let url = text[begin..].split(|c: char| c.is_whitespace() || c == '"').next()?;
+    // It may contain spaces too, if the URL begins the text or is in double quotes.
+    let before = text[..begin - "://".len()].trim_end_matches(char::is_alphanumeric);
+    let is_word = !before.is_empty() && !before.ends_with('"');
+    let ends = |c: char| if c == ' ' { is_word } else { c.is_whitespace() || c == '"' };
+    let url = text[begin..].split(ends).next()?;
     // For NATS, a name without a password is a token.
     if text[..begin].ends_with("nats://")
         && std::env::var_os(VARIABLE).is_none()
@@ -276,6 +280,7 @@ mod tests {
             ),
             ("PGPASSWORD=a,b db --password c,d -v", "PGPASSWORD=* db --password * -v"),
             ("http://h?api_key=a&key=1 --api-key b", "http://h?api_key=*&key=1 --api-key *"),
+            ("redis://:a b@h \"redis://:c d@h\"", "redis://:*@h \"redis://:*@h\""),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
