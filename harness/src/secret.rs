@@ -179,8 +179,8 @@ fn password_of_url(text: &str, begin: usize) -> Option<Range<usize>> {
     let is_word = !before.is_empty() && !before.ends_with('"');
     let ends = |c: char| if c == ' ' { is_word } else { c.is_whitespace() || c == '"' };
     let url = text[begin..].split(ends).next()?;
-    // For NATS, a name without a password is a token.
-    if text[..begin].ends_with("nats://")
+    // For NATS, a name without a password is a token. For `redis-cli`, it is the password.
+    if ["nats://", "redis://"].iter().any(|scheme| text[..begin].ends_with(scheme))
         && std::env::var_os(VARIABLE).is_none()
         && let Some((token, _)) = url.split_once('@').filter(|(token, _)| !token.contains(':'))
     {
@@ -281,6 +281,7 @@ mod tests {
             ("PGPASSWORD=a,b db --password c,d -v", "PGPASSWORD=* db --password * -v"),
             ("http://h?api_key=a&key=1 --api-key b", "http://h?api_key=*&key=1 --api-key *"),
             ("redis://:a b@h \"redis://:c d@h\"", "redis://:*@h \"redis://:*@h\""),
+            ("redis://p@h:1", "redis://*@h:1"),
             ("db -o password=a,user=b", "db -o password=*,user=b"),
             ("redis-server --requirepass x", "redis-server --requirepass *"),
             ("password = \"two words\"\nport = 1", "password = \"*\"\nport = 1"),
