@@ -227,19 +227,17 @@ fn fault_of(event: EventView<'_>) -> Option<ClockFault> {
 }
 
 /// Applies a fault to a clock. The offset that has accumulated so far remains.
-fn apply_fault(fault: ClockFault, before: Piece) -> Piece {
+fn apply_fault(fault: ClockFault, mut piece: Piece) -> Piece {
     let ns = |ms: i64| ms.saturating_mul(1_000_000);
     match fault {
-        ClockFault::Jump { by_ms } => {
-            Piece { offset: before.offset.saturating_add(ns(by_ms)), ..before }
-        }
-        ClockFault::Drift { ppm } => Piece { drift_ppm: i64::from(ppm), ..before },
+        ClockFault::Jump { by_ms } => piece.offset = piece.offset.saturating_add(ns(by_ms)),
+        ClockFault::Drift { ppm } => piece.drift_ppm = i64::from(ppm),
         ClockFault::Strobe { by_ms, period_ms } => {
-            let period = period_ms.saturating_mul(1_000_000);
-            Piece { strobe: Some((ns(by_ms), period)), ..before }
+            piece.strobe = Some((ns(by_ms), period_ms.saturating_mul(1_000_000)));
         }
-        ClockFault::Reset => Piece { offset: 0, ..before },
+        ClockFault::Reset => piece.offset = 0,
     }
+    piece
 }
 
 #[cfg(test)]

@@ -45,9 +45,8 @@ impl CompressedAxis {
         let mut scale = SPAN_WIDTH / median as f64;
         loop {
             let passages = CompressedAxis::at_scale(spans, left, scale);
-            let breaks = BREAK * passages.stretches.len() as f64;
-            let least = STRETCH_MIN * passages.stretches.len() as f64;
-            if passages.right() - left <= width.max(breaks + least) || scale < 1e-12 {
+            let least = (BREAK + STRETCH_MIN) * passages.stretches.len() as f64;
+            if passages.right() - left <= width.max(least) || scale < 1e-12 {
                 return passages;
             }
             scale *= 0.8;
@@ -108,11 +107,9 @@ fn ends_of_long_ones(spans: &[(u64, u64)]) -> Vec<(u64, u64)> {
     let mut lengths: Vec<u64> = spans.iter().map(|(begin, end)| end - begin).collect();
     lengths.sort_unstable();
     let median = lengths.get(lengths.len() / 2).copied().unwrap_or(0);
-    let long = |(begin, end): &(u64, u64)| end - begin > median.saturating_mul(LONG).max(1);
-    spans
-        .iter()
-        .flat_map(|span| if long(span) { [(span.0, span.0), (span.1, span.1)] } else { [*span; 2] })
-        .collect()
+    let most = median.saturating_mul(LONG).max(1);
+    let ends = |&(a, b): &(u64, u64)| if b - a > most { [(a, a), (b, b)] } else { [(a, b); 2] };
+    spans.iter().flat_map(ends).collect()
 }
 
 #[cfg(test)]

@@ -21,8 +21,8 @@ const CELL: (f64, f64) = (0.45, 4.0);
 const COLUMNS: usize = (100.0 / CELL.0) as usize + 1;
 const PANEL: f64 = 110.0;
 const GAP: f64 = 22.0;
-const QUANTILES: [(f64, &str); 4] =
-    [(0.5, "median"), (0.95, "95 %"), (0.99, "99 %"), (1.0, "longest")];
+pub(super) const QUANTILES: [(f64, &str, &str); 4] =
+    [(0.5, "q0", "median"), (0.95, "q1", "95 %"), (0.99, "q2", "99 %"), (1.0, "q3", "longest")];
 /// The number of points in the line of a quantile.
 const SLICES: usize = 96;
 
@@ -63,10 +63,8 @@ pub(super) fn raw(history: &History, windows: &[Window], end: u64) -> Markup {
     let rows = (frames[last].bottom() / CELL.1) as usize + 1;
     let mut cells = vec![[0_u32; 3]; rows * COLUMNS];
     for op in history.ops() {
-        let (Some(done), Some(panel)) = (ops::end(&op), panels.get(op.f().as_str())) else {
-            continue;
-        };
-        let frame = &frames[*panel];
+        let Some(done) = ops::end(&op) else { continue };
+        let Some(frame) = panels.get(op.f().as_str()).map(|at| &frames[*at]) else { continue };
         let x = frame.x(ops::start(&op)) / CELL.0;
         let y = scale.y(frame, done - ops::start(&op)) / CELL.1;
         cells[y as usize * COLUMNS + x as usize][ops::outcome(&op)] += 1;
@@ -127,7 +125,7 @@ pub(super) fn quantiles(history: &History, windows: &[Window], end: u64) -> Mark
             slices[slice as usize].add(done - ops::start(&op));
         }
     }
-    let slices: Vec<_> = slices.iter().map(|it| it.quantiles(QUANTILES.map(|(q, _)| q))).collect();
+    let slices: Vec<_> = slices.iter().map(|it| it.quantiles(QUANTILES.map(|(q, ..)| q))).collect();
     let scale = Scale::of(slices.iter().flatten().flatten().copied());
     let line = |quantile: usize| -> String {
         let mut path = String::new();
@@ -140,17 +138,12 @@ pub(super) fn quantiles(history: &History, windows: &[Window], end: u64) -> Mark
         path
     };
     let lines = html! {
-        @for (at, (_, name)) in QUANTILES.iter().enumerate() {
-            path class={ "line q" (at) } d=(line(at)) { title { (name) } }
+        @for (at, (_, class, name)) in QUANTILES.iter().enumerate() {
+            path class={ "line " (class) } d=(line(at)) { title { (name) } }
         }
     };
     let title = "Quantiles of the latency of successful operations over time, logarithmic";
     frame.plot(title, windows, &scale.levels(&frame), &axis::stretched(&frame, &lines))
-}
-
-/// Returns the CSS classes and names of the quantiles for the legend.
-pub(super) fn quantile_key() -> Vec<(String, String)> {
-    QUANTILES.iter().enumerate().map(|(at, (_, name))| (format!("q{at}"), (*name).into())).collect()
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 
 use super::network::BEFORE;
 use super::{parts, text};
-use crate::run::results::{self, Began, file};
+use crate::run::results::{self, Began};
 use anyhow::{Context, Result};
 use chrono::DateTime;
 use maud::{Markup, html};
@@ -49,8 +49,7 @@ pub(super) fn read(folder: &Path, logs: &[String], spans: &[(u64, u64)]) -> Resu
         let path = folder.join(log);
         let file =
             results::open(&path).with_context(|| format!("cannot open {}", path.display()))?;
-        let node = log.trim_start_matches(file::NODES).trim_start_matches('/');
-        let node = node.split('/').next().unwrap_or_default();
+        let node = log.split('/').nth(1).unwrap_or_default();
         lines.extend(parse(file.take(BYTES_MAX), node, &began, &wanted));
     }
     lines.sort_by_key(|line| line.time);

@@ -112,15 +112,14 @@ fn pieces(link: &LinkTraffic, end: u64) -> Vec<Piece> {
             _ => LOSSY,
         };
         let stopped = u64::from(*stopped);
-        match pieces.last_mut() {
-            Some(last) if last.state == state => last.stopped += stopped,
-            last => {
-                if let Some(last) = last {
-                    last.end = begin;
-                }
-                pieces.push(Piece { state, begin, end, stopped });
+        if let Some(last) = pieces.last_mut() {
+            if last.state == state {
+                last.stopped += stopped;
+                continue;
             }
+            last.end = begin;
         }
+        pieces.push(Piece { state, begin, end, stopped });
     }
     pieces.retain(|piece| piece.begin < end);
     if pieces.len() > PIECES_MAX {

@@ -49,7 +49,7 @@ pub(super) fn section(sources: &Sources<'_>, windows: &[Window], feeds: &[Feed<'
                     (latencies)
                 }
                 figure {
-                    figcaption { "Latency of successful operations, quantiles" (key(latency::quantile_key())) }
+                    figcaption { "Latency of successful operations, quantiles" (key(latency::QUANTILES.map(|(_, class, name)| (class, name)))) }
                     (quantiles)
                 }
             }

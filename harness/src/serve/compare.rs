@@ -19,7 +19,9 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Compares the runs that the query names.
 pub(super) async fn compare(state: State, RawQuery(query): RawQuery) -> Response {
-    let named = runs(&query.unwrap_or_default());
+    let parts = query.as_deref().unwrap_or_default().split('&');
+    let named: Vec<_> =
+        parts.filter_map(|it| it.strip_prefix("run=")).map(text::from_url).collect();
     let found: Option<Vec<PathBuf>> = named.iter().map(|path| state.root.run(path)).collect();
     let Some(folders) = found.filter(|folders| (2..=RUNS_MAX).contains(&folders.len())) else {
         let what = format!("Select 2 to {RUNS_MAX} runs from the results folder.");
@@ -39,8 +41,3 @@ pub(super) async fn compare(state: State, RawQuery(query): RawQuery) -> Response
 /// The page has an embedded style sheet and no scripts.
 const POLICY: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; \
                       frame-ancestors 'none'";
-
-/// Returns the values of `run` in a query.
-fn runs(query: &str) -> Vec<String> {
-    query.split('&').filter_map(|part| part.strip_prefix("run=")).map(text::from_url).collect()
-}
