@@ -12,6 +12,8 @@ const TUPLES: &str = "The values look like pairs [key,value], but were checked a
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads or takes have arguments, but no operation has a key, so all were checked \
                     as those of one object. Record each key in the field `key`";
+const ROWS: &str = "Reads return rows such as [[1],[2]], but single values were stored. Record the \
+                    values of the rows, as in [1,2]";
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
@@ -24,6 +26,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| late_init(history))
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
+        .or_else(|| has_wrapped_items(history).then(|| ROWS.to_owned()))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
@@ -54,6 +57,17 @@ pub fn missing_key(default: &str) -> String {
     format!(
         "The history may be right if {default} means a missing key. Record a missing key as null"
     )
+}
+
+/// Checks whether reads return each item as a row with one column, as SQL drivers do.
+fn has_wrapped_items(history: &History) -> bool {
+    let is_row =
+        |it: &Value| matches!((it.as_list(), it.as_map()), (Some([_]), _) | (_, Some([_])));
+    let reads = history.ops().filter(|op| op.verb() == "read");
+    let mut items = reads.filter_map(|op| op.output()?.as_items()).flatten().peekable();
+    let is_plain =
+        |op: OpView<'_>| op.input().as_items().is_none() && op.input().as_map().is_none();
+    items.peek().is_some() && items.all(is_row) && history.ops().all(is_plain)
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.

@@ -247,10 +247,14 @@ impl Oracle<'_> {
         None
     }
 
+    /// A process that names no logs may continue a member of a group, if there is one.
     fn is_subscribed(&self, op: usize) -> bool {
         let mine = (0..op).rev().filter(|at| self.ops[*at].process == self.ops[op].process);
         let mut mine = mine.map(|at| &self.ops[at].act);
-        mine.find(|act| !matches!(act, Action::Txn(..))) == Some(&Action::Subscribe)
+        match mine.find(|act| !matches!(act, Action::Txn(..))) {
+            Some(act) => *act == Action::Subscribe,
+            None => self.ops.iter().any(|op| op.act == Action::Subscribe),
+        }
     }
 
     fn kinds(&self) -> BTreeSet<&'static str> {

@@ -176,6 +176,10 @@ pub(super) fn check(steps: &Steps<'_>, offsets: &Offsets, findings: &mut Finding
                 client.positions.clear();
                 client.subscribed = true;
             }
+            "crash" if op.outcome == EventType::Ok => {
+                consumers.end_readings(client);
+                client.positions.clear();
+            }
             _ => {}
         }
     }
@@ -378,11 +382,11 @@ impl<'a> Consumers<'_, 'a> {
         };
         let is_certain = last.by == op.position as u32
             || client.assigned.is_some_and(|assigned| assigned <= last.by);
-        if !is_certain && self.steps.is_excerpt {
+        if !is_certain && (self.groups || self.steps.is_excerpt) {
             findings.undecided(|| {
                 format!(
                     "client {process} skipped messages or polled them again, but it may have \
-                     been in a group of subscribers before this excerpt began"
+                     been in a group of subscribers. Record its `assign` or `subscribe`"
                 )
             });
         } else if let Some(missed) = missed {
