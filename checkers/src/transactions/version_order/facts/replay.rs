@@ -14,6 +14,7 @@
 use super::{NO_WRITER, Observation, VersionFacts};
 use crate::transactions::order::Intervals;
 use crate::transactions::table::Table;
+use std::cell::LazyCell;
 
 /// The maximum number of observations that are compared with the state. After that, the remaining
 /// transactions take effect when they end.
@@ -190,7 +191,12 @@ impl Replay<'_> {
         let observations = self.facts.observations_of(txn);
         self.steps = self.steps.saturating_sub(observations.len() as u64);
         let missing = observations.iter().filter(|observation| !self.is_there(observation));
-        missing.map(|observation| self.source(txn, observation)).collect()
+        let by_key = LazyCell::new(|| {
+            let mut sorted = observations.to_vec();
+            sorted.sort_by_key(|observation| self.facts.seen(observation).0);
+            sorted
+        });
+        missing.map(|observation| self.source(&by_key, observation)).collect()
     }
 
     /// Returns whether an observation can have seen the current version.
@@ -199,20 +205,19 @@ impl Replay<'_> {
     }
 
     /// Returns a transaction in progress that wrote what was observed, preferably one that can
-    /// take effect immediately.
-    fn source(&self, txn: u32, observation: &Observation) -> Option<u32> {
+    /// take effect immediately. `by_key` has all observations of the same reader.
+    fn source(&self, by_key: &[Observation], observation: &Observation) -> Option<u32> {
         let (key, writers) = self.facts.seen(observation);
-        let observations = self.facts.observations_of(txn).iter();
-        let same: Vec<&Observation> =
-            observations.filter(|observation| self.facts.seen(observation).0 == key).collect();
+        let first = |key| by_key.partition_point(|it| self.facts.seen(it).0 < key);
+        let same = &by_key[first(key)..first(key + 1)];
         let open = writers.iter().copied().filter(|writer| self.is_open(*writer));
-        let open = open
-            .filter(|writer| same.iter().all(|observation| self.facts.fits(observation, *writer)));
-        open.min_by_key(|writer| {
+        let open = open.filter(|writer| same.iter().all(|it| self.facts.fits(it, *writer)));
+        let cost = |writer: &u32| {
             let mut observations = self.facts.observations_of(*writer).iter();
             let waits = !observations.all(|observation| self.is_there(observation));
             (waits, self.ends[*writer as usize])
-        })
+        };
+        open.min_by(|a, b| cost(a).cmp(&cost(b))) // A single writer needs no cost.
     }
 
     /// Returns a transaction in progress that must precede `txn` because it read something that
