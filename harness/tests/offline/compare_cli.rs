@@ -233,6 +233,21 @@ fn invalid_arguments_are_explained() {
     assert!(String::from_utf8_lossy(&unequal.stderr).contains("different default faults"));
 }
 
+/// Copies of a single server do not know each other, so they would violate every model.
+#[test]
+fn targets_do_not_get_a_size_that_they_are_not_made_for() {
+    let bench = tempfile::tempdir().unwrap();
+    for (line, why) in [
+        ("run redis --nodes 3", "redis starts a single server"),
+        ("compare --targets raft-kv,postgres", "postgres starts a single server"),
+    ] {
+        let args: Vec<&str> = line.split(' ').chain(["--nemesis", "none"]).collect();
+        let output = quorate(bench.path(), &args);
+        expect(&output, 254);
+        assert!(String::from_utf8_lossy(&output.stderr).contains(why), "{line}");
+    }
+}
+
 #[test]
 fn undecided_models_are_reported_and_implications_are_used() {
     let bench = tempfile::tempdir().unwrap();

@@ -10,7 +10,7 @@ use crate::plan::catalog::{self, ExternalTarget, TargetChoice};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::remote::Remote;
 use crate::plan::{
-    CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration,
+    CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration, known,
 };
 use crate::run::{Run, machine};
 use crate::secret;
@@ -161,6 +161,9 @@ fn external(
         catalog::cluster_size(name, if has_names { None } else { args.size()? }, file.nodes)?;
     if remote.is_some() && nodes != file.nodes {
         return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
+    }
+    if file.nodes == 1 && nodes > 1 && known::find(argument).is_ok() {
+        return Err(usage_error(format!("{argument} starts a single server; use --nodes 1")));
     }
     let mut file = file.clone();
     file.nodes = nodes; // Only the nodes of this run weaken the promises.
