@@ -225,6 +225,10 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
     let (mut plans, mut options) = (Vec::new(), BTreeMap::new());
     for configuration in configurations {
         let (plan, file) = plan(args, &run_options, configuration)?;
+        let is_resized = file.as_ref().is_some_and(|f| f.starts_nodes() && f.nodes != plan.nodes);
+        if is_resized && args.options.nodes.is_none() {
+            return Err(usage_error("these targets have different default sizes: set --nodes"));
+        }
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
         run_options.workload = Some(plan.workload.clone());

@@ -240,6 +240,7 @@ fn targets_do_not_get_a_size_that_they_are_not_made_for() {
     for (line, why) in [
         ("run redis --nodes 3", "redis starts a single server"),
         ("compare --targets raft-kv,postgres", "postgres starts a single server"),
+        ("compare --targets postgres,postgres-replica -w append", "different default sizes"),
     ] {
         let args: Vec<&str> = line.split(' ').chain(["--nemesis", "none"]).collect();
         let output = quorate(bench.path(), &args);
