@@ -217,6 +217,18 @@ fn a_shrunk_run_has_no_anomaly_without_its_bug() {
 }
 
 #[test]
+fn orders_that_commit_during_the_drain_are_not_stuck() {
+    let bench = tempfile::tempdir().unwrap();
+    let sim = "sim saga-orders -c 20 -r 150 -t 3 --nemesis partition,clock --nemesis-aim leader \
+               --nemesis-interval 200ms --seed 148250572 --conditions random \
+               --target-opt lease-ms=5000 --target-opt retry-ms=1000 \
+               --target-opt style=choreography --workload-opt customers=2";
+    let output = quorate(bench.path(), &sim.split(' ').collect::<Vec<_>>());
+    // So few operations succeed during these faults that the verdict may be "unknown".
+    assert!(matches!(output.status.code(), Some(0 | 2)), "{output:?}");
+}
+
+#[test]
 fn options_of_check_apply_to_the_transactions_of_a_run() {
     let bench = tempfile::tempdir().unwrap();
     let run = |line: &str| quorate(bench.path(), &line.split(' ').collect::<Vec<_>>());

@@ -131,10 +131,9 @@ impl StateMachine for OrderBook {
 
     fn route((command, _): &Self::Command, _: &Options) -> Route {
         match command {
-            Command::Client(Request::Read { .. } | Request::Drain | Request::Snapshot) => {
-                Route::Leader
-            }
+            Command::Client(Request::Read { .. } | Request::Snapshot) => Route::Leader,
             Command::Client(Request::Balance { .. } | Request::Stock { .. }) => Route::Local,
+            // A drain too: a read would miss the orders that are proposed but not yet committed.
             _ => Route::Log,
         }
     }
