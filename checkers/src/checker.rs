@@ -316,13 +316,11 @@ fn session_guarantees(case: &Case<'_>) -> Vec<Model> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::jsonl;
+    use crate::support::history;
 
     #[test]
     fn anomalies_name_the_checker_that_reports_them() {
-        let text = r#"{"time":0,"process":0,"type":"invoke","f":"read"}
-{"time":1,"process":0,"type":"ok","f":"read","value":7}"#;
-        let history = jsonl::read(text.as_bytes(), "test").unwrap();
+        let history = history(&["0 invoke read - null", "0 ok read - 7"]);
         let claims = Claims { registers: vec![Model::Causal], ..Claims::default() };
         let case = Case { history: &history, claims: &claims, threads: 1, stop: &|| false };
         let (name, report) = run(&[&CONSISTENCY], &case).remove(0);

@@ -478,13 +478,11 @@ pub fn key_text(key: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::jsonl;
+    use crate::support::history_of;
 
     #[test]
     fn only_a_complete_run_is_final() {
-        let line = |(f, value): &(&str, &str)| {
-            format!(r#"{{"time":0,"process":"nemesis","type":"info","f":"{f}","value":{value}}}"#)
-        };
+        let line = |(f, value): &(&str, &str)| format!(r#""nemesis" info {f} - {value}"#);
         let [main, last, end] = [MAIN_PHASE, FINAL_PHASE, RUN_ENDED].map(|f| (f, "null"));
         let interrupted = "the run was interrupted";
         for (events, expected) in [
@@ -502,8 +500,7 @@ mod tests {
                 Some("a node was killed, but not by Quorate; perhaps the system was out of memory"),
             ),
         ] {
-            let text = events.iter().map(line).collect::<Vec<_>>().join("\n");
-            let history = jsonl::read(text.as_bytes(), "test").unwrap();
+            let history = history_of(events.iter().map(line));
             assert_eq!(unfinished(&history).as_deref(), expected, "{events:?}");
         }
     }

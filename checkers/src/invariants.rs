@@ -79,36 +79,3 @@ fn results<'a>(
 fn is_granted(op: &OpView<'_>) -> bool {
     op.output().is_some_and(|result| *result != Value::Bool(false)) && success(op) != Some(false)
 }
-
-#[cfg(test)]
-mod support {
-    use crate::history::{History, jsonl};
-    use crate::verdict::{CheckerReport, Valid};
-    use std::fmt::Write;
-
-    /// Builds a history from lines of the form `process type f key value`, one per event; `-`
-    /// means no key.
-    pub(super) fn history(lines: &[&str]) -> History {
-        let mut text = String::new();
-        for (time, line) in lines.iter().enumerate() {
-            let words: Vec<&str> = line.splitn(5, ' ').collect();
-            let [process, kind, f, key, value] = words[..] else { panic!("{line}") };
-            let key = if key == "-" { String::new() } else { format!("\"key\":{key},") };
-            writeln!(
-                text,
-                "{{\"time\":{time},\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",{key}\"value\":{value}}}"
-            )
-            .unwrap();
-        }
-        jsonl::read(text.as_bytes(), "test").unwrap()
-    }
-
-    /// Returns the types of the anomalies found, which are none if the history is valid.
-    pub(super) fn kinds(report: &CheckerReport) -> Vec<&str> {
-        assert_eq!(report.valid == Valid::False, !report.anomalies.is_empty());
-        for anomaly in &report.anomalies {
-            assert!(!anomaly.ops.is_empty() && anomaly.explanation.ends_with('.'), "{anomaly:?}");
-        }
-        report.anomalies.iter().map(|anomaly| anomaly.kind.as_str()).collect()
-    }
-}

@@ -118,3 +118,42 @@ pub use recorder::Recorder;
 /// A map with a fast hash, and a set like it.
 type FxMap<K, V> = hashbrown::HashMap<K, V, rustc_hash::FxBuildHasher>;
 type FxSet<T> = hashbrown::HashSet<T, rustc_hash::FxBuildHasher>;
+
+/// Helpers for the unit tests.
+#[cfg(test)]
+mod support {
+    use crate::history::{History, jsonl};
+    use crate::verdict::{CheckerReport, Valid};
+    use std::fmt::Write;
+
+    /// Builds a history from lines of the form `process type f key value`, one per event; `-`
+    /// means no key.
+    pub(crate) fn history_of(lines: impl IntoIterator<Item = String>) -> History {
+        let mut text = String::new();
+        for (time, line) in lines.into_iter().enumerate() {
+            let words: Vec<&str> = line.splitn(5, ' ').collect();
+            let [process, kind, f, key, value] = words[..] else { panic!("{line}") };
+            let key = if key == "-" { String::new() } else { format!("\"key\":{key},") };
+            writeln!(
+                text,
+                "{{\"time\":{time},\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",{key}\"value\":{value}}}"
+            )
+            .unwrap();
+        }
+        jsonl::read(text.as_bytes(), "test").unwrap()
+    }
+
+    /// Builds a history like [`history_of`], from borrowed lines.
+    pub(crate) fn history(lines: &[&str]) -> History {
+        history_of(lines.iter().copied().map(String::from))
+    }
+
+    /// Returns the types of the anomalies found, which are none if the history is valid.
+    pub(crate) fn kinds(report: &CheckerReport) -> Vec<&str> {
+        assert_eq!(report.valid == Valid::False, !report.anomalies.is_empty());
+        for anomaly in &report.anomalies {
+            assert!(!anomaly.ops.is_empty() && anomaly.explanation.ends_with('.'), "{anomaly:?}");
+        }
+        report.anomalies.iter().map(|anomaly| anomaly.kind.as_str()).collect()
+    }
+}

@@ -50,19 +50,12 @@ pub fn reduce(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::jsonl;
+    use crate::support::history_of;
 
     #[test]
     fn keeps_exactly_the_operations_that_fail_together() {
-        let event = |n: u8, kind: &str| {
-            format!(
-                "{{\"time\":{n},\"process\":{n},\"type\":\"{kind}\",\"f\":\"write\",\"value\":{n}}}\n"
-            )
-        };
-        let lines: Vec<String> =
-            (0..40).flat_map(|n| [event(n, "invoke"), event(n, "ok")]).collect();
-        let lines = lines.concat();
-        let history = jsonl::read(lines.as_bytes(), "test").unwrap();
+        let write = |n: u8| ["invoke", "ok"].map(|kind| format!("{n} {kind} write - {n}"));
+        let history = history_of((0..40).flat_map(write));
         let has =
             |part: &History, value: i64| part.ops().any(|op| op.input().as_int() == Some(value));
         for evidence in [vec![], vec![OpIndex(6), OpIndex(60)], vec![OpIndex(2)]] {

@@ -96,27 +96,25 @@ fn first_error(history: &History, is_selected: impl Fn(&str) -> bool) -> Option<
 mod tests {
     use super::*;
     use crate::history::jsonl;
+    use crate::support::history_of;
 
-    fn report(events: &[(&str, &str, &str)]) -> CheckerReport {
-        let lines = events.iter().map(|(process, kind, f)| {
-            format!("{{\"time\":0,\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\"}}\n")
-        });
-        check(&jsonl::read(lines.collect::<String>().as_bytes(), "test").unwrap())
+    fn report(events: &[&str]) -> CheckerReport {
+        check(&history_of(events.iter().map(|event| format!("{event} - null"))))
     }
 
     #[test]
     fn counts_outcomes_by_name_without_the_nemesis() {
         let report = report(&[
-            ("0", "invoke", "read"),
-            ("\"nemesis\"", "info", "kill"),
-            ("0", "ok", "read"),
-            ("0", "invoke", "write"),
-            ("1", "invoke", "read"),
-            ("0", "ok", "write"),
-            ("0", "invoke", "read"),
-            ("0", "fail", "read"),
-            ("0", "invoke", "write"),
-            ("0", "info", "write"),
+            "0 invoke read",
+            "\"nemesis\" info kill",
+            "0 ok read",
+            "0 invoke write",
+            "1 invoke read",
+            "0 ok write",
+            "0 invoke read",
+            "0 fail read",
+            "0 invoke write",
+            "0 info write",
         ]);
         assert_eq!(report.valid, Valid::True);
         let expected = serde_json::json!({
@@ -132,13 +130,8 @@ mod tests {
 
     #[test]
     fn operations_that_never_succeeded_make_the_verdict_unknown() {
-        let report = report(&[
-            ("0", "invoke", "read"),
-            ("0", "ok", "read"),
-            ("0", "invoke", "cas"),
-            ("0", "fail", "cas"),
-            ("0", "invoke", "add"),
-        ]);
+        let report =
+            report(&["0 invoke read", "0 ok read", "0 invoke cas", "0 fail cas", "0 invoke add"]);
         assert_eq!(report.valid, Valid::Unknown);
         let why = "no `add` (of 1) and no `cas` (of 1) succeeded";
         assert_eq!(report.why.as_deref(), Some(why));

@@ -309,15 +309,13 @@ fn violation(kind: &str, read: OpView<'_>, appends: &[OpView<'_>], text: &str) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::jsonl;
+    use crate::support::history;
 
     #[test]
     fn get_reads_a_list() {
-        let text = r#"{"time":0,"process":0,"type":"invoke","f":"append","value":1}
-{"time":1,"process":0,"type":"ok","f":"append","value":1}
-{"time":2,"process":0,"type":"invoke","f":"get"}
-{"time":3,"process":0,"type":"ok","f":"get","value":[]}"#;
-        let history = jsonl::read(text.as_bytes(), "test").unwrap();
+        let lines =
+            ["0 invoke append - 1", "0 ok append - 1", "0 invoke get - null", "0 ok get - []"];
+        let history = history(&lines);
         assert!(is_lists(&history));
         assert!(causal(&history, &Options::default()).unwrap().is_some());
     }

@@ -460,23 +460,14 @@ fn collect<'a>(
 
 #[cfg(test)]
 mod tests {
-    use crate::history::jsonl;
+    use crate::support::history_of;
 
     #[test]
     fn lists_began_with_what_nobody_appended() {
         let earlier = |reads: [&str; 2]| {
             let steps = ["[\"append\",\"x\",4]"].into_iter().chain(reads);
-            let txn = |step| {
-                let event = |kind| {
-                    format!(
-                        "{{\"time\":0,\"process\":0,\"type\":\"{kind}\",\
-                         \"f\":\"txn\",\"value\":[{step}]}}\n"
-                    )
-                };
-                event("invoke") + &event("ok")
-            };
-            let text: String = steps.map(txn).collect();
-            let history = jsonl::read(text.as_bytes(), "test").unwrap();
+            let txn = |step: &str| ["invoke", "ok"].map(|kind| format!("0 {kind} txn - [{step}]"));
+            let history = history_of(steps.flat_map(txn));
             let (assumed, value) = history.with_earlier_writes()?;
             Some((value.to_string(), assumed.ops().next()?.input().to_string()))
         };
@@ -491,11 +482,10 @@ mod tests {
         let events = |(at, op): (usize, &str)| {
             let words: Vec<&str> = op.split(' ').collect();
             let (f, key, value) = (words[0], words[1], words[2]);
-            let begin = format!(r#"{{"time":0,"process":{at},"f":"{f}","key":"{key}""#);
             let input = if f == "read" { "null" } else { value };
             let output = words.get(4).copied().unwrap_or(value);
             [("invoke", input), (words.get(3).copied().unwrap_or("ok"), output)]
-                .map(|(kind, value)| format!("{begin},\"type\":\"{kind}\",\"value\":{value}}}\n"))
+                .map(|(kind, value)| format!(r#"{at} {kind} {f} "{key}" {value}"#))
         };
         for (ops, writes) in [
             ("write x 1; read x 0", 1),
@@ -514,8 +504,7 @@ mod tests {
             (r#"txn x [["r",1,[7]]]; txn x [["append",1,2]] ok null"#, 1),
             (r#"txn x [["r",1,[7]]]; txn x [["r",1]] info"#, 1),
         ] {
-            let text: String = ops.split("; ").enumerate().flat_map(events).collect();
-            let history = jsonl::read(text.as_bytes(), "test").unwrap();
+            let history = history_of(ops.split("; ").enumerate().flat_map(events));
             let (assumed, own) = (history.with_earlier_writes(), history.operations().len());
             let added = assumed.map_or(0, |(whole, _)| whole.operations().len() - own);
             assert_eq!(added, writes, "{ops}");

@@ -125,25 +125,14 @@ fn prefetch(history: &History, positions: &[u32]) {
 
 #[cfg(test)]
 mod tests {
-    use crate::history::jsonl;
+    use crate::support::history_of;
     use crate::value::Value;
 
     #[test]
     fn keys_are_ordered_by_first_appearance() {
-        let line = |(process, key): (usize, &&str)| {
-            let event = "\"time\":0,\"type\":\"invoke\",\"f\":\"read\"";
-            format!("{{{event},\"process\":{process}{key}}}\n")
-        };
-        let keys = [
-            r#","key":"a""#,
-            r#","key":"b""#,
-            r#","key":null"#,
-            r#","key":"a""#,
-            r#","key":7"#,
-            "",
-        ];
-        let text: String = keys.iter().enumerate().map(line).collect();
-        let history = jsonl::read(text.as_bytes(), "test").unwrap();
+        let line = |(process, key): (usize, &str)| format!("{process} invoke read {key} null");
+        let keys = [r#""a""#, r#""b""#, "null", r#""a""#, "7", "-"];
+        let history = history_of(keys.into_iter().enumerate().map(line));
         let partition = history.by_key();
         let groups: Vec<_> = partition
             .groups()

@@ -266,8 +266,8 @@ fn check_read(
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, kinds};
     use crate::verdict::Valid;
 
     fn check(history: &History) -> CheckerReport {

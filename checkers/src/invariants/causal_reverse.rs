@@ -195,8 +195,8 @@ fn reader(read: &OpView<'_>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, kinds};
     use crate::verdict::Valid;
 
     fn check(history: &History) -> CheckerReport {

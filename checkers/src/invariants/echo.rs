@@ -53,8 +53,8 @@ pub fn check(history: &History) -> CheckerReport {
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, kinds};
     use crate::verdict::Valid;
 
     #[test]

@@ -160,8 +160,8 @@ fn by_certainty<'a>(
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, history_of, kinds};
     use crate::verdict::Valid;
 
     #[test]
@@ -172,10 +172,7 @@ mod tests {
                 format!("{process} {how} insert {group} {row}"),
             ]
         };
-        let report = |inserts: &[[String; 2]]| {
-            let lines = inserts.concat();
-            check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
-        };
+        let report = |inserts: &[[String; 2]]| check(&history_of(inserts.concat()));
         let one = [insert(0, "ok", 0, 0), insert(1, "fail", 0, 1), insert(2, "ok", 1, 2)];
         assert_eq!(report(&one).valid, Valid::True);
         let mut filled = history(&["0 invoke insert 0 1", "0 ok insert 0 1"]);

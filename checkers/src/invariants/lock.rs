@@ -333,8 +333,8 @@ fn check_strays<'s, 'a: 's>(
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, history_of, kinds};
     use crate::verdict::Valid;
 
     #[test]
@@ -375,7 +375,7 @@ mod tests {
             lines.extend(between[..1].iter().map(|line| (*line).to_owned()));
             lines.extend(take(1, value));
             lines.extend(between[1..].iter().map(|line| (*line).to_owned()));
-            check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>())).valid
+            check(&history_of(lines)).valid
         };
         for value in ["null", "7"] {
             let release = format!("0 invoke release 1 {value}");

@@ -110,8 +110,8 @@ fn micro_ops(value: &Value) -> Option<Vec<MicroOp<'_>>> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, history_of, kinds};
     use crate::verdict::Valid;
 
     fn read(process: u8, values: [&str; 3]) -> [String; 2] {
@@ -129,8 +129,7 @@ mod tests {
 
     fn after_writes(reads: impl Iterator<Item = String>) -> CheckerReport {
         let put = |key: u8| ["invoke", "ok"].map(|it| format!(r#"9 {it} write - [["w",{key},1]]"#));
-        let lines: Vec<String> = (0..3).flat_map(put).chain(reads).collect();
-        check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
+        check(&history_of((0..3).flat_map(put).chain(reads)))
     }
 
     #[test]

@@ -192,8 +192,8 @@ fn compare(floor: &Floor<'_>, op: OpView<'_>, value: i64, findings: &mut Finding
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, history_of, kinds};
     use crate::verdict::Valid;
 
     fn op(process: u8, f: &str, value: i64) -> [String; 2] {
@@ -201,8 +201,7 @@ mod tests {
     }
 
     fn checked(ops: &[[String; 2]]) -> CheckerReport {
-        let lines = ops.concat();
-        check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
+        check(&history_of(ops.concat()))
     }
 
     #[test]

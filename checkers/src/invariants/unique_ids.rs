@@ -33,8 +33,8 @@ pub fn check(history: &History) -> CheckerReport {
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history_of, kinds};
     use crate::verdict::Valid;
 
     #[test]
@@ -42,8 +42,7 @@ mod tests {
         let report = |ids: &[&str]| {
             let pair =
                 |id: &&str| ["0 invoke generate - null".into(), format!("0 ok generate - {id}")];
-            let lines: Vec<String> = ids.iter().flat_map(pair).collect();
-            check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
+            check(&history_of(ids.iter().flat_map(pair)))
         };
         // These two numbers are equal as doubles.
         let large =

@@ -391,8 +391,8 @@ impl<'a> Watch<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::support::{history, kinds};
     use super::*;
+    use crate::support::{history, kinds};
     use crate::verdict::Valid;
 
     /// Checks a watch that reports these messages, after three puts, the second of which writes

@@ -322,22 +322,14 @@ fn uses_long_names(history: &History) -> bool {
 mod tests {
     use super::*;
     use crate::history::jsonl;
+    use crate::support::history_of;
 
     /// Checks the guess for operations of process 0, each given with its argument and its result.
     fn expect(fs: &[(&str, &str, &str)], expected: &[ModelKind]) {
-        let lines: String = fs
-            .iter()
-            .map(|(f, input, output)| {
-                let event = |kind: &str, value: &str| {
-                    format!(
-                        "{{\"time\":0,\"process\":0,\"type\":\"{kind}\",\"f\":\"{f}\",\
-                         \"value\":{value}}}\n"
-                    )
-                };
-                event("invoke", input) + &event("ok", output)
-            })
-            .collect();
-        assert_eq!(guess(&jsonl::read(lines.as_bytes(), "test").unwrap()), expected, "{fs:?}");
+        let lines = fs.iter().flat_map(|(f, input, output)| {
+            [format!("0 invoke {f} - {input}"), format!("0 ok {f} - {output}")]
+        });
+        assert_eq!(guess(&history_of(lines)), expected, "{fs:?}");
     }
 
     #[test]

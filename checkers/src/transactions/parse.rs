@@ -461,34 +461,31 @@ pub fn best_event<'a>(op: &OpView<'a>) -> EventView<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::jsonl;
+    use crate::support::history;
     use crate::transactions::{MicroOp, TxnId};
 
     fn parse(lines: &[&str]) -> Result<Table, Malformed> {
-        let lines: Vec<String> =
-            lines.iter().map(|line| format!("{{\"time\":0,{line}}}\n")).collect();
-        let text = lines.concat();
-        Table::from_history(&jsonl::read(text.as_bytes(), "test").unwrap())
+        Table::from_history(&history(lines))
     }
 
     #[test]
     fn a_completion_supplies_the_steps_that_its_invocation_lacks() {
-        let begin = r#""process":0,"type":"invoke","f":"txn","value":[]"#;
-        let end = r#""process":0,"type":"info","f":"txn","value":[["w","x",1]]"#;
+        let begin = "0 invoke txn - []";
+        let end = r#"0 info txn - [["w","x",1]]"#;
         assert_eq!(parse(&[begin, end]).unwrap().all_ops().len(), 1);
     }
 
     #[test]
     fn reads_take_their_values_from_completions() {
         let table = parse(&[
-            r#""process":0,"type":"invoke","f":"txn","value":[["r","x",null],["append","x",3]]"#,
-            r#""process":1,"type":"invoke","f":"txn","value":[["r","x",null],["w","y",3]]"#,
-            r#""process":2,"type":"invoke","f":"txn","value":[["r","y",null]]"#,
-            r#""process":2,"type":"info","f":"txn","value":null"#,
-            r#""process":0,"type":"ok","f":"txn","value":[["r","x",[1,2]],["append","x",3]]"#,
-            r#""process":1,"type":"ok","f":"txn","value":[["r","x"],["w","y",3]]"#,
-            r#""process":3,"type":"invoke","f":"txn","value":[["r","y",null]]"#,
-            r#""process":3,"type":"ok","f":"txn","value":null"#,
+            r#"0 invoke txn - [["r","x",null],["append","x",3]]"#,
+            r#"1 invoke txn - [["r","x",null],["w","y",3]]"#,
+            r#"2 invoke txn - [["r","y",null]]"#,
+            "2 info txn - null",
+            r#"0 ok txn - [["r","x",[1,2]],["append","x",3]]"#,
+            r#"1 ok txn - [["r","x"],["w","y",3]]"#,
+            r#"3 invoke txn - [["r","y",null]]"#,
+            "3 ok txn - null",
         ])
         .unwrap();
         assert_eq!(table.len(), 4);
@@ -519,7 +516,7 @@ mod tests {
     }
 
     fn check_error(value: &str, field: &str) {
-        let line = |kind: &str| format!(r#""process":0,"type":"{kind}","f":"txn","value":{value}"#);
+        let line = |kind: &str| format!("0 {kind} txn - {value}");
         let error = parse(&[&line("invoke"), &line("ok")]).unwrap_err();
         assert_eq!((error.at, error.field.as_str()), (OpIndex(1), field), "{error}");
     }
@@ -536,10 +533,7 @@ mod tests {
 
     #[test]
     fn other_operations_are_skipped() {
-        let lines = [
-            r#""process":0,"type":"invoke","f":"read","value":null"#,
-            r#""process":1,"type":"invoke","f":"append","value":[["append","x",1]]"#,
-        ];
+        let lines = ["0 invoke read - null", r#"1 invoke append - [["append","x",1]]"#];
         assert_eq!(parse(&lines).unwrap().len(), 1);
     }
 }

@@ -1,7 +1,7 @@
 //! Tests with histories of logs, each with one anomaly.
 
-use super::super::support::{history, kinds};
 use super::*;
+use crate::support::{history, history_of, kinds};
 use crate::verdict::Valid;
 
 /// Checks operations given as `process f argument result`. A result that starts with `fail` or
@@ -14,8 +14,7 @@ fn checked(operations: &[[&str; 4]]) -> CheckerReport {
         };
         [format!("{process} invoke {f} - {argument}"), format!("{process} {kind} {f} - {value}")]
     };
-    let lines: Vec<String> = operations.iter().flat_map(event).collect();
-    check(&history(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
+    check(&history_of(operations.iter().flat_map(event)))
 }
 
 const ONE: [&str; 4] = ["0", "send", r#"[["send","a",1]]"#, r#"[["send","a",[0,1]]]"#];
