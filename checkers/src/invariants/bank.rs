@@ -274,14 +274,17 @@ mod tests {
         super::check(history, super::Rules::default(), false)
     }
 
-    fn bank_with_read(negative: bool, read: &str) -> History {
-        let open = format!("{{\"total\":10,\"accounts\":2,\"negative\":{negative}}}");
+    fn open_and_read(open: &str, outcome: &str, read: &str) -> History {
         history(&[
             &format!("0 invoke open - {open}"),
-            &format!("0 ok open - {open}"),
+            &format!("0 {outcome} open - {open}"),
             "1 invoke read - null",
             &format!("1 ok read - {read}"),
         ])
+    }
+
+    fn bank_with_read(negative: bool, read: &str) -> History {
+        open_and_read(&format!(r#"{{"total":10,"accounts":2,"negative":{negative}}}"#), "ok", read)
     }
 
     fn reads(values: &[&str]) -> CheckerReport {
@@ -321,15 +324,8 @@ mod tests {
     #[test]
     fn accounts_may_be_missing_until_they_are_opened() {
         let open = r#"{"total":10,"accounts":2,"negative":false}"#;
-        let anomalies = |opened: &str, read: &str| {
-            let report = check(&history(&[
-                &format!("0 invoke open - {open}"),
-                &format!("0 {opened} open - {open}"),
-                "1 invoke read - null",
-                &format!("1 ok read - {read}"),
-            ]));
-            report.anomalies.len()
-        };
+        let anomalies =
+            |opened: &str, read: &str| check(&open_and_read(open, opened, read)).anomalies.len();
         assert_eq!(anomalies("info", r#"{"0":null,"1":null}"#), 0);
         assert_eq!(anomalies("info", r#"{"0":null,"1":0}"#), 1, "half of them");
         assert_eq!(anomalies("ok", r#"{"0":null,"1":null}"#), 1);
@@ -369,13 +365,7 @@ mod tests {
         }
         assert_eq!(kinds(&reads(&[r#"{"a":1}"#, r#"{"a":0.5}"#, r#"{"a":2}"#])), ["wrong-total"]);
         assert_eq!(kinds(&reads(&["[5,5]", r#"{"0":5,"1":5}"#, "[4,5]"])), ["wrong-total"]);
-        let odd = r#"{"total":1.5}"#;
-        let open = check(&history(&[
-            &format!("0 invoke open - {odd}"),
-            &format!("0 ok open - {odd}"),
-            "1 invoke read - null",
-            r#"1 ok read - {"a":1}"#,
-        ]));
+        let open = check(&open_and_read(r#"{"total":1.5}"#, "ok", r#"{"a":1}"#));
         assert_eq!(open.why.as_deref(), Some("event 0 has the total 1.5, which is not an integer"));
     }
 

@@ -267,7 +267,7 @@ mod tests {
         Value::from_json(text).unwrap()
     }
 
-    fn ask(workload: &str, f: &str, value: &str) -> (Rpc, Invocation) {
+    fn ask([workload, f, value]: [&str; 3]) -> (Rpc, Invocation) {
         let invocation = Invocation::new(f).key("k3").value(json(value));
         (Rpc::of(workload, &invocation), invocation)
     }
@@ -289,92 +289,61 @@ mod tests {
                 r#"{"type":"txn","msg_id":7,"txn":[["r",1,null]]}"#,
             ),
         ] {
-            assert_eq!(ask(workload, f, value).0.body(7).to_string(), expected);
+            assert_eq!(ask([workload, f, value]).0.body(7).to_string(), expected);
         }
     }
 
+    const READ: [&str; 3] = ["broadcast", "read", "null"];
+    const BROADCAST: [&str; 3] = ["broadcast", "broadcast", "5"];
+    const ADD: [&str; 3] = ["g-counter", "add", "5"];
+
     /// Workload, operation and argument; then the reply, the outcome, and its result or error.
-    const REPLIES: [(&str, &str, &str, &str, EventType, &str); 14] = [
-        ("echo", "echo", "\"a\"", r#"{"type":"echo_ok","echo":"b"}"#, EventType::Ok, "\"b\""),
-        ("broadcast", "read", "null", r#"{"type":"read_ok","messages":null}"#, EventType::Ok, "[]"),
-        ("g-set", "read", "null", r#"{"type":"read_ok","value":[10,9]}"#, EventType::Ok, "[9,10]"),
+    const REPLIES: [([&str; 3], &str, EventType, &str); 14] = [
+        (["echo", "echo", "\"a\""], r#"{"type":"echo_ok","echo":"b"}"#, EventType::Ok, "\"b\""),
+        (READ, r#"{"type":"read_ok","messages":null}"#, EventType::Ok, "[]"),
         (
-            "broadcast",
-            "read",
-            "null",
-            r#"{"type":"read_ok","messages":7}"#,
-            EventType::Fail,
-            MALFORMED_REPLY,
+            ["g-set", "read", "null"],
+            r#"{"type":"read_ok","value":[10,9]}"#,
+            EventType::Ok,
+            "[9,10]",
         ),
+        (READ, r#"{"type":"read_ok","messages":7}"#, EventType::Fail, MALFORMED_REPLY),
+        (BROADCAST, r#"{"type":"brodcast_ok"}"#, EventType::Info, MALFORMED_REPLY),
         (
-            "broadcast",
-            "broadcast",
-            "5",
-            r#"{"type":"brodcast_ok"}"#,
-            EventType::Info,
-            MALFORMED_REPLY,
-        ),
-        (
-            "g-counter",
-            "read",
-            "null",
+            ["g-counter", "read", "null"],
             r#"{"type":"read_ok","value":"7"}"#,
             EventType::Fail,
             MALFORMED_REPLY,
         ),
+        (ADD, r#"{"type":"error","code":13,"text":"x"}"#, EventType::Info, "crash"),
         (
-            "g-counter",
-            "add",
-            "5",
-            r#"{"type":"error","code":13,"text":"x"}"#,
-            EventType::Info,
-            "crash",
-        ),
-        (
-            "g-counter",
-            "add",
-            "5",
+            ADD,
             r#"{"type":"error","code":11,"text":"x"}"#,
             EventType::Fail,
             "temporarily-unavailable",
         ),
+        (ADD, r#"{"type":"error","code":1001}"#, EventType::Info, "unknown-error"),
+        (["lin-kv", "read", "null"], r#"{"type":"error","code":20}"#, EventType::Ok, "null"),
         (
-            "g-counter",
-            "add",
-            "5",
-            r#"{"type":"error","code":1001}"#,
-            EventType::Info,
-            "unknown-error",
-        ),
-        ("lin-kv", "read", "null", r#"{"type":"error","code":20}"#, EventType::Ok, "null"),
-        (
-            "lin-kv",
-            "cas",
-            "[1,2]",
+            ["lin-kv", "cas", "[1,2]"],
             r#"{"type":"error","code":22,"text":"x"}"#,
             EventType::Fail,
             r#"["precondition-failed"]"#,
         ),
         (
-            "txn",
-            "txn",
-            r#"[["r",1,null],["r",4,null],["w",2,3]]"#,
+            ["txn", "txn", r#"[["r",1,null],["r",4,null],["w",2,3]]"#],
             r#"{"type":"txn_ok","txn":[["r",1,9],["r",4,0],["w",2,3]]}"#,
             EventType::Ok,
             r#"[["r",1,9],["r",4,null],["w",2,3]]"#,
         ),
         (
-            "txn",
-            "txn",
-            r#"[["r",1,null],["w",2,3]]"#,
+            ["txn", "txn", r#"[["r",1,null],["w",2,3]]"#],
             r#"{"type":"txn_ok","txn":[["r",1,9],["w",2,4]]}"#,
             EventType::Info,
             MALFORMED_REPLY,
         ),
         (
-            "txn",
-            "txn",
-            r#"[["r",1,null]]"#,
+            ["txn", "txn", r#"[["r",1,null]]"#],
             r#"{"type":"txn_ok","txn":[["w",1,9]]}"#,
             EventType::Fail,
             MALFORMED_REPLY,
@@ -383,8 +352,8 @@ mod tests {
 
     #[test]
     fn replies_become_completions() {
-        for (workload, f, value, reply, kind, expected) in REPLIES {
-            let (rpc, invocation) = ask(workload, f, value);
+        for (operation, reply, kind, expected) in REPLIES {
+            let (rpc, invocation) = ask(operation);
             let completion = rpc.completion(&invocation, Result::Ok(json(reply)));
             assert_eq!(completion.kind, kind, "{reply}");
             let shown = completion.error.unwrap_or(completion.value).to_string();
@@ -394,8 +363,8 @@ mod tests {
 
     #[test]
     fn missing_answers_are_uncertain_unless_the_operation_only_reads() {
-        let (read, reads) = ask("broadcast", "read", "null");
-        let (write, writes) = ask("broadcast", "broadcast", "5");
+        let (read, reads) = ask(READ);
+        let (write, writes) = ask(BROADCAST);
         let unknown = || Err(RpcError::Unknown("no answer".into()));
         let refused = || Err(RpcError::Refused("down".into()));
         assert_eq!(read.completion(&reads, unknown()).kind, EventType::Fail);

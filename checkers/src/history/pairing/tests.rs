@@ -5,18 +5,8 @@ use super::*;
 const C: fn(u64) -> Process = Process::Client;
 
 fn event(index: u32, process: Process, kind: EventType) -> Event {
-    Event {
-        index: OpIndex(index),
-        time: Nanos(u64::from(index)),
-        process,
-        kind,
-        f: "read".into(),
-        key: None,
-        value: Value::Null,
-        error: None,
-        node: None,
-        extra: None,
-    }
+    let read = Event::new(process, kind, "read".into(), Value::Null);
+    Event { index: OpIndex(index), time: Nanos(u64::from(index)), ..read }
 }
 
 fn events(list: &[(Process, EventType)]) -> Vec<Event> {
