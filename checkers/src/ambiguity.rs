@@ -2,7 +2,7 @@
 
 use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
 use crate::invariants::feed;
-use crate::transactions::is_transactional;
+use crate::transactions::{is_transactional, request};
 use crate::value::Value;
 use crate::verdict::Anomaly;
 use crate::{linearizable, recovery};
@@ -12,8 +12,6 @@ const TUPLES: &str = "The values look like pairs [key,value], but were checked a
                       object. Record each key in the field `key`";
 const KEYS: &str = "Reads or takes have arguments, but no operation has a key, so all were checked \
                     as those of one object. Record each key in the field `key`";
-const ROWS: &str = "Reads return rows such as [[1],[2]], but single values were stored. Record the \
-                    values of the rows, as in [1,2]";
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
@@ -26,7 +24,7 @@ pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {
         .or_else(|| late_init(history))
         .or_else(|| may_have_tuples(history).then(|| TUPLES.to_owned()))
         .or_else(|| may_name_keys(history).then(|| KEYS.to_owned()))
-        .or_else(|| has_wrapped_items(history).then(|| ROWS.to_owned()))
+        .or_else(|| wrapped_values(history))
         .or_else(|| has_objects().then(|| OBJECTS.to_owned()))
 }
 
@@ -59,15 +57,73 @@ pub fn missing_key(default: &str) -> String {
     )
 }
 
-/// Checks whether reads return each item as a row with one column, as SQL drivers do.
-fn has_wrapped_items(history: &History) -> bool {
-    let is_row =
-        |it: &Value| matches!((it.as_list(), it.as_map()), (Some([_]), _) | (_, Some([_])));
-    let reads = history.ops().filter(|op| op.verb() == "read");
-    let mut items = reads.filter_map(|op| op.output()?.as_items()).flatten().peekable();
-    let is_plain =
-        |op: OpView<'_>| op.input().as_items().is_none() && op.input().as_map().is_none();
-    items.peek().is_some() && items.all(is_row) && history.ops().all(is_plain)
+/// Returns the name, key and value of each step in the `value` of a transaction. Any other
+/// operation is a single step without a key.
+pub fn accesses<'a>(
+    op: &OpView<'a>,
+    value: &'a Value,
+) -> impl Iterator<Item = (&'a str, Option<&'a Value>, &'a Value)> + use<'a> {
+    let step = |step: &'a Value| match step.as_list()? {
+        [f, key, value] => Some((f.as_str()?, Some(key), value)),
+        _ => None,
+    };
+    let is_step = |(f, ..): &(&str, _, _)| {
+        matches!(*f, "r" | "w" | "read" | "write" | "append" | "insert" | "send")
+    };
+    let steps = value.as_list().unwrap_or_default().iter().filter_map(step).filter(is_step);
+    let whole = steps.clone().next().is_none().then_some((op.verb(), None, value));
+    steps.chain(whole)
+}
+
+/// Returns what an operation read or took, and the messages that it polled from logs.
+fn found(op: OpView<'_>) -> impl Iterator<Item = &Value> {
+    let result = op.output().unwrap_or(&Value::Null);
+    let reads = accesses(&op, result).filter(|it| it.0 == "r" || ASKS.contains(&it.0));
+    let steps = result.as_list().unwrap_or_default().iter().filter_map(Value::as_pair);
+    let logs = steps.filter(|it| it.0.as_str() == Some("poll")).filter_map(|it| it.1.as_map());
+    let messages = logs.flatten().filter_map(|it| it.1.as_list()).flatten();
+    let messages = messages.filter_map(Value::as_pair).map(|it| it.1);
+    reads.filter(|it| it.0 != "poll").map(|it| it.2).chain(messages)
+}
+
+/// Returns the words and numbers in the text of a value.
+fn words(value: &Value) -> Vec<String> {
+    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let words = text.split(|it: char| !it.is_alphanumeric() && !"-._".contains(it));
+    words.filter(|it| !it.is_empty()).map(str::to_owned).collect()
+}
+
+/// Names a result that wraps a stored value as drivers do, such as `{"v":1}` or `"b'1'"`. That
+/// needs a second such result, and no value that was found as it was stored.
+fn wrapped_values(history: &History) -> Option<String> {
+    let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
+    let stores = steps.filter(|it| ADDS.contains(&it.0) || matches!(it.0, "w" | "write" | "send"));
+    let stored: BTreeSet<&Value> = stores.map(|it| it.2).filter(|it| !it.is_null()).collect();
+    let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
+    for result in history.ops().flat_map(found) {
+        let own = result.as_items().unwrap_or(std::slice::from_ref(result));
+        let is_joined = has_appends && result.as_str().is_some();
+        if is_joined || own.iter().chain([result]).any(|it| stored.contains(it)) {
+            return None;
+        }
+        // A number and its text are different values, and a note says so.
+        let is_numeral = |text: &str| text.parse::<f64>().is_ok();
+        items.extend(
+            own.iter().filter(|it| !it.is_number() && !it.as_str().is_some_and(is_numeral)),
+        );
+    }
+    let stored: BTreeMap<_, _> = stored.into_iter().map(|it| (words(it), it)).collect();
+    let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
+    let mut wrapped = items.into_iter().filter_map(|item| {
+        let all = words(item);
+        let value = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it))?;
+        Some((item, *value))
+    });
+    let (item, value) = wrapped.nth(1)?;
+    Some(format!(
+        "No value was found as it was stored, but {item} may mean {value}. Decode texts, and \
+         record the values of the rows"
+    ))
 }
 
 /// Checks whether reads and updates have their keys in their values, as in `jepsen.independent`.

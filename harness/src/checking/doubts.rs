@@ -11,7 +11,7 @@ pub(super) use excerpts::{is_excerpt, of_excerpt};
 pub(super) use models::{doubt_other_models, violates};
 
 use crate::plan::command::quote;
-use quorate_checkers::ambiguity::{self, change_of_other_keys, missing_key, names_keys};
+use quorate_checkers::ambiguity::{self, accesses, change_of_other_keys, missing_key, names_keys};
 use quorate_checkers::checker::{
     BANK, CAUSAL_REVERSE, CONVERGENCE, COUNTER, Claims, G2, MONOTONIC, SESSION, SET, TOTAL_QUEUE,
 };
@@ -269,24 +269,6 @@ pub(super) fn undeclared(
     let others = readings(history, &Claims::default());
     let mut all = [history].into_iter().chain(others.iter().map(|(reading, _)| reading));
     all.find_map(|reading| linearizable::undeclared(reading, objects, options)).map(str::to_owned)
-}
-
-/// Returns the name, key and value of each step in the `value` of a transaction. Any other
-/// operation is a single step without a key.
-pub(super) fn accesses<'a>(
-    op: &OpView<'a>,
-    value: &'a Value,
-) -> impl Iterator<Item = (&'a str, Option<&'a Value>, &'a Value)> + use<'a> {
-    let step = |step: &'a Value| match step.as_list()? {
-        [f, key, value] => Some((f.as_str()?, Some(key), value)),
-        _ => None,
-    };
-    let is_step = |(f, ..): &(&str, _, _)| {
-        matches!(*f, "r" | "w" | "read" | "write" | "append" | "insert" | "send")
-    };
-    let steps = value.as_list().unwrap_or_default().iter().filter_map(step).filter(is_step);
-    let whole = steps.clone().next().is_none().then_some((op.verb(), None, value));
-    steps.chain(whole)
 }
 
 /// Returns the other readings, each with the reason why it may be the true one.

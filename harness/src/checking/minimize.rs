@@ -1,8 +1,9 @@
 //! Shrinks a history that fails its check.
 
-use super::doubts::{Remaining, UNCAUSED, accesses, is_excerpt};
+use super::doubts::{Remaining, UNCAUSED, is_excerpt};
 use super::guess::own_checker;
 use super::{Request, as_checked, check_until, run_checkers, stop_after};
+use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::checker::{self, BANK, Case, Claims, ORDERS, TIMESTAMPS, WATCH};
 use quorate_checkers::history::{EventType, History, OpIndex, OpView};
 use quorate_checkers::transactions::request;

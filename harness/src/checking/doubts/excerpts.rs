@@ -1,6 +1,7 @@
 //! Finds out whether operations or arguments that a history lacks may explain its violations.
 
-use super::{UNCAUSED, accesses, has_appends, is_garbage, lacks_steps};
+use super::{UNCAUSED, has_appends, is_garbage, lacks_steps};
+use quorate_checkers::ambiguity::accesses;
 use quorate_checkers::final_phase::{self, FINAL_PHASE, RUN_ENDED};
 use quorate_checkers::history::{ADDS, EventType, History, OpView, TAKES};
 use quorate_checkers::linearizable::{self, ModelKind};
