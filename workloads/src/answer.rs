@@ -82,7 +82,7 @@ impl Form {
 /// Returns the result of a successful operation, given the value that a client process returned.
 /// The error describes the value that was expected.
 pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Result<Value, String> {
-    let is_no = matches!(returned, Some(Value::Bool(false) | Value::Int(0)));
+    let is_no = returned.as_ref().is_some_and(means_no);
     match (workload, sent.f.as_str()) {
         ("feed", _) => return Ok(feed::result(sent, returned.unwrap_or_default())?),
         ("once", "request") => return Ok(returned.unwrap_or_default()),
@@ -112,7 +112,8 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         (is(&|returned| form.fits(returned)), form.describe().to_owned())
     } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into())
         || matches!(sent.f.as_str(), "cas" | "acquire" | "insert")
-            && is(&|count| *count == Value::Int(0) && count != argument)
+            && is_no
+            && is(&|count| count != argument)
         || (workload, sent.f.as_str()) == ("lock", "write") && is_no
     {
         (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
@@ -120,6 +121,14 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         return Ok(argument.clone());
     };
     returned.filter(|_| fits).ok_or(expected)
+}
+
+/// Checks whether a result is `false` or 0, also as a text or as the only column of a row.
+fn means_no(value: &Value) -> bool {
+    match (value.as_list(), value.as_map()) {
+        (Some([only]), _) | (_, Some([(_, only)])) => means_no(only),
+        _ => matches!(value, Value::Bool(false) | Value::Int(0)) || value.as_str() == Some("0"),
+    }
 }
 
 /// Checks whether a value is a list of micro-operations, such as `["r",k,null]`.
@@ -166,7 +175,10 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 33] = [
+    const ANSWERS: [Row; 36] = [
+        ("register", "cas", "[1,2]", r#""0""#, Err("must be `fail`")),
+        ("register", "cas", "[1,2]", r#"{"swapped":false}"#, Err("must be `fail`")),
+        ("lock", "acquire", "3", "[false]", Err("must be `fail`")),
         ("g2", "insert", "1", "0", Err("must be `fail`")),
         ("g2", "insert", "0", "0", Ok("0")),
         ("queue", "enqueue", "1", "false", Err("must be `fail`")),
