@@ -246,6 +246,24 @@ fn a_misspelt_option_is_refused_in_the_url_of_any_node() {
     assert!(stderr.contains("has no option `balast`"), "{stderr}");
 }
 
+/// The values are refused in `setup`, so the databases need not be installed.
+#[test]
+fn an_unknown_value_of_an_option_does_not_select_another_mode() {
+    let folder = tempfile::tempdir().unwrap();
+    for (target, option, why) in [
+        ("antietcd", "compare=values", "must be revision or value"),
+        ("openldap", "elements=entry", "must be entries or values"),
+        ("tarantool", "reads=confirm", "must be confirmed or plain"),
+        ("zookeeper", "reads=writes", "must be plain, sync or write"),
+        ("zookeeper", "sync=off", "must be yes or no"),
+    ] {
+        let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        quorate.args(["run", target, "-n", "1", "--nemesis", "none", "--target-opt", option]);
+        let ran = quorate.current_dir(&folder).output().unwrap();
+        assert!(String::from_utf8_lossy(&ran.stderr).contains(why), "{ran:?}");
+    }
+}
+
 #[test]
 fn a_question_mark_in_a_password_does_not_begin_the_options() {
     let (_folder, _, stderr) = run_with("", "node.n1.client = 'etcd://me:a?s3cret@{ip}'", "-t 1s");
