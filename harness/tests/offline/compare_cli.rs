@@ -237,8 +237,10 @@ fn invalid_arguments_are_explained() {
 #[test]
 fn targets_do_not_get_a_size_that_they_are_not_made_for() {
     let bench = tempfile::tempdir().unwrap();
+    expect(&quorate(bench.path(), &["new", "mine.toml", "--like", "redis"]), 0);
     for (line, why) in [
         ("run redis --nodes 3", "redis starts a single server"),
+        ("run mine.toml --nodes 3", "mine.toml starts a single server"),
         ("compare --targets raft-kv,postgres", "postgres starts a single server"),
         ("compare --targets postgres,postgres-replica -w append", "different default sizes"),
     ] {
