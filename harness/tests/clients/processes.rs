@@ -1,5 +1,7 @@
 //! Client processes that crash or have bugs.
 
+use quorate::plan::known;
+use quorate::plan::remote::Site;
 use serde_json::{Value, json};
 use std::fs;
 use std::io::Read;
@@ -237,6 +239,13 @@ fn commands_still_run_when_the_file_of_quorate_is_gone() {
     let ran = Command::new(&program).args(["run", "a.toml"]).current_dir(&folder).output().unwrap();
     let stderr = String::from_utf8_lossy(&ran.stderr);
     assert!(!program.exists() && stderr.contains("it ran"), "{stderr}");
+}
+
+#[test]
+fn containers_have_no_options_that_only_the_start_of_a_node_uses() {
+    let mut file = known::find("zookeeper").unwrap().file().unwrap();
+    file.move_to(Site::Compose { file: String::new(), services: Vec::new() }, 3).unwrap();
+    assert_eq!(file.options.into_keys().collect::<Vec<_>>(), ["model", "reads"]);
 }
 
 #[test]

@@ -193,7 +193,7 @@ impl TargetFile {
     }
 
     /// Makes the file describe the nodes at a site. If their engine starts them, the commands that
-    /// would start them here no longer apply. Fails if the file does not fit the site.
+    /// would start them here no longer apply, nor do their options. Fails if the file does not fit.
     pub fn move_to(&mut self, site: Site, nodes: u16) -> Result<(), &'static str> {
         if site.has_containers() && self.starts_nodes() {
             for commands in self.own.values_mut().chain([&mut self.commands]) {
@@ -210,6 +210,11 @@ impl TargetFile {
         let all = |node| self.node_commands(node) + &self.commands(node).client.unwrap_or_default();
         if site.has_containers() && (1..=nodes).any(|node| all(node).contains("{data}")) {
             return Err("its commands run on this machine, where containers have no {data}");
+        }
+        if site.has_containers() {
+            let settings = self.promises.values().chain(self.workload_options.values());
+            let uses: String = (1..=nodes).map(all).chain(settings.cloned()).collect();
+            self.options.retain(|name, _| uses.contains(&format!("{{{name}}}")));
         }
         (self.site, self.nodes) = (Some(site), nodes);
         Ok(())
