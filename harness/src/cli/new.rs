@@ -72,15 +72,12 @@ pub(super) const NODES: &[(&str, &str)] = files!("docs/maelstrom":
 /// Runs the command.
 pub fn main(args: &Args) -> Result<ExitCode> {
     let shown = args.file.display();
-    if args.example {
-        let files = example(&args.file);
+    if args.example || args.exercise {
+        let files = if args.example { example(&args.file) } else { EXERCISE };
+        let next =
+            if args.example { "quorate run" } else { "follow the four levels at the top of" };
         write_folder(&args.file, files)?;
-        outln!("wrote {shown}. Next: quorate run {shown}/{}", files[0].0);
-        return Ok(ExitCode::SUCCESS);
-    }
-    if args.exercise {
-        write_folder(&args.file, EXERCISE)?;
-        outln!("wrote {shown}. Next: follow the four levels at the top of {shown}/store.toml");
+        outln!("wrote {shown}. Next: {next} {shown}/{}", files[0].0);
         return Ok(ExitCode::SUCCESS);
     }
     let known = args.like.as_deref().map(known::find).transpose().map_err(usage_error_from)?;

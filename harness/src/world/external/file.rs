@@ -302,10 +302,9 @@ impl TargetFile {
         let own = own.into_iter().flat_map(Table::values);
         let tables = [table].into_iter().chain(own.filter_map(|value| value.get_ref().as_table()));
         for (key, value) in tables.flat_map(Table::iter) {
-            let (Some(template), true) = (value.get_ref().as_str(), is_template(key.get_ref()))
-            else {
-                continue;
-            };
+            let name: &str = key.get_ref();
+            let is_command = NODE_KEYS.contains(&name) || ["bootstrap", "cleanup"].contains(&name);
+            let (Some(template), true) = (value.get_ref().as_str(), is_command) else { continue };
             if let Err(unknown) = scope.render(template) {
                 let at = source.text[value.span()].find(&unknown.text).unwrap_or(0);
                 let at = value.span().start + at;
@@ -322,10 +321,6 @@ pub fn fill(template: &str, options: &BTreeMap<String, String>) -> String {
         text.replace(&format!("{{{name}}}"), value)
     };
     options.iter().fold(template.to_owned(), replace)
-}
-
-fn is_template(key: &str) -> bool {
-    NODE_KEYS.contains(&key) || ["bootstrap", "cleanup"].contains(&key)
 }
 
 type Table<'t> = DeTable<'t>;
