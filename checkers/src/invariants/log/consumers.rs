@@ -293,7 +293,7 @@ impl<'a> Consumers<'_, 'a> {
     fn polls(&mut self, client: &mut Client, txn: u32, op: &OpView<'a>, findings: &mut Findings) {
         let (polled, by) = (self.steps.polled_by(txn), op.position as u32);
         let first = self.steps.txns[txn as usize].polled.start as usize;
-        let mut within: Vec<(u32, Position)> = Vec::new();
+        let mut within: ByKey<Position> = ByKey::default();
         for (at, step) in polled.iter().enumerate() {
             let message = &self.steps.messages[step.message as usize];
             let (key, offset) = (message.key, step.offset.or(message.only_offset()));
@@ -311,8 +311,8 @@ impl<'a> Consumers<'_, 'a> {
                 client.unplaced.extend(message.offset.map(|_| (key, by)));
                 continue;
             };
-            let before = within.iter_mut().find(|(other, _)| *other == key);
-            let (last, Position { from, since, .. }, kinds) = if let Some((_, last)) = before {
+            let before = within.get_mut(&key);
+            let (last, Position { from, since, .. }, kinds) = if let Some(last) = before {
                 let next = Position { offset, ..*last };
                 let last = std::mem::replace(last, next);
                 let is_next = last.offset.checked_add(1) == Some(offset);
@@ -322,7 +322,7 @@ impl<'a> Consumers<'_, 'a> {
                 let start = || self.highest.get(&key).map_or(i64::MIN, |from| offset.min(*from));
                 let (from, since) = last.map_or_else(|| (start(), by), |it| (it.from, it.since));
                 let next = Position { offset, from, since, by };
-                within.push((key, next));
+                within.insert(key, next);
                 (last, next, BETWEEN)
             };
             let goes_on = polled.get(at + 1).is_some_and(|next| {
