@@ -139,8 +139,7 @@ fn logs(steps: &Steps<'_>, readings: &Readings) -> Vec<Log> {
             && op.outcome == EventType::Info
             && (op.f().as_str() == "txn" || sent.len() > 1)
         {
-            let messages = sent.iter().map(|step| &steps.messages[step.message as usize]);
-            let seen = messages.filter(|it| it.sends == 1).filter_map(|it| it.first_polled).min();
+            let seen = steps.txns[step.txn as usize].first_seen;
             if seen.is_none() || seen >= reading.map(|it| OpIndex(it.until)) {
                 log.open_from = log.open_from.into_iter().chain([op.invoke.index]).min();
             }

@@ -16,6 +16,8 @@ pub(super) struct Txn {
     pub(super) sent: Range<u32>,
     /// Its range in [`Steps::polled`].
     pub(super) polled: Range<u32>,
+    /// The first event that returned a message which no other operation can have sent.
+    pub(super) first_seen: Option<OpIndex>,
 }
 
 /// A message, identified by its key and its value. A client that sends a value again, because it
@@ -107,10 +109,16 @@ impl<'a> Steps<'a> {
                 position: op.position as u32,
                 sent: sent..steps.sent.len() as u32,
                 polled: polled..steps.polled.len() as u32,
+                first_seen: None,
             });
         }
         if !history.initial().is_null() {
             steps.add_initial(findings);
+        }
+        for message in &steps.messages {
+            let Some(txn) = message.only_sender() else { continue };
+            let txn = &mut steps.txns[txn as usize];
+            txn.first_seen = txn.first_seen.into_iter().chain(message.first_polled).min();
         }
         steps
     }
@@ -148,15 +156,7 @@ impl<'a> Steps<'a> {
 
     /// Returns whether the messages that an operation sent must be in the log.
     pub(super) fn is_committed(&self, txn: u32) -> bool {
-        match self.op(txn).outcome {
-            EventType::Ok => true,
-            EventType::Fail => false,
-            _ => {
-                let mut sent =
-                    self.sent_by(txn).iter().map(|step| &self.messages[step.message as usize]);
-                sent.any(|message| message.reader.is_some() && message.sends == 1)
-            }
-        }
+        self.op(txn).outcome == EventType::Ok || self.txns[txn as usize].first_seen.is_some()
     }
 
     /// Returns whether operations are on different objects, whose logs may have the same names.
