@@ -7,8 +7,10 @@
 //! with as few others as possible.
 
 use super::problem::{Point, Problem};
+use crate::FxSet;
 use crate::transactions::registers::{INITIAL, Node};
 use crate::transactions::stop::Stop;
+use std::cell::LazyCell;
 use std::collections::VecDeque;
 
 struct Greedy<'a, 'r, 't> {
@@ -85,12 +87,11 @@ impl Greedy<'_, '_, '_> {
     fn hindrance(&self, point: Point) -> Option<u32> {
         let node = self.problem.node(point).filter(|node| self.problem.end(*node) == point)?;
         let writes = self.problem.registers.writes(node).iter();
-        writes.map(|write| write.key).find(|key| {
-            let (writer, readers) = self.current[*key as usize];
-            let mut reads = self.problem.registers.reads(node).iter();
-            let own = !self.problem.separate_begin_end
-                && reads.any(|read| read.key == *key && read.writer() == Some(writer));
-            readers > u32::from(own)
+        let reads = self.problem.registers.reads(node).iter().map(|read| (read.key, read.writer()));
+        let seen = LazyCell::new(|| reads.collect::<FxSet<_>>());
+        writes.map(|write| write.key).find(|key| match self.current[*key as usize] {
+            (writer, 1) => self.problem.separate_begin_end || !seen.contains(&(*key, Some(writer))),
+            (_, readers) => readers > 0,
         })
     }
 
