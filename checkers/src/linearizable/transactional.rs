@@ -50,7 +50,7 @@ fn sources<'a>(context: &KeyContext<'a, '_>, op: OpView<'a>) -> Vec<OpView<'a>> 
     let mut next = 0;
     while let Some(reader) = found.get(next) {
         let seen = external_reads(reader);
-        let is_seen = |step: &Access<_, _>| seen.iter().any(|(write, _)| write == step);
+        let is_seen = |step: &Access<_, _>| seen.contains_key(step);
         found.extend(open.extract_if(.., |it| {
             micro_operations(it, it.input()).is_ok_and(|(steps, _)| steps.iter().any(is_seen))
         }));
@@ -61,30 +61,30 @@ fn sources<'a>(context: &KeyContext<'a, '_>, op: OpView<'a>) -> Vec<OpView<'a>> 
 
 /// Returns the write that each read of a transaction saw, unless it follows an own one, and how
 /// often the transaction itself makes that write.
-fn external_reads(op: &OpView<'_>) -> Vec<(Access<Value, Value>, usize)> {
-    let Some(Ok((accesses, seen))) = op.output().map(|it| micro_operations(op, it)) else {
-        return Vec::new();
-    };
-    let reads = accesses.iter().enumerate().filter_map(|(at, access)| match access {
-        Access::Read(key) => Some((at, key)),
-        Access::Write(..) => None,
-    });
-    let external = reads.zip(seen).filter(|((at, key), _)| {
-        !accesses[..*at].iter().any(|it| matches!(it, Access::Write(written, _) if written == *key))
-    });
-    let writes = external.map(|((_, key), value)| Access::Write(key.clone(), value));
-    writes
-        .map(|write| (write.clone(), accesses.iter().filter(|it| **it == write).count()))
-        .collect()
+fn external_reads(op: &OpView<'_>) -> BTreeMap<Access<Value, Value>, i64> {
+    let steps = op.output().and_then(|it| micro_operations(op, it).ok());
+    let (accesses, seen) = steps.unwrap_or_default();
+    let (mut seen, mut written) = (seen.into_iter(), BTreeSet::new());
+    let mut reads: BTreeMap<_, i64> = BTreeMap::new();
+    for access in &accesses {
+        let (Access::Read(key) | Access::Write(key, _)) = access;
+        if matches!(access, Access::Write(..)) {
+            written.insert(key);
+            reads.entry(access.clone()).and_modify(|own| *own += 1);
+        } else if let Some(value) = seen.next().filter(|_| !written.contains(&key)) {
+            reads.insert(Access::Write(key.clone(), value), 0);
+        }
+    }
+    reads
 }
 
 /// Checks whether a transaction read a value that only its own later steps write, if any.
 fn reads_thin_air(op: &OpView<'_>, groups: &[ModelCalls<Model>], initial: &Value) -> bool {
-    let all = || groups.iter().flat_map(|group| &group.calls).flat_map(|call| &call.input);
-    external_reads(op).iter().any(|(write, own)| {
-        !matches!(write, Access::Write(_, value) if value == initial)
-            && all().filter(|it| *it == write).count() == *own
-    })
+    let mut reads = external_reads(op);
+    for access in groups.iter().flat_map(|group| &group.calls).flat_map(|call| &call.input) {
+        reads.entry(access.clone()).and_modify(|own| *own -= 1);
+    }
+    reads.iter().any(|read| matches!(read, (Access::Write(_, value), 0) if value != initial))
 }
 
 /// Returns the initial value of the registers that `ops` access. Unless the history declares it, it
@@ -120,7 +120,7 @@ fn groups(context: &KeyContext<'_, '_>) -> Result<Vec<ModelCalls<Model>>, Unknow
     }
     // A crashed transaction has no conditions, so it matters only if one of its writes was read.
     let seen: BTreeSet<_> =
-        context.group.ops().flat_map(|op| external_reads(&op)).map(|it| it.0).collect();
+        context.group.ops().flat_map(|op| external_reads(&op).into_keys()).collect();
     calls.retain(|(_, at, (accesses, _))| {
         context.op(*at as usize).outcome == EventType::Ok
             || accesses.iter().any(|it| seen.contains(it))
