@@ -47,8 +47,7 @@ pub(super) fn check(steps: &Steps<'_>, readings: &Readings, findings: &mut Findi
     }
     let is_slow = check_ends(steps, readings, &in_reading, &mut logs, findings);
     let (mut unread, mut is_open, mut copies) = (0, false, copies(steps, readings, &logs));
-    for (number, message) in steps.messages.iter().enumerate() {
-        let number = number as u32;
+    for (message, number) in steps.messages.iter().zip(0_u32..) {
         let log = &logs[message.key as usize];
         check_reader(steps, number, findings);
         let new = log.first_new.unwrap_or(i64::MAX);
