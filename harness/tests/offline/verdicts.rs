@@ -51,3 +51,24 @@ fn small_histories_get_the_right_verdict() {
     let wrong: Vec<_> = include_str!("verdicts.txt").split("\n\n").filter_map(wrong).collect();
     assert!(wrong.is_empty(), "{} wrong:\n{}", wrong.len(), wrong.join("\n"));
 }
+
+#[test]
+fn wide_operations_are_checked_in_time() {
+    let many = |item: &str| {
+        let items = (0..100_000).map(|at: u32| item.replace('N', &at.to_string()));
+        items.collect::<Vec<_>>().join(",")
+    };
+    let log = |send: &str, polled: String| {
+        let send = format!("0 send - [{}] info null", many(send));
+        format!("{send}\n1 poll - [[\"poll\"]] ok [[\"poll\",{{{polled}}}]]")
+    };
+    let steps = many(r#"["r",N,null],["w",N,1]"#);
+    let update = format!("0 txn - [{steps}] ok [{steps}]");
+    for (head, file) in [
+        (": one log", log(r#"["send","k",N]"#, format!("\"k\":[{}]", many("[N,N]")))),
+        (": many logs", log(r#"["send","kN",1]"#, many(r#""kN":[[0,1]]"#))),
+        (" --model multi-register: an update of all registers", update),
+    ] {
+        assert!(wrong(&format!("valid --timeout 30s{head}\n{file}")).is_none(), "{head}");
+    }
+}
