@@ -20,7 +20,7 @@ fn story(seed: u64, plant: Option<InjectedFault>) -> Shop {
 #[test]
 fn correct_runs_have_no_violations() {
     let (mut dirty, mut ends) = (0, [0; 3]);
-    for seed in 0..ROUNDS {
+    for seed in 0..crate::rounds(ROUNDS, 100_000) {
         let shop = story(seed, None);
         let report = check(&shop.history(), &Options::default());
         assert_eq!(report.valid, Valid::True, "seed {seed}: {:?}", report.anomalies);
@@ -43,7 +43,7 @@ fn correct_runs_have_no_violations() {
 fn each_injected_fault_is_found_and_nothing_else() {
     for plant in InjectedFault::ALL {
         let mut planted = 0;
-        for seed in 0..ROUNDS_EACH {
+        for seed in 0..crate::rounds(ROUNDS_EACH, 10_000) {
             let shop = story(seed, Some(plant));
             let Some(place) = &shop.injected else { continue };
             planted += 1;

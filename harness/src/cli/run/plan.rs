@@ -10,7 +10,7 @@ use crate::plan::catalog::{self, ExternalTarget, TargetChoice};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::remote::Remote;
 use crate::plan::{
-    CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration,
+    CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration, known,
 };
 use crate::run::{Run, machine};
 use crate::secret;
@@ -162,10 +162,8 @@ fn external(
     if remote.is_some() && nodes != file.nodes {
         return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
     }
-    let names_peers = ["{first}", "{all:", "{peers:"].iter().any(|it| text.contains(it));
-    if file.starts_nodes() && file.nodes == 1 && nodes > 1 && !names_peers {
-        let advice = "use --nodes 1, or set `nodes` in a file whose nodes share their data";
-        return Err(usage_error(format!("{argument} starts a single server; {advice}")));
+    if file.nodes == 1 && nodes > 1 && known::starts_like(file) {
+        return Err(usage_error(format!("{argument} starts a single server; use --nodes 1")));
     }
     let mut file = file.clone();
     file.nodes = nodes; // Only the nodes of this run weaken the promises.

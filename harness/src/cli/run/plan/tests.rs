@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::cli::run::Args;
-use crate::plan::known;
 use crate::run::results;
 use clap::Parser;
 use quorate_targets::sim::Conditions;
@@ -119,7 +118,7 @@ fn only_the_nodes_of_a_run_weaken_its_promise() {
 fn a_target_file_chooses_its_default_faults() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("my.toml");
-    std::fs::write(&path, "start = 's {first}'\nclient = 'c'\nnemesis = 'pause, clock'").unwrap();
+    std::fs::write(&path, "start = 's'\nclient = 'c'\nnemesis = 'pause, clock'").unwrap();
     // The clock of such a node cannot be changed, and default faults are then skipped.
     let mine = format!("{} --nodes 3", path.display());
     for (line, faults) in [
