@@ -1,7 +1,7 @@
 //! Recognizes keys, arguments and results that may not mean what the checkers assume.
 
 use crate::history::{ADDS, ASKS, EventType, History, OpView, TAKES};
-use crate::invariants::feed;
+use crate::invariants::{feed, is_log};
 use crate::transactions::{is_transactional, request};
 use crate::value::Value;
 use crate::verdict::Anomaly;
@@ -98,10 +98,12 @@ fn words(value: &Value) -> Vec<String> {
 fn wrapped_values(history: &History) -> Option<String> {
     let steps = history.ops().flat_map(|op| accesses(&op, request(&op)));
     let stores = steps.filter(|it| ADDS.contains(&it.0) || matches!(it.0, "w" | "write" | "send"));
-    let stored: BTreeSet<&Value> = stores.map(|it| it.2).filter(|it| !it.is_null()).collect();
+    let swaps = history.ops().filter(|op| op.verb() == "cas").map(|op| op.written());
+    let stored: BTreeSet<_> = stores.map(|it| it.2).chain(swaps).filter(|v| !v.is_null()).collect();
+    let may_list = !history.names().contains("cas") && !is_log(history);
     let (mut items, has_appends) = (BTreeSet::<&Value>::new(), history.names().contains("append"));
     for result in history.ops().flat_map(found) {
-        let own = result.as_items().unwrap_or(std::slice::from_ref(result));
+        let own = result.as_items().filter(|_| may_list).unwrap_or(std::slice::from_ref(result));
         let is_joined = has_appends && result.as_str().is_some();
         if is_joined || own.iter().chain([result]).any(|it| stored.contains(it)) {
             return None;
