@@ -31,6 +31,11 @@ pub const NODE_DIED: &str = "node-died";
 /// could not find out, or is `null`.
 pub const RUN_ENDED: &str = "run-ended";
 
+/// Returns the events of the nemesis with this name.
+pub fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = EventView<'a>> {
+    history.nemesis().filter(move |event| event.f().as_str() == f)
+}
+
 /// Returns whether an event of the nemesis marks a phase of the run.
 pub(crate) fn is_phase(event: EventView<'_>) -> bool {
     [MAIN_PHASE, LOAD_CONTINUED, FINAL_PHASE, RUN_ENDED, INTERRUPTED].contains(&event.f().as_str())
@@ -84,15 +89,13 @@ pub(crate) fn disturbance(history: &History) -> Option<String> {
 
 /// Returns the time at which the main phase began; 0 if the history does not record it.
 pub fn main_begin(history: &History) -> Nanos {
-    let mut events = history.nemesis();
-    events.find(|event| event.f().as_str() == MAIN_PHASE).map_or(Nanos(0), EventView::time)
+    nemesis_events(history, MAIN_PHASE).next().map_or(Nanos(0), EventView::time)
 }
 
 /// Returns the event after which the final phase begins, if the history has one. Histories of
 /// Maelstrom have no event for this, but their final reads have the field `final?`.
 pub fn begin(history: &History) -> Option<EventView<'_>> {
-    let mut marks = history.nemesis().filter(|event| event.f().as_str() == FINAL_PHASE);
-    marks.next().or_else(|| {
+    nemesis_events(history, FINAL_PHASE).next().or_else(|| {
         let first = history.may_have_fields().then(|| history.ops().find(is_final))??;
         history.events().get((first.invoke.index.0 as usize).checked_sub(1)?)
     })

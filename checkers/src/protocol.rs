@@ -13,7 +13,7 @@
 //!
 //! A reply of the wrong form is recorded as the error `malformed-reply` of its operation.
 
-use crate::final_phase::{NODE_DIED, node, was_killed};
+use crate::final_phase::{NODE_DIED, nemesis_events, node, was_killed};
 use crate::history::{EventType, EventView, History, OpView};
 use crate::value::Value;
 use crate::verdict::{Anomaly, CheckerReport, Valid};
@@ -53,18 +53,17 @@ pub fn check(history: &History) -> CheckerReport {
         let explanation = format!("{} sent an invalid reply to `{}`: {why}.", node(&op), op.f());
         Anomaly::of(CHECKER, MALFORMED_REPLY, explanation, vec![op.invoke.index])
     }));
-    let of = |f: &'static str| history.nemesis().filter(move |event| event.f().as_str() == f);
     // Why the node crashed is reported by the checker `recovery`.
-    let dead = of(NODE_DIED)
+    let dead = nemesis_events(history, NODE_DIED)
         .find(|event| !was_killed(*event))
         .map(|event| format!("{} crashed", field(event, "node")));
-    let odd = of(IGNORED_MESSAGE).next().map(|event| {
+    let odd = nemesis_events(history, IGNORED_MESSAGE).next().map(|event| {
         let (node, why) = (field(event, "node"), field(event, "why"));
         format!("{node} sent a message that was ignored: {why}: {}", field(event, "line"))
     });
     let wrong = anomalies.first().map(|anomaly| anomaly.explanation.clone()).or(dead);
-    let mut details = serde_json::Map::new();
-    details.insert("ignored_messages".into(), of(IGNORED_MESSAGE).count().into());
+    let ignored = nemesis_events(history, IGNORED_MESSAGE).count();
+    let details = serde_json::Map::from_iter([("ignored_messages".to_owned(), ignored.into())]);
     let valid = if wrong.is_some() { Valid::False } else { Valid::True };
     CheckerReport { details, anomalies, ..CheckerReport::new(valid, wrong.or(odd)) }
 }

@@ -14,7 +14,7 @@
 
 pub use crate::final_phase::{FINAL_PHASE, INTERRUPTED, NODE_DIED};
 
-use crate::final_phase;
+use crate::final_phase::{self, nemesis_events};
 use crate::history::{EventType, EventView, History, OpIndex, OpView};
 use crate::metastable;
 use crate::protocol::field;
@@ -160,10 +160,6 @@ struct Request<'a> {
     is_unclear: bool,
     /// Whether a try has no completion.
     is_open: bool,
-}
-
-fn nemesis_events<'a>(history: &'a History, f: &'a str) -> impl Iterator<Item = EventView<'a>> {
-    history.nemesis().filter(move |event| event.f().as_str() == f)
 }
 
 fn is_answer(op: &OpView<'_>) -> bool {
