@@ -27,14 +27,15 @@ enum Form {
 }
 
 impl Form {
-    /// Returns the form of what the operations of a workload read.
-    fn of(workload: &str) -> Form {
+    /// Returns the form of what the operation `f` of a workload reads.
+    fn of(workload: &str, f: &str) -> Form {
         match workload {
             "register" | "queue" | "lock" | "session" | "wr" | "mini-txn" | "long-fork"
             | "write-skew" | "closed-predicate" => Form::NumberOrNull,
             "append" => Form::ListOrNull,
             "set" | "g2" | "causal-reverse" => Form::List,
             "g-counter" | "pn-counter" | "monotonic" | "once" => Form::Number,
+            "orders" if f == "drain" => Form::Number,
             "bank" => Form::Balances,
             "watch" => Form::Messages,
             _ => Form::Any,
@@ -90,7 +91,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
         ("set", "remove") if is_no => return Ok(false.into()),
         _ => {}
     }
-    let form = Form::of(workload);
+    let form = Form::of(workload, sent.f.as_str());
     let argument = &sent.value;
     let is = |fits: &dyn Fn(&Value) -> bool| returned.as_ref().is_some_and(fits);
     let (fits, expected) = if (workload, sent.f.as_str()) == ("watch", "put") {
@@ -175,7 +176,9 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 36] = [
+    const ANSWERS: [Row; 38] = [
+        ("orders", "drain", "null", r#""3""#, Err("a whole number")),
+        ("orders", "drain", "null", "3", Ok("3")),
         ("register", "cas", "[1,2]", r#""0""#, Err("must be `fail`")),
         ("register", "cas", "[1,2]", r#"{"swapped":false}"#, Err("must be `fail`")),
         ("lock", "acquire", "3", "[false]", Err("must be `fail`")),
