@@ -114,7 +114,7 @@ pub fn result(workload: &str, sent: &Invocation, returned: Option<Value>) -> Res
     } else if CONDITIONAL.contains(&sent.f.as_str()) && returned == Some(false.into())
         || matches!(sent.f.as_str(), "cas" | "acquire" | "insert")
             && is_no
-            && is(&|count| count != argument)
+            && *argument != Value::Int(0)
         || (workload, sent.f.as_str()) == ("lock", "write") && is_no
     {
         (false, format!("{argument}; if the operation had no effect, `type` must be `fail`"))
@@ -176,7 +176,7 @@ mod tests {
         Result<&'static str, &'static str>,
     );
 
-    const ANSWERS: [Row; 38] = [
+    const ANSWERS: [Row; 39] = [
         ("orders", "drain", "null", r#""3""#, Err("a whole number")),
         ("orders", "drain", "null", "3", Ok("3")),
         ("register", "cas", "[1,2]", r#""0""#, Err("must be `fail`")),
@@ -184,6 +184,7 @@ mod tests {
         ("lock", "acquire", "3", "[false]", Err("must be `fail`")),
         ("g2", "insert", "1", "0", Err("must be `fail`")),
         ("g2", "insert", "0", "0", Ok("0")),
+        ("g2", "insert", "0", "[0]", Ok("0")),
         ("queue", "enqueue", "1", "false", Err("must be `fail`")),
         ("register", "cas", "[1,2]", "0", Err("must be `fail`")),
         ("g2", "insert", "1", "false", Err("must be `fail`")),
