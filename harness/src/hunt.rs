@@ -235,6 +235,8 @@ fn outcome(number: u64, plan: &Plan) -> Tally {
         Err(error) => return one_run(Some(format!("{error:#}"))),
     };
     let undecided = trial.undecided();
+    let is_starved =
+        trial.verdict.checkers.get("stats").is_some_and(|it| it.valid == Valid::Unknown);
     let is_idle = plan.clients_only && checks_only_success(plan);
     let mut doubts = trial.verdict.checkers.values().filter(|it| it.valid == Valid::Unknown);
     let untested = is_idle
@@ -243,7 +245,7 @@ fn outcome(number: u64, plan: &Plan) -> Tally {
     let failed = trial.failure().map(|failure| FailedRun { number, plan: plan.clone(), failure });
     Tally {
         valid: u64::from(trial.verdict.valid == Valid::True && !is_idle),
-        starved: u64::from(undecided.is_some() && trial.is_starved()),
+        starved: u64::from(undecided.is_some() && is_starved),
         first_untested: untested.filter(|_| undecided.is_none()).map(|why| (number, why)),
         virtual_ns: u128::from(trial.end.0),
         events: trial.counts.events,

@@ -56,11 +56,10 @@ impl Form {
 
     fn fits(self, value: &Value) -> bool {
         let is_number = |value: &Value| value.as_int().is_some();
-        let all = |items: &[Value], fits: &dyn Fn(&Value) -> bool| items.iter().all(fits);
         match (self, value) {
             (Form::Any, _) | (Form::NumberOrNull | Form::ListOrNull, Value::Null) => true,
             (Form::Number | Form::NumberOrNull, value) => is_number(value),
-            (Form::List | Form::ListOrNull, Value::List(items)) => all(items, &is_number),
+            (Form::List | Form::ListOrNull, Value::List(items)) => items.iter().all(is_number),
             (Form::Map, Value::Map(pairs)) => pairs.iter().all(|(_, value)| is_number(value)),
             (Form::Balances, Value::Map(pairs)) => {
                 pairs.iter().all(|(_, value)| Form::NumberOrNull.fits(value))
@@ -70,9 +69,9 @@ impl Form {
                     matches!(change.as_list(), Some([Value::Str(_), value, Value::Int(_)])
                         if Form::NumberOrNull.fits(value))
                 };
-                all(messages, &|message| {
+                messages.iter().all(|message| {
                     matches!(message.as_list(), Some([Value::Int(_), Value::List(changes)])
-                        if all(changes, &is_change))
+                        if changes.iter().all(is_change))
                 })
             }
             _ => false,

@@ -73,12 +73,11 @@ impl Load {
     fn draw(&mut self) -> Invocation {
         let [add, read, remove] = self.weights;
         let drawn = self.rng.random_range(0..add + read + remove);
-        let added = self.added;
-        if drawn < add || (added == 0 && drawn < add + read) {
+        if drawn < add || (self.added == 0 && drawn < add + read) {
             return self.add();
         }
         if drawn < add + read {
-            let key = key_name((added - 1) / self.adds_per_key);
+            let key = key_name((self.added - 1) / self.adds_per_key);
             return Invocation::new("read").key(&*key);
         }
         let place = self.rng.random_range(0..self.removable.len().max(1));

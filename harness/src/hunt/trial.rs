@@ -119,11 +119,6 @@ impl Trial {
         })?;
         Some(format!("{name}: {}", report.why.as_deref().unwrap_or_default()))
     }
-
-    /// Returns whether some kind of operation never succeeded, such as the opening of a bank.
-    pub fn is_starved(&self) -> bool {
-        self.verdict.checkers.get("stats").is_some_and(|report| report.valid == Valid::Unknown)
-    }
 }
 
 /// Returns the anomalies that make a run fail, the simplest first.
