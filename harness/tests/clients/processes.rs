@@ -261,6 +261,7 @@ fn an_unknown_value_of_an_option_does_not_select_another_mode() {
     let folder = tempfile::tempdir().unwrap();
     for (target, option, why) in [
         ("antietcd", "compare=values", "must be revision or value"),
+        ("nats", "replicas=3", "use --target-opt replicas=1"),
         ("openldap", "elements=entry", "must be entries or values"),
         ("tarantool", "reads=confirm", "must be confirmed or plain"),
         ("zookeeper", "reads=writes", "must be plain, sync or write"),
