@@ -261,8 +261,14 @@ fn an_unknown_value_of_an_option_does_not_select_another_mode() {
     let folder = tempfile::tempdir().unwrap();
     for (target, option, why) in [
         ("antietcd", "compare=values", "must be revision or value"),
+        ("galera", "snapshot=yes", "must be ON or OFF"),
+        ("mariadb", "snapshot=yes", "must be ON or OFF"),
         ("nats", "replicas=3", "use --target-opt replicas=1"),
         ("openldap", "elements=entry", "must be entries or values"),
+        ("patroni", "cancel=1s", "seconds without a unit"),
+        ("patroni", "sync=off", "must be true or false"),
+        ("patroni", "sync=true", "one node needs"),
+        ("tarantool", "wait=1s", "seconds without a unit"),
         ("tarantool", "reads=confirm", "must be confirmed or plain"),
         ("zookeeper", "reads=writes", "must be plain, sync or write"),
         ("zookeeper", "sync=off", "must be yes or no"),
