@@ -69,6 +69,13 @@ fn nats_loses_no_messages_when_it_is_killed_and_partitioned() {
     }
 }
 
+#[test]
+fn nats_runs_on_a_single_node() {
+    let Some(bench) = bench_with(&["nats-server"]) else { return };
+    let args = ["-n", "1", "--target-opt", "replicas=1", "--nemesis", "none", "-t", "2"];
+    assert_valid_run(&bench, "nats", &args);
+}
+
 /// A restart takes half a minute on a busy machine, so no node is killed here.
 #[test]
 fn rabbitmq_loses_no_messages_when_it_is_paused_and_partitioned() {
