@@ -281,6 +281,19 @@ fn an_unknown_value_of_an_option_does_not_select_another_mode() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn the_example_services_do_not_run_as_unconnected_copies() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["outbox", "payments"] {
+        let file = format!("{}/../examples/{name}/{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        quorate.args(["run", &file, "-n", "2", "--nemesis", "none"]);
+        let ran = quorate.current_dir(&folder).output().unwrap();
+        assert!(String::from_utf8_lossy(&ran.stderr).contains("use --nodes 1"), "{ran:?}");
+    }
+}
+
+#[test]
 fn a_question_mark_in_a_password_does_not_begin_the_options() {
     let (_folder, _, stderr) = run_with("", "node.n1.client = 'etcd://me:a?s3cret@{ip}'", "-t 1s");
     assert!(stderr.contains("is not a URL") && !stderr.contains("s3cret"), "{stderr}");
