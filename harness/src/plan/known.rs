@@ -26,7 +26,7 @@ pub fn find(name: &str) -> Result<&'static KnownDatabase, UnknownName> {
 
 /// Checks whether a file starts the same nodes as a known database, as its copy does.
 pub fn starts_like(file: &TargetFile) -> bool {
-    let start = |file: &TargetFile| (file.nodes, file.commands(1).start);
+    let start = |it: &TargetFile| (it.nodes, it.commands(2).start, it.bootstrap.is_some());
     ALL.iter().any(|known| known.file().is_ok_and(|it| start(&it) == start(file)))
 }
 

@@ -2,10 +2,12 @@
 
 use quorate::plan::known;
 use quorate::plan::remote::Site;
+use quorate::world::external::file::TargetFile;
 use serde_json::{Value, json};
 use std::fs;
 use std::io::Read;
 use std::net::TcpListener;
+use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
 
@@ -239,6 +241,15 @@ fn commands_still_run_when_the_file_of_quorate_is_gone() {
     let ran = Command::new(&program).args(["run", "a.toml"]).current_dir(&folder).output().unwrap();
     let stderr = String::from_utf8_lossy(&ran.stderr);
     assert!(!program.exists() && stderr.contains("it ran"), "{stderr}");
+}
+
+#[test]
+fn a_copy_of_a_single_server_may_get_replicas() {
+    let text = known::find("redis").unwrap().text;
+    for line in ["", "node.n2.start = 'replica of {first}'", "bootstrap = 'connect them'"] {
+        let file = TargetFile::parse(&format!("{line}\n{text}"), Path::new("a.toml")).unwrap();
+        assert_eq!(known::starts_like(&file), line.is_empty(), "{line}");
+    }
 }
 
 #[test]
