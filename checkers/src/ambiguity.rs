@@ -110,16 +110,16 @@ fn wrapped_values(history: &History) -> Option<String> {
         }
         // A number and its text are different values, and a note says so.
         let is_numeral = |text: &str| text.parse::<f64>().is_ok();
-        items.extend(
-            own.iter().filter(|it| !it.is_number() && !it.as_str().is_some_and(is_numeral)),
-        );
+        let is_plain = |it: &Value| it.is_number() || it.as_str().is_some_and(is_numeral);
+        items.extend(own.iter().filter(|it| !is_plain(it)));
     }
+    // A driver wraps all results, so a sample is enough.
+    let sample = items.iter().step_by(items.len().checked_sub(2)? / 20 + 1);
     let stored: BTreeMap<_, _> = stored.into_iter().map(|it| (words(it), it)).collect();
     let lengths: BTreeSet<usize> = stored.keys().map(Vec::len).filter(|it| *it > 0).collect();
-    let mut wrapped = items.into_iter().filter_map(|item| {
+    let mut wrapped = sample.filter_map(|&item| {
         let all = words(item);
-        let value = lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| stored.get(it))?;
-        Some((item, *value))
+        lengths.iter().flat_map(|it| all.windows(*it)).find_map(|it| Some((item, *stored.get(it)?)))
     });
     let (item, value) = wrapped.nth(1)?;
     Some(format!(

@@ -72,3 +72,10 @@ fn operations_may_have_many_steps() {
         assert!(wrong(&format!("valid{head}\n{file}")).is_none(), "{head}");
     }
 }
+
+#[test]
+fn a_sample_of_many_rows_shows_that_they_wrap_values() {
+    let pair = |n: u32| format!("0 write - {n} ok {n}\n0 read - null ok {{\"v\":{n}}}");
+    let file = (1..500).map(pair).collect::<Vec<_>>().join("\n");
+    assert!(wrong(&format!("unknown: many rows\n+ values of the rows\n{file}")).is_none());
+}
