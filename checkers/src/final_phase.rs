@@ -69,7 +69,7 @@ pub(crate) fn was_killed(event: EventView<'_>) -> bool {
 /// Returns why the run is no fair test of the database: it was cut short, or somebody else killed a
 /// node.
 pub(crate) fn disturbance(history: &History) -> Option<String> {
-    let find = |f: &str| history.nemesis().find(|event| event.f().as_str() == f);
+    let find = |f| nemesis_events(history, f).next();
     if let Some(event) = find(INTERRUPTED) {
         return Some(event.value().as_str().unwrap_or("the run was interrupted").to_owned());
     }

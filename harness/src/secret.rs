@@ -59,7 +59,7 @@ pub fn hide_words(message: &str) -> String {
 /// Finds the password of an argument that is not a URL but has the form `USER:PASSWORD@HOST`.
 fn password_of_login(argument: &str) -> Option<String> {
     let (login, _) = argument.trim_start_matches("ssh:").rsplit_once('@')?;
-    let (_, password) = login.split_once(':')?;
+    let (_, password) = login.split_once(':').filter(|(user, _)| !user.contains('/'))?;
     (!password.is_empty() && !login.contains("://")).then(|| password.to_owned())
 }
 

@@ -70,18 +70,15 @@ impl Record {
 /// Turns an invocation into its completion, according to the value that the method returned.
 fn apply_answer(event: &mut Event, answer: Value) {
     let usual = verb(&event.f, || &event.value);
+    // A repeated argument would count as a sum or a fencing token, or hide a refusal.
+    let keeps_null = matches!(usual, "acquire" | "cas" | "write") || ADDS.contains(&usual);
     match (&*event.f, answer) {
         ("cas", Value::Bool(false)) => {
             event.kind = EventType::Fail;
             event.error = Some(Value::list([Value::str("precondition-failed")]));
         }
         (_, answer) if ASKS.contains(&usual) => event.value = answer,
-        // A repeated argument would count as a sum or a fencing token, or hide a refusal.
-        (_, Value::Null)
-            if matches!(usual, "acquire" | "cas" | "write") || ADDS.contains(&usual) =>
-        {
-            event.value = Value::Null;
-        }
+        (_, Value::Null) if keeps_null => event.value = Value::Null,
         // Without a result, the completion repeats the argument, as usual in histories.
         ("cas", Value::Bool(true)) | (_, Value::Null) => {}
         ("add" | "insert" | "remove" | "delete" | "contains", result @ Value::Bool(_)) => {

@@ -80,8 +80,7 @@ fn incomplete(case: &Case<'_>) -> Option<String> {
 /// Returns what is wrong if no change succeeded in the load that followed the last healing. There
 /// is such load only if the changes before it had failed, too, and it lasts for the recovery time.
 pub(crate) fn stalled_changes(history: &History) -> Option<String> {
-    let healed =
-        history.nemesis().find(|event| event.f().as_str() == final_phase::LOAD_CONTINUED)?;
+    let healed = final_phase::nemesis_events(history, final_phase::LOAD_CONTINUED).next()?;
     let end = final_phase::begin(history)?;
     let changes = || history.ops().filter(|op| op.invoke.index < end.index && is_change(op));
     let last = changes().last()?;

@@ -331,6 +331,7 @@ fn mistakes_are_named_without_passwords() {
             assert!(said.contains("quorate: ") && !said.contains("hunter"), "{said}");
         }
     }
+    assert!(stderr("check runs/10:30/a@b.jsonl").contains("runs/10:30/a@b.jsonl"));
     assert!(stderr("hunt ssh:me@h1,me@h2").contains("ssh:me@h1,me@h2"));
     assert!(!std::fs::read_to_string(bench.path().join("r.xml")).unwrap().contains("hunter"));
 }
