@@ -57,6 +57,9 @@ const KEYS: [&str; 24] = [
 /// The keys that may differ between nodes.
 const NODE_KEYS: [&str; 5] = ["setup", "start", "ready", "client", "leader"];
 
+/// Texts by name, such as the values of options.
+type Texts = BTreeMap<String, String>;
+
 /// An error in a target file, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -114,12 +117,12 @@ pub struct TargetFile {
     /// What a person must do if killed nodes cannot rejoin by themselves.
     pub manual_recovery: Option<String>,
     /// Options for the workloads that have them, such as `cas = 0`. They may use `options`.
-    pub workload_options: BTreeMap<String, String>,
+    pub workload_options: Texts,
     /// The placeholders that the file defines, with their default values.
-    pub options: BTreeMap<String, String>,
+    pub options: Texts,
     /// The consistency model that each workload is checked against, by workload. It may use
     /// `options`.
-    pub promises: BTreeMap<String, String>,
+    pub promises: Texts,
     /// Instructions for installing the database.
     pub install: Option<String>,
     /// Where the nodes are, unless they are on this machine. The command line sets this.
@@ -243,7 +246,7 @@ impl TargetFile {
 
     /// Returns the workloads that the database supports with these options, each with the
     /// consistency model that it is checked against.
-    pub fn workloads(&self, options: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    pub fn workloads(&self, options: &Texts) -> Texts {
         if !self.promises.is_empty() {
             let filled = |(name, model): (&String, &String)| (name.clone(), fill(model, options));
             return self.promises.iter().map(filled).collect();
@@ -261,12 +264,12 @@ impl TargetFile {
     }
 
     /// Returns the client of the first node with these options filled in.
-    pub fn client_with(&self, options: &BTreeMap<String, String>) -> String {
+    pub fn client_with(&self, options: &Texts) -> String {
         fill(&self.commands(1).client.unwrap_or_default(), options)
     }
 
     /// Returns the queries in the URLs of all nodes, with these options filled in.
-    fn client_queries(&self, options: &BTreeMap<String, String>) -> Vec<String> {
+    fn client_queries(&self, options: &Texts) -> Vec<String> {
         let urls = (1..=self.nodes).filter_map(|node| self.commands(node).client);
         let query = |url: String| Some(fill(&url, options).split_once('?')?.1.to_owned());
         urls.filter_map(query).collect()
@@ -274,10 +277,7 @@ impl TargetFile {
 
     /// Returns the file's options with the given values instead of their defaults. Rejects
     /// unknown options and unknown isolation levels.
-    pub fn with_options(
-        &self,
-        given: &BTreeMap<String, String>,
-    ) -> Result<BTreeMap<String, String>, UnknownName> {
+    pub fn with_options(&self, given: &Texts) -> Result<Texts, UnknownName> {
         if let Some(unknown) = given.keys().find(|name| !self.options.contains_key(*name)) {
             let known = self.options.keys().map(String::as_str);
             return Err(UnknownName::new("option", unknown, known).owned_by("this target"));
@@ -316,7 +316,7 @@ impl TargetFile {
 }
 
 /// Fills in the placeholders of options, and leaves all others.
-pub fn fill(template: &str, options: &BTreeMap<String, String>) -> String {
+pub fn fill(template: &str, options: &Texts) -> String {
     let replace = |text: String, (name, value): (&String, &String)| {
         text.replace(&format!("{{{name}}}"), value)
     };
@@ -379,18 +379,11 @@ impl Source<'_> {
                 "promises" => file.promises = self.promises(value, &file.options)?,
                 "node" => file.own = self.own(value)?,
                 _ if self.take(&mut file.commands, name, value)? => {}
-                _ => return Err(self.unknown_key(name, &key.span(), &KEYS)),
+                _ => return Err(self.error(&key.span(), UnknownName::new("key", name, KEYS))),
             }
         }
         file.check_nodes(file.nodes).map_err(|why| self.error(&(0..0), why))?;
         Ok(file)
-    }
-
-    fn unknown_key(&self, name: &str, span: &Range<usize>, known: &[&str]) -> FileError {
-        let unknown = UnknownName::new("key", name, known.iter().copied());
-        let near =
-            unknown.nearest().map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-        self.error(span, format!("unknown key `{name}`; {near}Keys: {}", known.join(", ")))
     }
 
     /// Stores the value if `name` is a command that nodes may override. Returns whether it is.
@@ -456,11 +449,9 @@ impl Source<'_> {
         Ok(table.iter().map(|(key, value)| (&**key.get_ref(), key.span(), value)).collect())
     }
 
-    fn options(&self, value: &Item<'_>) -> Result<BTreeMap<String, String>, FileError> {
-        let mut options = BTreeMap::new();
-        for (name, span, value) in
-            self.entries("options", value, "a table such as { sync = \"on\" }")?
-        {
+    fn options(&self, value: &Item<'_>) -> Result<Texts, FileError> {
+        let (mut options, expected) = (BTreeMap::new(), "a table such as { sync = \"on\" }");
+        for (name, span, value) in self.entries("options", value, expected)? {
             if [&template::PLACEHOLDERS[..], &template::REPEATED, &KEYS].concat().contains(&name) {
                 let why = format!(
                     "`{name}` is reserved and cannot be the name of an option. If you meant the \
@@ -487,7 +478,7 @@ impl Source<'_> {
         })
     }
 
-    fn workload_options(&self, value: &Item<'_>) -> Result<BTreeMap<String, String>, FileError> {
+    fn workload_options(&self, value: &Item<'_>) -> Result<Texts, FileError> {
         let known = registry::WORKLOADS.iter().flat_map(|entry| entry.options);
         let known: Vec<&str> = known.map(|option| option.name).collect();
         let (mut options, expected) = (BTreeMap::new(), "a table such as { cas = 0 }");
@@ -500,11 +491,7 @@ impl Source<'_> {
         Ok(options)
     }
 
-    fn promises(
-        &self,
-        value: &Item<'_>,
-        options: &BTreeMap<String, String>,
-    ) -> Result<BTreeMap<String, String>, FileError> {
+    fn promises(&self, value: &Item<'_>, options: &Texts) -> Result<Texts, FileError> {
         let expected = "a table such as { register = \"linearizable\" }";
         let mut promises = BTreeMap::new();
         for (name, span, value) in self.entries("promises", value, expected)? {
@@ -529,7 +516,8 @@ impl Source<'_> {
             let mut commands = Commands::default();
             for (key, value) in table {
                 if !self.take(&mut commands, key.get_ref(), value)? {
-                    return Err(self.unknown_key(key.get_ref(), &key.span(), &NODE_KEYS));
+                    let unknown = UnknownName::new("key", key.get_ref(), NODE_KEYS);
+                    return Err(self.error(&key.span(), unknown));
                 }
             }
             own.insert(number, commands);

@@ -69,38 +69,28 @@ fn options_have_defaults_and_can_be_overridden() {
 
 #[test]
 fn errors_name_the_place_and_the_fix() {
-    for (text, parts) in [
-        ("client = 'c'\n  strat = 'x'", ["my.toml:2:3", "unknown key `strat`", "`start`"]),
-        ("client = 'c {iq}'", ["my.toml:1:13", "placeholder `{iq}`", "`{ip}`"]),
-        (
-            "client = 'c'\nstart = 's'\n[node.n1]\nstart = '{dta}'",
-            ["my.toml:4:10", "{dta}", "`{data}`"],
-        ),
-        ("client = 'c'\nnodes = 99", ["my.toml:2:9", "whole number", "25"]),
-        ("client = 'c'\nnodes = '3'", ["my.toml:2:9", "whole number", "25"]),
-        ("client = 7", ["my.toml:1:10", "`client`", "text in quotes"]),
-        ("client = 'c'\ntimeout = 0", ["my.toml:2:11", "`timeout`", "seconds"]),
-        ("client = 'c'\nrecovery = 7200", ["my.toml:2:12", "`recovery`", "up to 3600"]),
-        ("client = 'c'\n[options]\nstart = 'x'", ["my.toml:3:1", "`start`", "above `[options]`"]),
-        ("client = 'c'\n[node.first]\nstart = 'x'", ["my.toml:2:7", "`first`", "[node.rest]"]),
-        ("client = 'c'\nmin = 'long'", ["my.toml:2:7", "`min`", "\"2m\""]),
-        ("client = 'c'\npromises = { register = '{modle}' }", ["my.toml:2:25", "{modle}", "model"]),
-        ("client = 'c'\nnemesis = 'kill,puase'", ["my.toml:2:11", "puase", "`pause`"]),
-        ("start = 'c'", ["my.toml", "`client` is missing", "JSON lines"]),
-        ("client = 'c", ["my.toml:1:", "invalid TOML", ""]),
-        (
-            "client = 'c'\npromises = { registre = 'linearizable' }",
-            ["my.toml:2:14", "registre", "`register`"],
-        ),
-        (
-            "client = 'c'\npromises = { register = 'lineraizable' }",
-            ["my.toml:2:25", "lineraizable", "`linearizable`"],
-        ),
+    for (text, place, parts) in [
+        ("client = 'c'\n  strat = 'x'", "2:3", ["unknown key `strat`", "`start`"]),
+        ("client = 'c {iq}'", "1:13", ["placeholder `{iq}`", "`{ip}`"]),
+        ("client = 'c'\nstart = 's'\n[node.n1]\nstart = '{dta}'", "4:10", ["{dta}", "`{data}`"]),
+        ("client = 'c'\nnodes = 99", "2:9", ["whole number", "25"]),
+        ("client = 'c'\nnodes = '3'", "2:9", ["whole number", "25"]),
+        ("client = 7", "1:10", ["`client`", "text in quotes"]),
+        ("client = 'c'\ntimeout = 0", "2:11", ["`timeout`", "seconds"]),
+        ("client = 'c'\nrecovery = 7200", "2:12", ["`recovery`", "up to 3600"]),
+        ("client = 'c'\n[options]\nstart = 'x'", "3:1", ["`start`", "above `[options]`"]),
+        ("client = 'c'\n[node.first]\nstart = 'x'", "2:7", ["`first`", "[node.rest]"]),
+        ("client = 'c'\nmin = 'long'", "2:7", ["`min`", "\"2m\""]),
+        ("client = 'c'\npromises = { register = '{modle}' }", "2:25", ["{modle}", "model"]),
+        ("client = 'c'\nnemesis = 'kill,puase'", "2:11", ["puase", "`pause`"]),
+        ("start = 'c'", "1:1", ["`client` is missing", "JSON lines"]),
+        ("client = 'c", "1:", ["invalid TOML", ""]),
+        ("promises = { registre = 'linearizable' }", "1:14", ["registre", "`register`"]),
+        ("promises = { register = 'lineraizable' }", "1:25", ["lineraizable", "`linearizable`"]),
     ] {
         let error = parse(text).expect_err(text);
-        for part in parts {
-            assert!(error.contains(part), "{text}\n{error}\n{part}");
-        }
+        assert!(error.starts_with(&format!("store/my.toml:{place}")), "{text}\n{error}");
+        assert!(parts.iter().all(|part| error.contains(part)), "{text}\n{error}");
     }
 }
 
