@@ -260,29 +260,44 @@ fn containers_have_no_options_that_only_the_start_of_a_node_uses() {
 }
 
 #[test]
+fn an_option_with_a_list_has_only_these_values_even_in_containers() {
+    let mut file = known::find("zookeeper").unwrap().file().unwrap();
+    file.move_to(Site::Compose { file: String::new(), services: Vec::new() }, 3).unwrap();
+    let with = |value: &str| file.with_options(&[("reads".to_owned(), value.to_owned())].into());
+    assert_eq!(file.options["reads"], "plain");
+    assert_eq!(with("write").unwrap()["reads"], "write");
+    let error = with("writes").unwrap_err().to_string();
+    assert!(error.contains("`reads` has no value `writes`; did you mean `write`?"), "{error}");
+    for (list, is_valid) in [("[1, true, 'a']", true), ("[]", false), ("[1, [2]]", false)] {
+        let text = format!("client = 'c'\noptions.mode = {list}");
+        assert_eq!(TargetFile::parse(&text, Path::new("a.toml")).is_ok(), is_valid, "{list}");
+    }
+}
+
+#[test]
 fn a_misspelt_option_is_refused_in_the_url_of_any_node() {
     let lines = "node.n1.client = 'etcd://{ip}'\nnode.n3.client = 'etcd://{ip}?balast=1'";
     let (_folder, _, stderr) = run_with("", lines, "--nodes 3");
     assert!(stderr.contains("has no option `balast`"), "{stderr}");
 }
 
-/// The values are refused in `setup`, so the databases need not be installed.
+/// The values are refused before a node starts, so the databases need not be installed.
 #[test]
 fn an_unknown_value_of_an_option_does_not_select_another_mode() {
     let folder = tempfile::tempdir().unwrap();
     for (target, option, why) in [
-        ("antietcd", "compare=values", "must be revision or value"),
-        ("galera", "snapshot=yes", "must be ON or OFF"),
-        ("mariadb", "snapshot=yes", "must be ON or OFF"),
+        ("antietcd", "compare=values", "Available: revision, value"),
+        ("galera", "snapshot=yes", "Available: OFF, ON"),
+        ("mariadb", "snapshot=yes", "Available: OFF, ON"),
         ("nats", "replicas=3", "use --target-opt replicas=1"),
-        ("openldap", "elements=entry", "must be entries or values"),
+        ("openldap", "elements=entry", "Available: entries, values"),
         ("patroni", "cancel=1s", "seconds without a unit"),
-        ("patroni", "sync=off", "must be true or false"),
+        ("patroni", "sync=off", "Available: true, false"),
         ("patroni", "sync=true", "one node needs"),
         ("tarantool", "wait=1s", "seconds without a unit"),
-        ("tarantool", "reads=confirm", "must be confirmed or plain"),
-        ("zookeeper", "reads=writes", "must be plain, sync or write"),
-        ("zookeeper", "sync=off", "must be yes or no"),
+        ("tarantool", "reads=confirm", "Available: confirmed, plain"),
+        ("zookeeper", "reads=writes", "Available: plain, sync, write"),
+        ("zookeeper", "sync=off", "Available: yes, no"),
     ] {
         let mut quorate = Command::new(env!("CARGO_BIN_EXE_quorate"));
         quorate.args(["run", target, "-n", "1", "--nemesis", "none", "--target-opt", option]);

@@ -127,6 +127,8 @@ pub struct TargetFile {
     pub install: Option<String>,
     /// Where the nodes are, unless they are on this machine. The command line sets this.
     pub site: Option<Site>,
+    /// The allowed values of the options that list them.
+    choices: BTreeMap<String, Vec<String>>,
     commands: Commands,
     /// The commands in `[node.n1]`, and those in `[node.rest]` under 0.
     own: BTreeMap<u16, Commands>,
@@ -276,11 +278,17 @@ impl TargetFile {
     }
 
     /// Returns the file's options with the given values instead of their defaults. Rejects
-    /// unknown options and unknown isolation levels.
+    /// unknown options, values that an option does not list, and unknown isolation levels.
     pub fn with_options(&self, given: &Texts) -> Result<Texts, UnknownName> {
         if let Some(unknown) = given.keys().find(|name| !self.options.contains_key(*name)) {
             let known = self.options.keys().map(String::as_str);
             return Err(UnknownName::new("option", unknown, known).owned_by("this target"));
+        }
+        for (name, value) in given {
+            if let Some(known) = self.choices.get(name).filter(|known| !known.contains(value)) {
+                let unknown = UnknownName::new("value", value, known.iter().map(String::as_str));
+                return Err(unknown.owned_by(&format!("the option `{name}`")));
+            }
         }
         let mut options = self.options.clone();
         options.extend(given.clone());
@@ -352,10 +360,10 @@ impl Source<'_> {
             folder: parent.unwrap_or(Path::new(".")).to_owned(),
             nodes: 1,
             timeout: TIMEOUT,
-            // Read first, because `promises` may use them.
-            options: table.get("options").map_or(Ok(BTreeMap::new()), |it| self.options(it))?,
             ..TargetFile::default()
         };
+        // Read first, because `promises` may use them.
+        table.get("options").map_or(Ok(()), |it| self.options(&mut file, it))?;
         for (key, value) in table {
             let name: &str = key.get_ref();
             match name {
@@ -449,8 +457,8 @@ impl Source<'_> {
         Ok(table.iter().map(|(key, value)| (&**key.get_ref(), key.span(), value)).collect())
     }
 
-    fn options(&self, value: &Item<'_>) -> Result<Texts, FileError> {
-        let (mut options, expected) = (BTreeMap::new(), "a table such as { sync = \"on\" }");
+    fn options(&self, to: &mut TargetFile, value: &Item<'_>) -> Result<(), FileError> {
+        let expected = "a table such as { sync = \"on\" }";
         for (name, span, value) in self.entries("options", value, expected)? {
             if [&template::PLACEHOLDERS[..], &template::REPEATED, &KEYS].concat().contains(&name) {
                 let why = format!(
@@ -463,9 +471,14 @@ impl Source<'_> {
                 let why = format!("`{name}` cannot be a placeholder: use letters, digits, - and _");
                 return Err(self.error(&span, why));
             }
-            options.insert(name.to_owned(), self.text(name, value)?);
+            let list = value.get_ref().as_array();
+            let default = list.and_then(|list| list.first()).unwrap_or(value);
+            to.options.insert(name.to_owned(), self.text(name, default)?);
+            for choice in list.into_iter().flatten() {
+                to.choices.entry(name.to_owned()).or_default().push(self.text(name, choice)?);
+            }
         }
-        Ok(options)
+        Ok(())
     }
 
     fn text(&self, name: &str, value: &Item<'_>) -> Result<String, FileError> {
