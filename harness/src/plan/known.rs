@@ -24,12 +24,6 @@ pub fn find(name: &str) -> Result<&'static KnownDatabase, UnknownName> {
     ALL.iter().find(|known| known.name == name).ok_or_else(unknown)
 }
 
-/// Checks whether a file starts the same nodes as a known database, as its copy does.
-pub fn starts_like(file: &TargetFile) -> bool {
-    let start = |it: &TargetFile| (it.nodes, it.commands(2).start, it.bootstrap.is_some());
-    ALL.iter().any(|known| known.file().is_ok_and(|it| start(&it) == start(file)))
-}
-
 impl KnownDatabase {
     /// Parses its target file.
     pub fn file(&self) -> Result<TargetFile, FileError> {

@@ -246,9 +246,30 @@ fn commands_still_run_when_the_file_of_quorate_is_gone() {
 #[test]
 fn a_copy_of_a_single_server_may_get_replicas() {
     let text = known::find("redis").unwrap().text;
-    for line in ["", "node.n2.start = 'replica of {first}'", "bootstrap = 'connect them'"] {
-        let file = TargetFile::parse(&format!("{line}\n{text}"), Path::new("a.toml")).unwrap();
-        assert_eq!(known::starts_like(&file), line.is_empty(), "{line}");
+    for (line, fits) in [("max_nodes = 1", false), ("max_nodes = 3", true), ("nodes = 2", true)] {
+        let text = text.replace("max_nodes = 1", line);
+        let mut file = TargetFile::parse(&text, Path::new("a.toml")).unwrap();
+        assert_eq!(file.move_to(Site::Ssh { hosts: Vec::new() }, 3).is_ok(), fits, "{line}");
+    }
+}
+
+#[test]
+fn a_target_file_limits_its_number_of_nodes() {
+    for (options, is_refused) in [("-n 2", false), ("-n 3", true)] {
+        let (_folder, _, stderr) = run_with("", "max_nodes = 2\nsetup = 'exit 1'", options);
+        assert_eq!(stderr.contains("a.toml starts up to 2 nodes"), is_refused, "{stderr}");
+    }
+}
+
+#[test]
+fn known_single_servers_are_limited_to_one_node_except_in_containers() {
+    for known in known::ALL {
+        let mut file = known.file().unwrap();
+        if file.nodes == 1 {
+            assert_eq!(file.max_nodes, Some(1), "{}", known.name);
+            file.move_to(Site::Compose { file: String::new(), services: Vec::new() }, 3).unwrap();
+            assert_eq!(file.max_nodes, None, "{}", known.name);
+        }
     }
 }
 

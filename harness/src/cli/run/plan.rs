@@ -10,7 +10,7 @@ use crate::plan::catalog::{self, ExternalTarget, TargetChoice};
 use crate::plan::nemesis::{self, FaultKind};
 use crate::plan::remote::Remote;
 use crate::plan::{
-    CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration, known,
+    CONCURRENCY_MAX, External, Limits, Plan, Presentation, SubjectKind, defaults, duration,
 };
 use crate::run::{Run, machine};
 use crate::secret;
@@ -162,8 +162,10 @@ fn external(
     if remote.is_some() && nodes != file.nodes {
         return Err(usage_error(format!("{argument} has {} nodes; remove --nodes", file.nodes)));
     }
-    if file.nodes == 1 && nodes > 1 && known::starts_like(file) {
-        return Err(usage_error(format!("{argument} starts a single server; use --nodes 1")));
+    if let Some(max) = file.max_nodes.filter(|max| nodes > *max) {
+        let size = if max == 1 { "a single server".into() } else { format!("up to {max} nodes") };
+        let why = format!("{argument} starts {size} (`max_nodes`); use --nodes {max}");
+        return Err(usage_error(why));
     }
     let mut file = file.clone();
     file.nodes = nodes; // Only the nodes of this run weaken the promises.

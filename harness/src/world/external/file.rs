@@ -28,11 +28,12 @@ const TIMEOUT_MAX_S: f64 = 3600.0;
 pub const NODES_MAX: u16 = 25;
 
 /// The keys at the top level of a file, in the order in which errors list them.
-const KEYS: [&str; 24] = [
+const KEYS: [&str; 25] = [
     "name",
     "kind",
     "summary",
     "nodes",
+    "max_nodes",
     "setup",
     "start",
     "restart",
@@ -96,6 +97,8 @@ pub struct TargetFile {
     pub embedded: &'static [(&'static str, &'static str)],
     /// The default cluster size.
     pub nodes: u16,
+    /// The largest cluster that its commands can form, if the file says so.
+    pub max_nodes: Option<u16>,
     /// Whether each node starts when the previous one is ready.
     pub one_by_one: bool,
     /// Whether `start` is repeated when it ends by itself.
@@ -205,9 +208,10 @@ impl TargetFile {
                 (commands.setup, commands.start, commands.ready) = (None, None, None);
             }
             (self.bootstrap, self.cleanup, self.one_by_one) = (None, None, false);
+            self.max_nodes = None;
         }
-        if self.starts_nodes() && self.nodes == 1 && nodes > 1 {
-            return Err("it starts a single server; name one host, or set `nodes` in the file");
+        if self.starts_nodes() && self.max_nodes.unwrap_or(self.nodes) == 1 && nodes > 1 {
+            return Err("it starts a single server; name one host, or set a higher `max_nodes`");
         }
         for commands in self.own.values_mut().chain([&mut self.commands]) {
             commands.client = commands.client.as_deref().map(schemes::with_ports);
@@ -367,7 +371,8 @@ impl Source<'_> {
         for (key, value) in table {
             let name: &str = key.get_ref();
             match name {
-                "nodes" => file.nodes = self.nodes(value)?,
+                "nodes" => file.nodes = self.nodes(name, value)?,
+                "max_nodes" => file.max_nodes = Some(self.nodes(name, value)?),
                 "name" => file.name = Some(self.command(name, value)?),
                 "kind" => file.kind = Some(self.command(name, value)?),
                 "summary" => file.summary = Some(self.command(name, value)?),
@@ -420,10 +425,10 @@ impl Source<'_> {
         value.get_ref().as_bool().ok_or_else(|| self.wrong_type(name, value, "true or false"))
     }
 
-    fn nodes(&self, value: &Item<'_>) -> Result<u16, FileError> {
+    fn nodes(&self, name: &str, value: &Item<'_>) -> Result<u16, FileError> {
         let number = value.get_ref().as_integer().and_then(|n| n.to_string().parse::<u16>().ok());
         number.filter(|number| (1..=NODES_MAX).contains(number)).ok_or_else(|| {
-            let why = format!("`nodes` must be a whole number from 1 to {NODES_MAX}");
+            let why = format!("`{name}` must be a whole number from 1 to {NODES_MAX}");
             self.error(&value.span(), why)
         })
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cli::run::Args;
+use crate::plan::known;
 use crate::run::results;
 use clap::Parser;
 use quorate_targets::sim::Conditions;
