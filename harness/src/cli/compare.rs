@@ -222,17 +222,19 @@ fn resolve(args: &Args, configurations: &[Configuration]) -> Result<Vec<Run>> {
         machine::keep_network();
     }
     let mut run_options = args.options.clone();
-    let (mut plans, mut options) = (Vec::new(), BTreeMap::new());
+    let (mut plans, mut options, mut first) = (Vec::new(), BTreeMap::new(), String::new());
     for configuration in configurations {
         let (plan, file) = plan(args, &run_options, configuration)?;
-        let is_resized = file.as_ref().is_some_and(|f| f.starts_nodes() && f.nodes != plan.nodes);
-        if is_resized && args.options.nodes.is_none() {
-            return Err(usage_error("these targets have different default sizes: set --nodes"));
+        let own = file.as_ref().filter(|it| it.starts_nodes()).map_or(plan.nodes, |it| it.nodes);
+        if own != plan.nodes && args.options.nodes.is_none() {
+            let sizes = format!("{first} ({}) and {} ({own})", plan.nodes, plan.target);
+            return Err(usage_error(format!("{sizes} have different default sizes: set --nodes")));
         }
         run_options.seed = Some(plan.seed.0);
         run_options.nemesis_min = Some(plan.nemesis_min);
         run_options.workload = Some(plan.workload.clone());
-        if plan.has_nodes() {
+        if plan.has_nodes() && run_options.nodes.is_none() {
+            first.clone_from(&plan.target);
             run_options.nodes = Some(plans::Nodes::Count(plan.nodes));
         }
         options.extend(plan.workload_options.clone());

@@ -243,6 +243,7 @@ fn targets_do_not_get_a_size_that_they_are_not_made_for() {
         ("run mine.toml --nodes 3", "mine.toml starts a single server"),
         ("compare --targets raft-kv,postgres", "postgres starts a single server"),
         ("compare --targets postgres,postgres-replica -w append", "different default sizes"),
+        ("compare --targets raft-kv,etcd", "raft-kv (5) and etcd (3) have different"),
     ] {
         let args: Vec<&str> = line.split(' ').chain(["--nemesis", "none"]).collect();
         let output = quorate(bench.path(), &args);
