@@ -261,6 +261,15 @@ fn a_target_file_limits_its_number_of_nodes() {
     }
 }
 
+/// One client of `postgres-replica`, for example, reads the replica only in the final phase.
+#[test]
+fn a_run_warns_of_nodes_without_a_client() {
+    for (options, warns) in [("-c 1", true), ("-c 2", false), ("-c 1 --quiet", false)] {
+        let (_folder, _, stderr) = run_with("", "nodes = 2\nsetup = 'exit 1'", options);
+        assert_eq!(stderr.contains("fewer clients than nodes"), warns, "{stderr}");
+    }
+}
+
 #[test]
 fn known_single_servers_are_limited_to_one_node_except_in_containers() {
     for known in known::ALL {
