@@ -324,6 +324,7 @@ fn an_unknown_value_of_an_option_does_not_select_another_mode() {
         ("patroni", "cancel=1s", "seconds without a unit"),
         ("patroni", "sync=off", "Available: true, false"),
         ("patroni", "sync=true", "one node needs"),
+        ("postgres-replica", "isolation=serializable", "Available: repeatable-read"),
         ("tarantool", "wait=1s", "seconds without a unit"),
         ("tarantool", "reads=confirm", "Available: confirmed, plain"),
         ("zookeeper", "reads=writes", "Available: plain, sync, write"),
