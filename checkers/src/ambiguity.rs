@@ -15,6 +15,9 @@ const KEYS: &str = "Reads or takes have arguments, but no operation has a key, s
 const OBJECTS: &str = "Results have Java objects or shortened lists, whose text `#object[...]`, \
                        `#<...>` or `...` does not show which are equal. Record their contents as \
                        plain values";
+/// The reason for [`History::without_open_clears`].
+pub const CLEARS: &str = "A transaction without a result writes null, and the history may be right \
+                          if that found nothing to delete, and so conflicted with no other write";
 
 /// Returns why the operations may mean something else. Some checks `need_no_arguments`.
 pub fn unclear(history: &History, need_no_arguments: bool) -> Option<String> {

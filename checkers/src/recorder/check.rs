@@ -1,6 +1,6 @@
 //! Selects the checker for a record.
 
-use crate::ambiguity::{change_of_other_keys, other_results, unclear};
+use crate::ambiguity::{CLEARS, change_of_other_keys, other_results, unclear};
 use crate::history::{EventType, History};
 use crate::linearizable::{self, ModelKind, Options, guess};
 use crate::models::{Family, Model};
@@ -48,16 +48,16 @@ impl ExpectedModel {
 }
 
 /// Returns why the violations in a report prove nothing.
-fn doubt(
-    history: &History,
-    report: &CheckerReport,
-    check: impl Fn(&History) -> CheckerReport,
-) -> Option<String> {
+fn doubt(history: &History, report: &CheckerReport, expected: &ExpectedModel) -> Option<String> {
     (report.valid == Valid::False).then_some(())?;
+    let may_hold = |it: &History| check_literally(it, expected).valid != Valid::False;
+    if let ExpectedModel::Isolation(model) = expected {
+        let reading = history.without_open_clears().filter(|_| !model.implies(Model::Serializable));
+        return reading.filter(may_hold).map(|_| CLEARS.into()).or_else(|| unclear(history, false));
+    }
     let changes = report.anomalies.iter().map(change_of_other_keys(history));
-    changes.reduce(Option::and).flatten().or_else(|| unclear(history, false)).or_else(|| {
-        Some(other_results(history).into_iter().find(|it| check(&it.0).valid != Valid::False)?.1)
-    })
+    let results = || Some(other_results(history).into_iter().find(|it| may_hold(&it.0))?.1);
+    changes.reduce(Option::and).flatten().or_else(|| unclear(history, false)).or_else(results)
 }
 
 /// Checks a record.
@@ -69,17 +69,20 @@ pub(super) fn check(history: &History, expected: &ExpectedModel) -> CheckerRepor
     if history.events().iter().all(|it| it.kind() != EventType::Ok && it.error().is_none()) {
         return CheckerReport::unknown("No operation succeeded.".into());
     }
+    let report = check_literally(history, expected);
+    doubt(history, &report, expected).map_or(report, CheckerReport::unknown)
+}
+
+/// Checks a record without asking whether its operations may mean something else.
+fn check_literally(history: &History, expected: &ExpectedModel) -> CheckerReport {
     match expected {
         ExpectedModel::None(why) => CheckerReport::unknown(format!("{why}.")),
         ExpectedModel::Objects(kinds) => {
-            let check = |it: &History| linearizable::check_each(it, kinds, &Options::default());
-            let report = check(history);
-            doubt(history, &report, check).map_or(report, CheckerReport::unknown)
+            linearizable::check_each(history, kinds, &Options::default())
         }
         ExpectedModel::Isolation(model) => {
-            let models = vec![*model];
             let options = transactions::Options {
-                models,
+                models: vec![*model],
                 if_order_unknown: IfOrderUnknown::Search,
                 ..Default::default()
             };

@@ -40,6 +40,7 @@ mod metastable;
 mod orders_oracle;
 mod orders_support;
 mod precedence;
+mod recorder_doubts;
 mod transactions_anomalies;
 mod transactions_cases;
 mod transactions_causal_lists;

@@ -36,8 +36,6 @@ const ATTEMPTS: &str = "The history lacks its beginning, and may be right if ear
 const REFUSALS: &str = "The log does not say why a cas failed, and the history may be right if it \
                         did not find another value. If it did, end its line with the error \
                         :precondition-failed";
-const CLEARS: &str = "A transaction without a result writes null, and the history may be right if \
-                      that found nothing to delete, and so conflicted with no other write";
 const CUT: &str = "The last line may be cut off, and the history may be right without it. If the \
                    line is complete, end it with a line break";
 const PARTLY: &str = "may be due to initial values (see --initial) or to how the history was \
@@ -122,7 +120,7 @@ fn has_other_outcome(reading: &History, op: &OpView<'_>) -> bool {
 /// registers need only the order of each client, which ties do not change. See also [`is_serial`].
 pub(super) fn is_unaffected(model: Model, why: &str) -> bool {
     why == TIES && model.family() == Family::Registers && model != Model::Linearizable
-        || why == CLEARS && model.implies(Model::Serializable)
+        || why == ambiguity::CLEARS && model.implies(Model::Serializable)
 }
 
 /// Returns why the violations of `verdict` prove nothing. `recheck` checks another history in the
@@ -297,10 +295,8 @@ pub(super) fn readings(history: &History, claims: &Claims) -> Vec<(History, Stri
     let mut all = Vec::from_iter(after_writes);
     all.extend(and_earlier(history.with_earlier_attempts(), ATTEMPTS));
     all.extend(and_earlier(history.without_assumed_refusals(), REFUSALS));
-    all.extend(and_earlier(
-        (!is_serial(claims)).then(|| history.without_open_clears()).flatten(),
-        CLEARS,
-    ));
+    let without_clears = (!is_serial(claims)).then(|| history.without_open_clears()).flatten();
+    all.extend(and_earlier(without_clears, ambiguity::CLEARS));
     let mut reordered_results = Vec::new();
     for (reading, why) in ambiguity::other_results(history) {
         reordered_results.extend(and_earlier(reorder(&reading).map(|it| it.0), &why));
