@@ -2,6 +2,7 @@
 //! time.
 
 use super::check::{ExpectedModel, check};
+use crate::ambiguity::other_results;
 use crate::final_phase::key_text;
 use crate::history::{EventType, EventView, History, OpView};
 use crate::linearizable::describe::events;
@@ -24,8 +25,9 @@ pub(super) fn failure_message(
 ) -> String {
     let (what, small) = match expected {
         ExpectedModel::Objects(kinds) => {
-            let open = history.with_nulls_open();
-            let history = open.as_ref().map_or(history, |it| &it.0);
+            // The last reading combines the others, so it excuses the most.
+            let reading = other_results(history).pop();
+            let history = reading.as_ref().map_or(history, |it| &it.0);
             let small = kinds
                 .first()
                 .and_then(|kind| linearizable::minimize(history, *kind, &Options::default()));

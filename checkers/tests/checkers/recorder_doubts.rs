@@ -50,3 +50,17 @@ fn clear_of_unknown_outcome_may_have_found_nothing() {
     let message = failure(&recorder, "strict-serializable");
     assert!(message.starts_with("the recorded history violates"), "{message}");
 }
+
+#[test]
+fn evidence_does_not_depend_on_a_push_that_may_have_been_refused() {
+    let recorder = Recorder::new();
+    recorder.invoke("push", 5).ok("ok");
+    recorder.invoke("push", 3).ok("full");
+    recorder.invoke("peek", ()).ok(5);
+    recorder.invoke("pop", ()).ok(5);
+    recorder.invoke("push", 6).ok("ok");
+    recorder.invoke("push", 7).ok("ok");
+    recorder.invoke("pop", ()).ok(6);
+    let message = failure(&recorder, "stack");
+    assert!(message.contains("pop → 6") && !message.contains("full"), "{message}");
+}
